@@ -1,6 +1,6 @@
 FROM node:24-bookworm-slim AS build
 WORKDIR /larder
-COPY package.json package-lock.json tsconfig.json ./
+COPY build.js package.json package-lock.json tsconfig.json ./
 RUN npm ci
 COPY config ./config
 COPY src ./src

@@ -32,7 +32,7 @@ import { MirroredModule } from './mirror/mirrored-module.ts';
 import { MirroredCli, MirroredProvider } from './mirror/mirrored-provider.ts';
 import { LONGEST_FETCH_MS, MirroredRepository } from './mirror/mirrored-repository.ts';
 import { Upstreams } from './mirror/upstreams.ts';
-import { listStored } from './operations/inventory.ts';
+import { measureStore } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import type { Mirror } from './operations/plan.ts';
 import { Retention, removeOld } from './operations/retention.ts';
@@ -40,10 +40,8 @@ import { readStatus } from './operations/status.ts';
 import { shareTraffic } from './operations/traffic.ts';
 import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
-import { BucketFiles } from './storage/bucket.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
-import { Redis } from './storage/redis.ts';
 import { State } from './storage/state.ts';
 import { UpstreamClient } from './upstream/client.ts';
 import { apiUrl, discover } from './upstream/discovery.ts';
@@ -75,8 +73,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
   await checkAccess(scratch, constants.W_OK);
   const local = new DiskFiles(config.data, scratch);
   const { s3 } = config;
-  const files = s3.bucket === null ? local : await BucketFiles.connect(s3.bucket, s3);
-  const redis = config.redis.url === null ? undefined : new Redis(config.redis.url, logger);
+  // These two are loaded only where they are used, because their packages are large.
+  const files = s3.bucket ? new (await import('./storage/bucket.ts')).BucketFiles(s3.bucket, s3) : local;
+  const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis.url, logger) : undefined;
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
@@ -91,7 +90,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   storedLimit.set(config.limits.disk ?? 0);
   const clean = () => {
     removeOld(metadataFiles, keepMs).catch((error) => logger.warn('old answers cannot be removed', { error }));
-    listStored(files).catch(() => {}); // measures them for the metrics
+    measureStore(files).catch(() => {});
   };
   clean();
   setInterval(clean, CLEAN_EVERY_MS).unref();
@@ -110,6 +109,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const workers = new Piscina({
     filename: join(import.meta.dirname, 'worker.js'),
+    minThreads: 0,
     maxThreads: 2,
     idleTimeout: 60_000,
     niceIncrement: 19, // requests come first

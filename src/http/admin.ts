@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import express, { Router } from 'express';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import { findGaps } from '../operations/gaps.ts';
 import { listInventory, parsePatterns } from '../operations/inventory.ts';

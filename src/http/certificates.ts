@@ -2,7 +2,6 @@ import { readFile } from 'node:fs/promises';
 import type { Server } from 'node:https';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { generate } from 'selfsigned';
 import type { Config } from '../config.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
@@ -65,6 +64,7 @@ async function createCertificate(ca: Certificate, names: readonly string[]): Pro
   const altNames = [...all].map((name) =>
     isIP(name) ? { type: 7 as const, ip: name } : { type: 2 as const, value: name },
   );
+  const { generate } = (await import('selfsigned')).default;
   const leaf = await generate([{ name: 'commonName', value: 'Larder' }], {
     keyType: 'ec',
     algorithm: 'sha256',
@@ -88,6 +88,7 @@ async function readAuthority(files: Files): Promise<Certificate> {
 
 /** Returns the key and the certificate of a new authority, one after the other. */
 async function createAuthority(): Promise<string> {
+  const { generate } = (await import('selfsigned')).default;
   const authority = await generate([{ name: 'commonName', value: 'Larder certificate authority' }], {
     keyType: 'ec',
     algorithm: 'sha256',

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
 import type { Artifact, Incoming } from '../cache/artifact-cache.ts';

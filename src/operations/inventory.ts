@@ -3,7 +3,7 @@ import { type Archive, matches, type Platform, Provider, parseArchiveName } from
 import { isVersion, satisfies, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { storedBytes } from '../metrics.ts';
-import type { Files } from '../storage/files.ts';
+import type { FileInfo, Files } from '../storage/files.ts';
 
 /** A version of a provider or a module. */
 export interface Content {
@@ -42,20 +42,23 @@ export interface InventoryEntry extends Content {
   readonly pinned: boolean;
 }
 
-/**
- * Lists all archives and packages, the versions that have a record, and the size of everything below `providers` and
- * `modules`, in bytes.
- */
-export async function listStored(files: Files) {
-  const found = new Map<string, { size: number; modifiedAt: number }>();
-  let totalBytes = 0;
+/** Returns the size of everything below `providers` and `modules` in bytes, and updates its metric. */
+export async function measureStore(files: Files, visit?: (file: FileInfo) => void): Promise<number> {
+  let bytes = 0;
   for (const directory of ['providers', 'modules']) {
-    for await (const { path, ...file } of files.walk(directory)) {
-      found.set(path, file);
-      totalBytes += file.size;
+    for await (const file of files.walk(directory)) {
+      visit?.(file);
+      bytes += file.size;
     }
   }
-  storedBytes.set(totalBytes);
+  storedBytes.set(bytes);
+  return bytes;
+}
+
+/** Lists all archives and packages, the versions that have a record, and the size of the store in bytes. */
+export async function listStored(files: Files) {
+  const found = new Map<string, FileInfo>();
+  const totalBytes = await measureStore(files, (file) => found.set(file.path, file));
   const modules = await readModules(files, found.keys());
   const stored: StoredFile[] = [];
   const recorded: StoredContent[] = [...modules.values()].flat();

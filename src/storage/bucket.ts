@@ -3,7 +3,8 @@ import { rm } from 'node:fs/promises';
 import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import type { GetObjectCommandInput, S3 } from '@aws-sdk/client-s3';
+import { type GetObjectCommandInput, S3 } from '@aws-sdk/client-s3';
+import { Upload } from '@aws-sdk/lib-storage';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile } from './files.ts';
@@ -16,16 +17,16 @@ const MAX_ATTEMPTS = 4;
 
 /** Files in an S3 bucket. */
 export class BucketFiles implements Files {
-  private constructor(
-    private readonly s3: S3,
-    private readonly bucket: string,
-    private readonly prefix: string,
-  ) {}
+  private readonly s3: S3;
+  private readonly prefix: string;
 
-  /** Loads the SDK, which would make every start slower. It finds the credentials by itself. */
-  static async connect(bucket: string, { prefix, endpoint, region }: Config['s3']): Promise<BucketFiles> {
-    const { S3 } = await import('@aws-sdk/client-s3');
-    const s3 = new S3({
+  /** The SDK finds the credentials by itself. */
+  constructor(
+    private readonly bucket: string,
+    { prefix, endpoint, region }: Config['s3'],
+  ) {
+    this.prefix = prefix;
+    this.s3 = new S3({
       ...(endpoint && { endpoint, forcePathStyle: true, region: 'us-east-1' }), // most servers ignore the region
       ...(region && { region }),
       requestChecksumCalculation: 'WHEN_REQUIRED', // others than Amazon may not know them
@@ -39,7 +40,6 @@ export class BucketFiles implements Files {
         httpsAgent: { maxSockets: Number.POSITIVE_INFINITY },
       },
     });
-    return new BucketFiles(s3, bucket, prefix);
   }
 
   async size(path: string): Promise<number | undefined> {
@@ -71,7 +71,6 @@ export class BucketFiles implements Files {
   }
 
   async add(localFile: string, path: string): Promise<void> {
-    const { Upload } = await import('@aws-sdk/lib-storage');
     const params = { ...this.at(path), Body: createReadStream(localFile) };
     const upload = new Upload({ client: this.s3, queueSize: 2, params });
     await this.ask(upload.done()).finally(() => rm(localFile, { force: true }));

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { createClient } from '@keyv/redis';
+import KeyvRedis, { createClient } from '@keyv/redis';
 import type { Logger } from '../logger.ts';
 import { Guard } from './guard.ts';
 
@@ -11,7 +11,7 @@ const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(
 
 /** The Redis of all replicas. Nothing depends on it except speed. */
 export class Redis {
-  readonly client;
+  private readonly client;
   readonly guard: Guard;
 
   constructor(url: string, logger: Logger) {
@@ -28,6 +28,11 @@ export class Redis {
     });
     this.client.on('error', () => {}); // commands fail as well
     this.client.connect().catch(() => {});
+  }
+
+  /** Returns a store for Keyv. */
+  openStore(namespace: string): object {
+    return new KeyvRedis(this.client, { namespace, throwOnErrors: true });
   }
 
   /** Takes a lease, which everybody gets when Redis fails. Returns what ends it; undefined while another process has it. */

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { canonicalVersion } from '../address/version.ts';
 import { LarderError } from '../errors.ts';

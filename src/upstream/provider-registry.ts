@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Platform, Provider } from '../address/address.ts';
 import { canonicalVersion } from '../address/version.ts';
 import { hasCode, LarderError } from '../errors.ts';

@@ -1,4 +1,3 @@
-import { createMessage, readKeys, readSignature } from 'openpgp';
 import { LarderError } from '../errors.ts';
 
 /**
@@ -13,6 +12,7 @@ export async function verifySignature(
   signature: Buffer,
   armoredKeys: readonly string[],
 ): Promise<void> {
+  const { createMessage, readKeys, readSignature } = await import('openpgp'); // not at the start, which it slows
   try {
     const text = signature.toString('latin1').trimStart();
     const isArmored = text.startsWith('-----BEGIN');

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 

@@ -10,7 +10,7 @@ const scratch = temporaryDirectory();
 const s3 = await startS3();
 for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
 const settings = { ...s3.settings, prefix: 'some/where', region: null };
-const inBucket = await BucketFiles.connect(s3.settings.bucket, settings);
+const inBucket = new BucketFiles(s3.settings.bucket, settings);
 const large = Buffer.alloc(12_000_000, 'the same text again and again, '); // in three parts
 
 describe.each<[string, Files]>([
@@ -72,7 +72,7 @@ test('reading from a bucket goes on when the connection breaks', async () => {
 });
 
 test('a bucket that cannot be used is named, with what to check', async () => {
-  const missing = await BucketFiles.connect('missing', settings);
+  const missing = new BucketFiles('missing', settings);
   const error = { code: 'STORAGE', message: 'the bucket missing failed: NoSuchBucket' };
   await expect(missing.readText('x')).rejects.toMatchObject({ ...error, hint: expect.stringContaining('check s3') });
 });

@@ -1,0 +1,33 @@
+import { rmSync } from 'node:fs';
+import { build } from 'esbuild';
+
+rmSync('dist', { recursive: true, force: true });
+const common = { bundle: true, format: 'esm', logLevel: 'warning' };
+
+// The server includes its packages: finding and reading their files one by one would double the time of a start.
+await build({
+  ...common,
+  entryPoints: ['src/main.ts', 'src/worker.ts'],
+  outdir: 'dist',
+  platform: 'node',
+  target: 'node20',
+  splitting: true,
+  minifyWhitespace: true, // Node.js keeps the text in memory
+  lineLimit: 200,
+  legalComments: 'linked',
+  banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
+  external: [
+    ...['@cdktn/hcl2json', 'piscina'], // read files beside their own
+    ...['@aws-sdk/*', '@keyv/redis'], // OpenTelemetry has to see them load
+    'openpgp', // LGPL: it has to stay replaceable
+  ],
+});
+
+await build({
+  ...common,
+  entryPoints: ['src/ui/application.tsx', 'src/ui/index.html', 'src/ui/icon.svg'],
+  outdir: 'dist/ui',
+  target: 'es2022',
+  minify: true,
+  loader: { '.html': 'copy', '.svg': 'copy' },
+});
