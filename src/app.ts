@@ -205,7 +205,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const app = express().disable('x-powered-by').disable('etag');
   const recentAnswers = new RecentAnswers();
-  Object.assign(app.locals, { recentAnswers, audit: createAudit(config.log.audit, logger) });
+  app.locals.recentAnswers = recentAnswers;
+  if (config.log.audit) app.locals.audit = createAudit(config.log.audit, logger);
   const { router: healthRoutes, leave } = health(files, config.data, isSealed);
   app.use(healthRoutes);
   app.use('/get/:ticket', access.redeem, doors);
@@ -225,8 +226,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use(errorHandler(logger));
 
   const { server, close: closeServer } = await createServer(config, files, local, logger, (req, res) => {
+    if (recentAnswers.answer(req, res)) return;
     countRequest(req, res);
-    if (!recentAnswers.answer(req, res)) app(req, res);
+    app(req, res);
   });
   const close = async () => {
     await leave();

@@ -28,8 +28,7 @@ export function createLogger({ level, format }: { level: string; format: 'auto' 
 export type Audit = (event: Record<string, unknown>) => void;
 
 /** Appends each event to the file as a line of JSON. The file may be moved away at any time. */
-export function createAudit(file: string | null, logger: Logger): Audit {
-  if (file === null) return () => {};
+export function createAudit(file: string, logger: Logger): Audit {
   return (event) => {
     appendFile(file, `${JSON.stringify({ time: new Date(), ...event })}\n`).catch((error) => {
       logger.error('the audit log cannot be written', { error });

@@ -33,10 +33,11 @@ export const storedLimit = new Gauge({ name: 'larder_stored_limit_bytes', help: 
 export const freeDisk = new Gauge({ name: 'larder_disk_free_bytes', help: 'On the disk of the data directory.' });
 export const sealed = new Gauge({ name: 'larder_sealed', help: '1 while the mirror is sealed.' });
 
-/** Counts by the beginning of their minute, in milliseconds since the epoch. */
-export type Minutes = Record<number, Record<string, number>>;
-/** What this process has done: `served` and `fetched` bytes, and how many requests had each outcome. */
-export const minutes: Minutes = {};
+/**
+ * What this process has done: `served` and `fetched` bytes, and how many requests had each outcome. By the beginning of
+ * the minute, in milliseconds since the epoch.
+ */
+export const minutes = new Map<number, Record<string, number>>();
 
 /** Returns the label for what a promise was rejected with. */
 export function codeOf(error: unknown): string {
@@ -47,13 +48,17 @@ export function codeOf(error: unknown): string {
 export function countRequest({ url = '', socket }: IncomingMessage, res: ServerResponse): void {
   const before = socket.bytesWritten;
   res.once('close', () => {
-    const [door, outcome, bytes] = [doorOf(url), outcomeOf(res), socket.bytesWritten - before];
-    requests.inc({ door, outcome });
-    servedBytes.inc(bytes);
-    if (door === 'other') return; // such as a health check
-    count('served', bytes);
-    count(outcome, 1);
+    countAnswers(1, doorOf(url), res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
   });
+}
+
+/** @param bytes of all together */
+export function countAnswers(answers: number, door: string, outcome: string, bytes: number): void {
+  requests.inc({ door, outcome }, answers);
+  servedBytes.inc(bytes);
+  if (door === 'other') return; // such as a health check
+  count('served', bytes);
+  count(outcome, answers);
 }
 
 export function countFetched(bytes: number): void {
@@ -64,7 +69,9 @@ export function countFetched(bytes: number): void {
 function count(name: string, amount: number): void {
   const now = Date.now();
   const minute = now - (now % 60_000);
-  minutes[minute] = { ...minutes[minute], [name]: (minutes[minute]?.[name] ?? 0) + amount };
+  const counts = minutes.get(minute) ?? {};
+  counts[name] = (counts[name] ?? 0) + amount;
+  minutes.set(minute, counts);
 }
 
 export function doorOf(url: string): string {
@@ -76,8 +83,7 @@ export function doorOf(url: string): string {
   return kind === 'providers' ? 'registry' : kind === 'modules' ? 'modules' : 'other';
 }
 
-function outcomeOf(res: ServerResponse): string {
-  if (!res.writableFinished) return 'aborted';
+export function outcomeOf(res: ServerResponse): string {
   if (res.statusCode >= 400) return res.statusCode >= 500 ? 'error' : 'refused';
   if (res.hasHeader('Warning')) return 'stale';
   return /^larder; (?:fwd=)?(hit|miss)$/.exec(`${res.getHeader('Cache-Status')}`)?.[1] ?? 'ok';

@@ -5,7 +5,6 @@ import { LRUCache } from 'lru-cache';
 import { matches } from '../address/address.ts';
 import { type Config, readToken } from '../config.ts';
 import { LarderError } from '../errors.ts';
-import type { Audit } from '../logger.ts';
 import { digest } from '../mirror/mirrored.ts';
 import type { Files } from '../storage/files.ts';
 
@@ -149,7 +148,7 @@ export function clientOf(res: Response): Client {
 export function recordEvent(res: Response, event: 'downloaded' | 'changed'): void {
   const { req } = res;
   const request = { method: req.method, path: pathOf(req), body: req.body };
-  (req.app.locals['audit'] as Audit)({ event, client: clientOf(res).name, address: req.ip, ...request });
+  req.app.locals.audit?.({ event, client: clientOf(res).name, address: req.ip, ...request });
 }
 
 /** Returns the path of a request for logs: without its query, and without a ticket, which is a secret. */

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import express, { Router } from 'express';
+import express, { type Response, Router } from 'express';
 import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import { findGaps } from '../operations/gaps.ts';
@@ -101,14 +101,14 @@ export function admin({ files, seal, pins, jobs, mirror, sealedMirror, getStatus
   router.post('/purge', json, async (req, res) => {
     const { patterns } = bodyOf(req, patternsBody);
     res.json({ purged: await purge(files, patterns) });
-    recordEvent(res, 'changed');
+    noteChange(res);
   });
 
   router.get('/seal', (_req, res) => void res.json(seal.value));
   router.put('/seal', json, async (req, res) => {
     await seal.set(bodyOf(req, sealBody));
     res.json(seal.value);
-    recordEvent(res, 'changed');
+    noteChange(res);
   });
 
   router.get('/pins', (_req, res) => void res.json({ patterns: pins.value }));
@@ -117,14 +117,20 @@ export function admin({ files, seal, pins, jobs, mirror, sealedMirror, getStatus
     parsePatterns(patterns); // throws when one cannot be read
     await pins.set([...new Set([...(await pins.read()), ...patterns])]);
     res.json({ patterns: pins.value });
-    recordEvent(res, 'changed');
+    noteChange(res);
   });
   router.delete('/pins', json, async (req, res) => {
     const { patterns } = bodyOf(req, patternsBody);
     await pins.set((await pins.read()).filter((pattern) => !patterns.includes(pattern)));
     res.json({ patterns: pins.value });
-    recordEvent(res, 'changed');
+    noteChange(res);
   });
 
   return router;
+}
+
+/** Records a change, and lets the clients of this replica see it at once. */
+function noteChange(res: Response): void {
+  recordEvent(res, 'changed');
+  res.app.locals.recentAnswers.clear();
 }

@@ -1,6 +1,5 @@
-import { createServer as createHttpServer, type RequestListener, type ServerResponse } from 'node:http';
+import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { createServer as createHttpsServer, Server as HttpsServer } from 'node:https';
-import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Config } from '../config.ts';
 import type { Logger } from '../logger.ts';
@@ -26,17 +25,14 @@ export async function createServer(
   logger: Logger,
   answer: RequestListener,
 ) {
-  const underWay = new Set<ServerResponse>();
-  const latest = new WeakMap<Socket, ServerResponse>();
+  let underWay = 0;
+  const onClose = () => void underWay--;
   const listener: RequestListener = (req, res) => {
     // One at a time: Node.js forgets answers that wait for another one when their client leaves, with all they hold.
-    const before = latest.get(req.socket);
-    latest.set(req.socket, res);
-    if (before?.closed === false) before.once('close', () => req.socket.destroyed || begin(req, res));
-    else begin(req, res);
-  };
-  const begin: RequestListener = (req, res) => {
-    underWay.add(res.once('close', () => underWay.delete(res)));
+    if (!res.socket) return void res.once('socket', () => process.nextTick(listener, req, res));
+    if (res.socket.destroyed) return;
+    underWay += 1;
+    res.on('close', onClose);
     if (!server.listening) res.shouldKeepAlive = false; // the client's next request is for another replica
     answer(req, res);
   };
@@ -55,7 +51,7 @@ export async function createServer(
     const deadline = performance.now() + DRAIN_MS;
     // Connections on which nothing is asked, such as those that browsers open in advance, are not waited for.
     while (!(await Promise.race([closed, delay(1_000, false, { ref: false })]))) {
-      if (underWay.size === 0 || performance.now() > deadline) break;
+      if (underWay === 0 || performance.now() > deadline) break;
     }
     server.closeAllConnections();
   };

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { type Minutes, minutes } from '../metrics.ts';
+import { minutes } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
 
 const MINUTE_MS = 60_000;
@@ -14,8 +14,8 @@ export function shareTraffic(files: Files) {
   const path = `${DIRECTORY}/${randomUUID()}.json`;
   let written = '{}';
   const write = async () => {
-    for (const minute of Object.keys(minutes).map(Number)) if (minute < Date.now() - HOUR_MS) delete minutes[minute];
-    const text = JSON.stringify(minutes);
+    for (const minute of minutes.keys()) if (minute < Date.now() - HOUR_MS) minutes.delete(minute);
+    const text = JSON.stringify(Object.fromEntries(minutes));
     if (text !== written) await files.writeText(path, text).catch(() => {}); // the disk may be full
     written = text;
   };
@@ -23,7 +23,7 @@ export function shareTraffic(files: Files) {
 
   return async () => {
     await write();
-    const replicas: Minutes[] = [minutes];
+    const replicas = [Object.fromEntries(minutes)];
     for await (const { path: file, modifiedAt } of files.walk(DIRECTORY)) {
       if (Date.now() - modifiedAt > HOUR_MS) await files.remove(file);
       else if (file !== path) replicas.push(JSON.parse((await files.readText(file)) ?? '{}'));

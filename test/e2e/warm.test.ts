@@ -128,6 +128,7 @@ test('after warming, two configurations can be used while every upstream is away
   for (const name of readdirSync(listed)) if (name.endsWith('.zip')) rmSync(join(listed, name));
   const { missing } = await larder.admin('POST', '/gaps', request);
   expect(missing).toEqual([{ item: 'registry.terraform.io/acme/listed ~> 1.0', reason: 'it is not stored' }]);
+  await delay(1_000); // small files stay in memory for so long
   rmSync(join(directory, 'json/.terraform'), { recursive: true });
   const { exitCode, output } = await install('json');
   expect(exitCode).toBe(1);
