@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join, resolve } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { Command } from 'commander';
 import { type App, createApp } from './app.ts';
 import { commands } from './cli/commands.ts';
@@ -12,6 +13,9 @@ import { ADMIN_TOKEN_FILE } from './http/access.ts';
 import { connectionTo } from './http/application.ts';
 import { createLogger } from './logger.ts';
 import { hostBlocks } from './ui/snippets.ts';
+
+// With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.
+setFlagsFromString('--semi-space-growth-factor=1');
 
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../package.json'), 'utf8'));
 const program = new Command('larder')
