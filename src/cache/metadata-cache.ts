@@ -99,7 +99,7 @@ export class MetadataCache {
     if (absent) throw absent;
     try {
       const answer = { fetchedAt: Date.now(), value: await load() };
-      await this.documents.set(key, answer, this.options.keepMs);
+      void this.documents.set(key, answer, this.options.keepMs); // clients need not wait for the disk
       return answer;
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) this.absent.set(key, error);

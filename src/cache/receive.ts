@@ -7,6 +7,8 @@ import type { GrowingFile } from './growing-file.ts';
 const MAX_ATTEMPTS = 4;
 /** Many hosts limit the speed of each connection. */
 const CONNECTIONS = 4;
+/** The first bytes go to clients before the handshakes of further connections take the processor. */
+const HEAD_START_MS = 10;
 const DIVIDED_FROM_BYTES = 64 * 1024 * 1024;
 
 /**
@@ -42,6 +44,7 @@ export async function receive(
     }
   };
   const readFrom = async (start: number) => {
+    await delay(HEAD_START_MS);
     const part = await artifact.fetch(start, signal);
     if (part.offset === start) return write(part, start);
     for await (const _ of part.body) return; // closes a connection that would bring everything again

@@ -11,7 +11,7 @@ const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(
 
 /** The Redis of all replicas. Nothing depends on it except speed. */
 export class Redis {
-  private readonly client;
+  readonly client;
   readonly guard: Guard;
 
   constructor(url: string, logger: Logger) {

@@ -1,6 +1,15 @@
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync, readdirSync, readlinkSync, realpathSync, rmSync, statSync } from 'node:fs';
-import { type FileHandle, mkdtemp, open, rm, writeFile } from 'node:fs/promises';
+import {
+  createReadStream,
+  createWriteStream,
+  existsSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
+import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { create, type WriteEntry } from 'tar';
@@ -54,7 +63,7 @@ export async function packModule({ source, subdir }: ModulePackage, options: Pac
 }
 
 async function download(url: URL, checksum: string | undefined, file: string, { fetchArchive, signal }: PackOptions) {
-  await writeFile(file, await fetchArchive(url), { signal });
+  await pipeline(await fetchArchive(url), createWriteStream(file), { signal });
   const [kind, expected] = checksum?.split(':') ?? [];
   if (!kind) return;
   const hash = createHash(kind);
