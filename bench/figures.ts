@@ -2,63 +2,52 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 
-/** Such as `BENCH_ROUNDS=1 npm run bench -- -t hashing` for a quick look, which is not recorded. */
-const ROUNDS = Number(process.env['BENCH_ROUNDS'] ?? 5);
+const QUICK_ROUNDS = Number(process.env['BENCH_ROUNDS']);
 const README = join(import.meta.dirname, 'README.md');
-
-interface Figure {
-  /** What was measured, and in which unit. */
-  readonly work: string;
-  /** Such as `at least 0.55` or `at most 110 MB`. */
-  readonly goal: string;
-  readonly larder: readonly number[];
-  readonly other: readonly number[];
-}
-
-const figures: Figure[] = [];
+const rows: string[] = [];
 
 /**
- * Measures the mirror and something else in turns, so that a slow minute of the machine meets both, after one round that
- * does not count.
+ * Runs a round several times, after one that does not count. A round measures all sides in turn, so that a slow minute
+ * of the machine meets them all. Returns the values of each side.
  */
-export async function compare(work: string, goal: string, larder: () => Promise<number>, other: () => Promise<number>) {
-  const rounds: [number, number][] = [];
-  for (let round = 0; round <= ROUNDS; round += 1) rounds.push([await larder(), await other()]);
-  const [first, second] = [0, 1].map((index) => rounds.slice(1).map((round) => round[index] as number));
-  record({ work, goal, larder: first ?? [], other: second ?? [] });
+export async function repeat<Side extends string>(rounds: number, round: () => Promise<Record<Side, number>>) {
+  const sides = Object.keys(await round()) as Side[];
+  const results: Record<Side, number>[] = [];
+  while (results.length < (QUICK_ROUNDS || rounds)) results.push(await round());
+  const values = sides.map((side) => [side, results.map((result) => result[side])]);
+  return Object.fromEntries(values) as Record<Side, number[]>;
 }
 
-/** Measures the mirror alone. */
-export async function measure(work: string, goal: string, larder: () => Promise<number>) {
-  const values: number[] = [];
-  for (let round = 0; round < ROUNDS; round += 1) values.push(await larder());
-  record({ work, goal, larder: values, other: [] });
+/**
+ * Adds a row to the table.
+ * @param work what was measured, and in which unit
+ * @param goal for the ratio, or for the value where there is no other side
+ */
+export function report(work: string, goal: `${'≥' | '≤'} ${number}` | '', values: number[], others: number[] = []) {
+  const ratios = others.map((other, round) => (values[round] ?? 0) / other);
+  const excess = median(others.length > 0 ? ratios : values) - Number(goal.slice(2));
+  const isMissed = goal !== '' && (goal.startsWith('≥') ? excess < 0 : excess > 0);
+  const cells = [work, isMissed ? `${goal}, **missed**` : goal, ...[ratios, values, others].map(show)];
+  rows.push(`| ${cells.join(' | ')} |`);
+  console.log(rows.at(-1));
 }
 
-function record(figure: Figure): void {
-  figures.push(figure);
-  console.log(line(figure));
+function median(values: number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
-function line({ work, goal, larder, other }: Figure): string {
-  const ratios = larder.flatMap((value, index) => (other.length > 0 ? value / (other[index] ?? 0) : []));
-  const cells = [work, goal, ratios.length > 0 ? show(ratios) : '', show(larder), other.length > 0 ? show(other) : ''];
-  return `| ${cells.join(' | ')} |`;
+/** Returns the median, with the smallest and the largest. */
+function show(values: number[]): string {
+  if (values.length === 0) return '';
+  const text = (value: number) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
+  return `${text(median(values))} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
 }
 
-/** The median, with the smallest and the largest. */
-function show(values: readonly number[]): string {
-  const sorted = [...values].sort((a, b) => a - b);
-  const [median = 0, least = 0, most = 0] = [sorted[Math.floor(sorted.length / 2)], sorted[0], sorted.at(-1)];
-  const text = (value: number) => (value < 100 ? value.toPrecision(2) : Math.round(value).toLocaleString('en'));
-  return `${text(median)} (${text(least)}–${text(most)})`;
-}
-
-/** Writes the table into the README when all was measured. */
+/** Replaces the table at the end of the README, unless this was a quick look. */
 export function writeReadme(): void {
-  if (process.env['BENCH_ROUNDS']) return;
+  if (QUICK_ROUNDS) return;
   const machine = `${cpus().length} cores, ${cpus()[0]?.model}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`;
-  const table = ['| work | goal | ratio | Larder | other |', '|---|---|---|---|---|', ...figures.map(line)];
+  const table = ['| work | goal | ratio | Larder | other |', '|---|---|---|---|---|', ...rows];
   const [text = ''] = readFileSync(README, 'utf8').split('## Results\n');
   writeFileSync(README, `${text}## Results\n\n${machine}\n\n${table.join('\n')}\n`);
 }

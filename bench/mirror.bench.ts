@@ -4,19 +4,30 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { create } from 'tar';
-import { afterAll, expect, inject, test } from 'vitest';
+import { afterAll, afterEach, expect, inject, test } from 'vitest';
 import { hashZip } from '../src/mirror/hash-zip.ts';
 import { startLarder } from '../test/support/larder.ts';
-import { serveDirectory } from '../test/support/nginx.ts';
-import { type Handler, type PublishedProvider, type Registry, startRegistry } from '../test/support/registry.ts';
+import { serveCopyOf, serveDirectory } from '../test/support/nginx.ts';
+import { type Handler, type Registry, startRegistry } from '../test/support/registry.ts';
 import { start, temporaryDirectory } from '../test/support/resources.ts';
 import { init } from '../test/support/terraform.ts';
-import { compare, measure, writeReadme } from './figures.ts';
+import { repeat, report, writeReadme } from './figures.ts';
 
-const SECONDS = 3;
+const SECONDS = 2;
 const ca = join(inject('identity'), 'ca.pem');
 
-afterAll(writeReadme);
+let isComplete = false;
+afterEach(({ task }) => {
+  isComplete = task.file.tasks.every(({ result }) => result?.state === 'pass');
+});
+afterAll(() => isComplete && writeReadme());
+
+/** Returns how long a function takes, in milliseconds. */
+async function time(work: () => unknown): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return performance.now() - startedAt;
+}
 
 /** Each server has the first core, and the client the second. */
 function pin(pid: number | undefined): void {
@@ -60,18 +71,20 @@ test('warm', async () => {
   const nginx = await serveDirectory(root);
   pin(larder.pid);
   pin(nginx.pid);
-  const serve = (name: keyof typeof paths, connections: number, goal: string) =>
-    compare(
-      `warm ${name}, ${connections} connections, ${name.startsWith('archive') ? 'MB/s' : 'answers/s'}`,
-      goal,
-      () => load(larder.url + paths[name], connections),
-      () => load(nginx.url + paths[name], connections),
-    );
-  await serve('VERSION.json', 32, 'at least 0.55');
-  await serve('index.json of 470 versions', 32, 'at least 0.55');
-  await serve('module package of 58 kB', 8, 'at least 0.5');
-  await serve('archive of 150 MB', 1, 'at least 0.95');
-  await serve('archive of 150 MB', 50, 'at least 0.85');
+  for (const [name, connections, goal] of [
+    ['VERSION.json', 32, '≥ 0.55'],
+    ['index.json of 470 versions', 32, '≥ 0.55'],
+    ['module package of 58 kB', 32, '≥ 0.5'],
+    ['archive of 150 MB', 1, '≥ 0.95'],
+    ['archive of 150 MB', 50, '≥ 0.85'],
+  ] as const) {
+    const rates = await repeat(11, async () => ({
+      larder: await load(larder.url + paths[name], connections),
+      nginx: await load(nginx.url + paths[name], connections),
+    }));
+    const unit = name.startsWith('archive') ? 'MiB/s' : 'answers/s';
+    report(`warm ${name}, ${connections} at once, against nginx, ${unit}`, goal, rates.larder, rates.nginx);
+  }
 });
 
 /** 40 ms away, and 25 MiB/s for each connection. */
@@ -110,24 +123,26 @@ test('cold archives', async () => {
   const registry = await startDistantRegistry();
   const larder = await startLarder({ registry });
   await larder.get(`/providers/${registry.provider('acme/first')}/1.0.0.json`);
-  const compareDownloads = async (type: string, size: number, which: 'first' | 'last', goal: string) => {
-    const provider = registry.provider(`acme/${type}`, { platforms: ['linux_amd64'], size });
+  for (const [megabytes, handshakeMs, firstGoal, lastGoal] of [
+    [5, 0, '', '≤ 1.05'],
+    [150, 0, '≤ 1', '≤ 0.5'],
+    [150, 80, '', ''], // TCP and TLS take a round trip each
+  ] as const) {
+    registry.handshakeMs = handshakeMs;
+    const provider = registry.provider(`acme/p${megabytes}`, { platforms: ['linux_amd64'], size: megabytes * 1e6 });
     const { name } = provider.archive();
-    const cold = async () => {
-      await larder.admin('POST', '/purge', { patterns: [`${provider}`] });
+    const ms = await repeat(5, async () => {
       await larder.get(`/providers/${provider}/1.0.0.json`); // as every client does
-      const times = await download(`${larder.url}/providers/${provider}/${name}`);
+      const cold = await download(`${larder.url}/providers/${provider}/${name}`);
       await larder.stored(1);
-      return times[which];
-    };
-    const direct = async () =>
-      (await download(`https://files.example.test/${provider}/1.0.0/${name}`, registry.proxy))[which];
-    await compare(`cold archive of ${size / 1e6} MB, ${which} byte, ms`, goal, cold, direct);
-    await larder.admin('POST', '/purge', { patterns: [`${provider}`] });
-  };
-  await compareDownloads('large', 150_000_000, 'first', 'at most 1');
-  await compareDownloads('large', 150_000_000, 'last', 'at most 0.5');
-  await compareDownloads('small', 5_000_000, 'last', 'at most 1.05');
+      await larder.admin('POST', '/purge', { patterns: [`${provider}`] });
+      const direct = await download(`https://files.example.test/${provider}/1.0.0/${name}`, registry.proxy);
+      return { ...cold, directFirst: direct.first, directLast: direct.last };
+    });
+    const work = `cold archive of ${megabytes} MB${handshakeMs ? ` with handshakes of ${handshakeMs} ms` : ''}`;
+    report(`${work}, first byte, against its host, ms`, firstGoal, ms.first, ms.directFirst);
+    report('the same, last byte', lastGoal, ms.last, ms.directLast);
+  }
 });
 
 /** Publishes version 1.0.0 of a module as an archive of these files. */
@@ -141,71 +156,71 @@ async function publishModule(registry: Registry, address: string, files: Record<
 test('init', async () => {
   const registry = await startDistantRegistry();
   const larder = await startLarder({ registry });
-  const numbers = Array.from({ length: 10 }, (_, index) => index);
-  const providers = numbers.map((index) =>
-    registry.provider(`acme/p${index}`, { platforms: ['linux_amd64'], size: 10_000_000 }),
-  );
-  const modules = numbers
-    .slice(5)
-    .map((index) => publishModule(registry, `acme/m${index}/aws`, { 'main.tf': Buffer.of() }));
-  const needs = { providers, modules: await Promise.all(modules) };
-  const time = async (from: Parameters<typeof init>[0]) => {
-    const startedAt = performance.now();
-    const { exitCode, output } = await init({ ...needs, ...from });
-    expect(exitCode, output).toBe(0);
-    return performance.now() - startedAt;
-  };
-  const throughLarder = () => time({ door: 'host', larder });
-  const direct = () => time({ door: 'direct', registry });
-  const cold = async () => {
-    await larder.stop();
-    rmSync(larder.data, { recursive: true });
-    await larder.start();
-    return throughLarder();
-  };
-  await compare('cold init of 10 providers of 10 MB and 5 modules, ms', 'at most 0.9', cold, direct);
-  await compare('the same, warm', 'at most 0.09', throughLarder, direct);
+  const nginx = await serveCopyOf(larder.url);
+  let round = 0;
+  const ms = await repeat(5, async () => {
+    round += 1;
+    const names = Array.from({ length: 10 }, (_, index) => `round${round}/n${index}`);
+    const providers = names.map((name) => registry.provider(name, { platforms: ['linux_amd64'], size: 10_000_000 }));
+    const modules = await Promise.all(
+      names.slice(5).map((name) => publishModule(registry, `${name}/aws`, { 'main.tf': Buffer.of() })),
+    );
+    const run = async (from: Parameters<typeof init>[0]) => {
+      const directory = temporaryDirectory();
+      const ms = await time(async () => {
+        const { exitCode, output } = await init({ providers, modules, directory, ...from });
+        expect(exitCode, output).toBe(0);
+      });
+      rmSync(directory, { recursive: true }); // or the system writes it to the disk during the next one
+      return ms;
+    };
+    const started = await startLarder({ registry });
+    const first = await run({ door: 'host', larder: started });
+    await started.stop();
+    const cold = await run({ door: 'host', larder });
+    await run({ door: 'host', larder: nginx }); // fills its cache
+    return {
+      first,
+      cold,
+      direct: await run({ door: 'direct', registry }),
+      warm: await run({ door: 'host', larder }),
+      nginx: await run({ door: 'host', larder: nginx }),
+    };
+  });
+  report('cold init, 10 providers of 10 MB and 5 modules, against the registry, ms', '≤ 0.9', ms.cold, ms.direct);
+  report('the same as the first work of a new process', '', ms.first, ms.direct);
+  report('warm init, against the registry, ms', '≤ 0.09', ms.warm, ms.direct);
+  report('warm init, against nginx with the same answers, ms', '', ms.warm, ms.nginx);
 });
 
-test('many at once', async () => {
+test('80 providers at once', async () => {
   const registry = await startRegistry();
-  const larder = await startLarder({ registry });
-  let round = 0;
-  const publish = (count: number, size = 0) =>
-    Array.from({ length: count }, (_, index) =>
-      registry.provider(`acme/r${round}p${index}`, { platforms: ['linux_amd64'], size }),
-    );
-  await measure(
-    'the slowest of 80 providers asked for at once, 800 ms for each upstream answer, ms',
-    'at most 8000',
-    async () => {
-      round += 1;
-      const providers = publish(80);
-      registry.latencyMs = 800;
-      const times = providers.map(async (provider) => {
-        let slowest = 0;
-        for (const name of ['index.json', '1.0.0.json']) {
-          const startedAt = performance.now();
-          expect((await larder.get(`/providers/${provider}/${name}`)).status).toBe(200);
-          slowest = Math.max(slowest, performance.now() - startedAt);
-        }
-        return slowest;
-      });
-      return Math.max(...(await Promise.all(times)));
-    },
-  );
-  registry.latencyMs = 0;
-  await measure('growth of memory with 50 cold clients of one archive of 50 MB, MB', 'at most 60', async () => {
-    round += 1;
-    const [provider] = publish(1, 50_000_000) as [PublishedProvider];
-    await larder.restart();
-    await larder.get(`/providers/${provider}/1.0.0.json`);
-    const before = larder.memory().now;
-    const url = `${larder.url}/providers/${provider}/${provider.archive().name}`;
-    await Promise.all(Array.from({ length: 50 }, () => download(url)));
-    expect(registry.count(`GET files.example.test/${provider}/1.0.0/${provider.archive().name}`)).toBe(1);
-    return (larder.memory().peak - before) / 1e6;
+  const providers = Array.from({ length: 80 }, (_, index) => registry.provider(`acme/p${index}`));
+  registry.latencyMs = 800;
+  const { slowest } = await repeat(5, async () => {
+    const larder = await startLarder({ registry });
+    const ask = (path: string) => time(async () => expect((await larder.get(`/providers/${path}`)).status).toBe(200));
+    const times = providers.map(async (one) => [await ask(`${one}/index.json`), await ask(`${one}/1.0.0.json`)]);
+    return { slowest: Math.max(...(await Promise.all(times)).flat()) };
   });
+  report('80 providers at once, 800 ms for each upstream answer: the slowest answer, ms', '≤ 8000', slowest);
+});
+
+test('50 cold clients', async () => {
+  const registry = await startRegistry();
+  const provider = registry.provider('acme/wanted', { platforms: ['linux_amd64'], size: 50_000_000 });
+  const { name } = provider.archive();
+  const { requests, growth } = await repeat(5, async () => {
+    const larder = await startLarder({ registry });
+    await larder.get(`/providers/${provider}/1.0.0.json`);
+    await delay(1_000); // until Node.js has released the memory in which it compiled its HTTP client
+    const [asked, memory] = [registry.count(name), larder.memory().now];
+    await Promise.all(Array.from({ length: 50 }, () => download(`${larder.url}/providers/${provider}/${name}`)));
+    await larder.stored(1);
+    return { requests: registry.count(name) - asked, growth: (larder.memory().peak - memory) / 1e6 };
+  });
+  report('50 cold clients of one archive of 50 MB: requests to its host', '≤ 1', requests);
+  report('the same: growth of memory, MB', '≤ 60', growth);
 });
 
 test('start with 50,000 archives', async () => {
@@ -215,17 +230,18 @@ test('start with 50,000 archives', async () => {
   const directory = join(larder.data, 'providers/registry.terraform.io/acme');
   await larder.get(`/providers/${provider}/${provider.archive().name}`);
   await larder.stored(1);
-  for (let copy = 1; copy < 500; copy += 1) fill(join(directory, `copy${copy}`), `copy${copy}`);
-  const times: number[] = [];
-  await measure('start to the first list with 50,000 archives, ms', 'at most 700', async () => {
+  for (let copy = 0; copy < 500; copy += 1) fill(join(directory, `copy${copy}`), `copy${copy}`);
+  const { ms, memory } = await repeat(5, async () => {
     await larder.stop();
-    const startedAt = performance.now();
-    await larder.start();
-    expect((await larder.get(`/providers/${provider}/index.json`)).status).toBe(200);
-    times.push(larder.memory().now / 1e6);
-    return performance.now() - startedAt;
+    const ms = await time(async () => {
+      await larder.start();
+      expect((await larder.get(`/providers/${provider}/index.json`)).status).toBe(200);
+    });
+    while ((await larder.get('/metrics')).body.includes('larder_stored_bytes 0')) await delay(500);
+    return { ms, memory: larder.memory().peak / 1e6 };
   });
-  await measure('memory then, MB', 'at most 110', async () => times.shift() ?? 0);
+  report('start to the first list with 50,000 archives, ms', '≤ 700', ms);
+  report('the most memory until it has counted them, MB', '≤ 110', memory);
 });
 
 /** Writes a hundred stored archives of a provider. */
@@ -241,17 +257,11 @@ function fill(directory: string, type: string): void {
 test('hashing', async () => {
   const file = join(temporaryDirectory(), 'archive.zip');
   const program = readFileSync(process.execPath);
-  writeFileSync(join(file, '../program'), Buffer.concat([program, program, program, program, program]));
+  writeFileSync(join(file, '../program'), Buffer.concat([program, program]));
   execFileSync('zip', ['-q', '-1', file, 'program'], { cwd: join(file, '..') });
-  const time = async (work: () => unknown) => {
-    const startedAt = performance.now();
-    await work();
-    return performance.now() - startedAt;
-  };
-  await compare(
-    'h1 hash of a large archive against unzip -p | sha256sum, ms',
-    '',
-    () => time(() => hashZip(file)),
-    () => time(() => execFileSync('sh', ['-c', `unzip -p ${file} | sha256sum`])),
-  );
+  const ms = await repeat(5, async () => ({
+    larder: await time(() => hashZip(file)),
+    unzip: await time(() => execFileSync('sh', ['-c', `unzip -p ${file} | sha256sum`])),
+  }));
+  report('h1 hash of a large archive, against unzip and sha256sum, ms', '', ms.larder, ms.unzip);
 });

@@ -24,16 +24,29 @@ export async function startNginx(port: number, http: string): Promise<{ pid: num
 }
 
 /** Serves a directory over HTTPS as any web server would, until the end of the test. */
-export async function serveDirectory(root: string): Promise<{ url: string; pid: number | undefined }> {
+export function serveDirectory(root: string) {
+  return serveHttps(`root ${root}; types { application/json json; }`);
+}
+
+/** Repeats the first answer that a server gave for each URL, until the end of the test. */
+export function serveCopyOf(url: string) {
+  const cache = 'proxy_cache copy; proxy_cache_valid any 1d; proxy_ignore_headers Cache-Control;';
+  return serveHttps(
+    `location / { proxy_pass ${url}; proxy_set_header Host $http_host; ${cache} }`,
+    'proxy_temp_path temporary; proxy_cache_path cache keys_zone=copy:1m;',
+  );
+}
+
+async function serveHttps(server: string, http = '') {
   const port = await freePort();
   const identity = inject('identity');
   const { pid } = await startNginx(
     port,
-    `sendfile on; types { application/json json; }
-      server { listen 127.0.0.1:${port} ssl; root ${root}; keepalive_requests 100000000;
+    `${http} sendfile on;
+      server { listen 127.0.0.1:${port} ssl; keepalive_requests 100000000; ssl_protocols TLSv1.3; ${server}
         ssl_certificate ${identity}/server.pem; ssl_certificate_key ${identity}/server.key; }`,
   );
-  return { url: `https://localhost:${port}`, pid };
+  return { host: `localhost:${port}`, url: `https://localhost:${port}`, pid };
 }
 
 async function isOpen(port: number): Promise<boolean> {

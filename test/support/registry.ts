@@ -76,6 +76,8 @@ export class Registry {
   readonly requests: LoggedRequest[] = [];
   /** Before every answer. */
   latencyMs = 0;
+  /** Before a new connection can be used. */
+  handshakeMs = 0;
 
   private readonly answers = new Map<string, Answer>();
   private readonly handlers: { match: Match; handler: Handler; times: number }[] = [];
@@ -95,7 +97,12 @@ export class Registry {
     const [cert, key] = ['server.pem', 'server.key'].map((name) => readFileSync(join(inject('identity'), name)));
     const server = createServer({ cert, key }, (req, res) => this.handle(req, res));
     const proxy = createProxy().on('connect', (_req, client: Socket) => {
-      const tunnel = connect(this.port, '127.0.0.1', () => client.write('HTTP/1.1 200 OK\r\n\r\n'));
+      const accept = () => client.write('HTTP/1.1 200 OK\r\n\r\n');
+      const tunnel = connect(
+        this.port,
+        '127.0.0.1',
+        this.handshakeMs ? () => setTimeout(accept, this.handshakeMs) : accept,
+      );
       pipeline(client, tunnel, client).catch(() => client.destroy());
     });
     this.servers = [server.listen(this.port, '127.0.0.1'), proxy.listen(this.proxyPort, '127.0.0.1')];
