@@ -85,6 +85,10 @@ export function Connect() {
             mirror, too:
           </p>
           <Snippet name="git configuration" text={gitConfig(connection)} />
+          <p class="note">
+            {hasOwnAuthority && 'Replace /path/to with the directory of the certificate. '}
+            Every clone and fetch from these hosts then asks the mirror. Pushes go to the host itself.
+          </p>
         </>
       )}
 

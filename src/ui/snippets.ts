@@ -67,7 +67,13 @@ export function gitConfig({ url, gitHosts, needsToken, hasOwnAuthority }: Connec
     (host) => `[url "${url}/git/${host}/"]
   insteadOf = https://${host}/
   insteadOf = ssh://git@${host}/
-  insteadOf = git@${host}:\n`,
+  insteadOf = git@${host}:
+[url "https://${host}/"]
+  pushInsteadOf = https://${host}/
+[url "ssh://git@${host}/"]
+  pushInsteadOf = ssh://git@${host}/
+[url "git@${host}:"]
+  pushInsteadOf = git@${host}:\n`,
   );
   const options = [
     ...(needsToken ? ['extraHeader = Authorization: Bearer YOUR TOKEN'] : []),
