@@ -2,6 +2,7 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
 import type { Command } from 'commander';
 import { type ConfigFile, isConfigFile } from '../configuration/configuration.ts';
+import { LarderError } from '../errors.ts';
 import type { Needs } from '../operations/plan.ts';
 
 export interface NeedOptions {
@@ -46,7 +47,11 @@ export async function readNeeds(paths: string[], options: NeedOptions) {
 }
 
 async function readFiles(path: string): Promise<ConfigFile[]> {
-  if (!(await stat(path)).isDirectory()) return [await readConfigFile(path)];
+  const found = await stat(path).catch(({ code }) => {
+    const hint = 'name a file or a directory, or use --provider, --module or --cli';
+    throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${code}`, { hint });
+  });
+  if (!found.isDirectory()) return [await readConfigFile(path)];
   const names = (await readdir(path, { recursive: true })).map((name) => name.replaceAll(sep, '/'));
   const wanted = names.filter((name) => isConfigFile(name) && !IN_HIDDEN_DIRECTORY.test(name));
   return Promise.all(wanted.map((name) => readConfigFile(join(path, name))));

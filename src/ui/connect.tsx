@@ -22,7 +22,7 @@ export function Connect() {
   const [connection, setConnection] = useState<Connection>();
   const [error, setError] = useState('');
   const [client, setClient] = useState<keyof typeof PROGRAMS>('OpenTofu');
-  const [method, setMethod] = useState<keyof typeof BLOCKS>('host blocks');
+  const [chosen, setMethod] = useState<keyof typeof BLOCKS>('host blocks');
   const [system, setSystem] = useState(
     SYSTEMS.find((name) => navigator.userAgent.includes(name.slice(0, 3))) ?? 'Linux',
   );
@@ -34,6 +34,8 @@ export function Connect() {
   if (!connection) return <Failure message={error} />;
   const { registries, needsToken, hasOwnAuthority } = connection;
   const program = PROGRAMS[client];
+  const methods = METHODS.filter((name) => client === 'OpenTofu' || name !== 'oci_mirror');
+  const method = methods.includes(chosen) ? chosen : 'host blocks';
   return (
     <>
       <h1>Connect</h1>
@@ -43,7 +45,7 @@ export function Connect() {
       </p>
       <div class="bar">
         <Choice name="Client" options={['OpenTofu', 'Terraform']} value={client} onChange={setClient} />
-        <Choice name="Method" options={METHODS} value={method} onChange={setMethod} />
+        <Choice name="Method" options={methods} value={method} onChange={setMethod} />
       </div>
 
       <h2>Configure the CLI</h2>
@@ -52,7 +54,7 @@ export function Connect() {
         {needsToken && ', with the token that an operator has given you'}:
       </p>
       <Snippet name="CLI configuration" text={BLOCKS[method](connection)} />
-      {method === 'oci_mirror' && <p class="note">This needs OpenTofu 1.10 or newer. Terraform has no such method.</p>}
+      {method === 'oci_mirror' && <p class="note">This needs OpenTofu 1.10 or newer.</p>}
       {method !== 'host blocks' && (
         <p class="note">
           Prefer <code>host</code> blocks where they are possible: a mirror has no modules and no registries with a
