@@ -1,10 +1,14 @@
 import { createHash } from 'node:crypto';
-import { beforeAll, expect } from 'vitest';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, inject } from 'vitest';
+import { ociMirror } from '../../src/ui/snippets.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, type Registry, startRegistry, status } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
+import { start, temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
+const testWithTofu = testWith('gpg', 'tofu');
 
 const TOKEN = 'token-of-everybody';
 const login = { authorization: `Basic ${Buffer.from(`me:${TOKEN}`).toString('base64')}` };
@@ -107,4 +111,34 @@ test('errors say what is wrong, and 404 only that something does not exist', asy
   const sealed = await larder.get(`${repository(provider)}/manifests/1.0.0`, { headers: login });
   expect(sealed.status).toBe(503);
   await larder.admin('PUT', '/seal', { sealed: false });
+});
+
+/** Runs the real `tofu init` with the configuration that the page "Connect" shows. */
+async function tofuInit(mirror: Larder, provider: PublishedProvider, token = TOKEN) {
+  const cwd = temporaryDirectory();
+  const snippet = ociMirror((await mirror.get('/connect.json')).json());
+  writeFileSync(join(cwd, '.tofurc'), snippet.replace('YOUR TOKEN', token));
+  const main = { terraform: { required_providers: { a: { source: `${provider}` } } } };
+  writeFileSync(join(cwd, 'main.tf.json'), JSON.stringify(main));
+  const env = { HOME: cwd, SSL_CERT_FILE: join(inject('identity'), 'ca.pem'), HTTPS_PROXY: 'http://127.0.0.1:9' };
+  const { exited, output } = start('tofu', ['init', '-no-color'], { cwd, env: { ...env, PATH: process.env['PATH'] } });
+  const exitCode = await exited;
+  const lock = exitCode === 0 ? readFileSync(join(cwd, '.terraform.lock.hcl'), 'utf8') : '';
+  return { exitCode, output: output().replace(/\s+/g, ' '), lock };
+}
+
+testWithTofu('OpenTofu installs with a login: cold, and sealed without the registry', async () => {
+  const registry = await startRegistry();
+  const larder = await startLarder({ registry, config });
+  const provider = registry.provider('registry.opentofu.org/acme/real', { size: 1_000_000 });
+  expect((await tofuInit(larder, provider, 'wrong')).output).toContain('this mirror needs a token');
+  const cold = await tofuInit(larder, provider);
+  expect(cold.exitCode, cold.output).toBe(0);
+  expect(cold.lock).toContain('"zh:');
+
+  await larder.stored(1);
+  await larder.admin('PUT', '/seal', { sealed: true });
+  await registry.stop();
+  await larder.restart();
+  expect(await tofuInit(larder, provider)).toEqual(cold);
 });

@@ -8,6 +8,7 @@ import type { TestProject } from 'vitest/node';
 /** What the tests run besides Node.js, and how to get it. */
 const PROGRAMS = {
   terraform: 'install Terraform or OpenTofu',
+  tofu: 'install OpenTofu 1.10 or newer',
   gpg: 'apt-get install gnupg',
   git: 'apt-get install git',
   'redis-server': 'apt-get install redis-server',
