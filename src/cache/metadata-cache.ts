@@ -4,7 +4,7 @@ import type { Documents } from '../storage/documents.ts';
 import { within } from '../storage/guard.ts';
 
 /** How old an answer may be that lacks what a client wants. Not 0, because it may not exist. */
-const INCOMPLETE_MS = 10_000;
+export const INCOMPLETE_MS = 10_000;
 
 /** What an upstream said, and when. */
 export interface Answer<T> {

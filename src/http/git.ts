@@ -1,4 +1,5 @@
 import { pipeline } from 'node:stream/promises';
+import { bulkhead } from 'cockatiel';
 import express, { type Request, type Response, Router } from 'express';
 import { parseHostname } from '../address/address.ts';
 import { LarderError } from '../errors.ts';
@@ -10,12 +11,18 @@ export type OpenRepository = (client: Client, url: URL) => MirroredRepository;
 
 type Params = { hostname: string; path: string[] };
 
+/** How many answers git makes at the same time. Other clients wait. */
+const ANSWERS = 32;
+/** How long a client may read nothing. Node.js may take twice as long to notice. */
+const STALLED_MS = 30_000;
+
 /**
  * The part of git's protocol that reads.
  * @see https://git-scm.com/docs/http-protocol
  */
 export function git(open: OpenRepository): Router {
   const router = Router({ mergeParams: true });
+  const limit = bulkhead(ANSWERS, Number.POSITIVE_INFINITY);
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
     const path = req.params.path.map(encodeURIComponent).join('/');
@@ -25,8 +32,15 @@ export function git(open: OpenRepository): Router {
     await repository.update(Array.from(wanted, ([, name = '']) => name));
     res.setHeader('Content-Type', `application/x-git-upload-pack-${body ? 'result' : 'advertisement'}`);
     res.setHeader('Cache-Control', 'no-cache');
-    if (!body && !protocol.includes('version=2')) res.write('001e# service=git-upload-pack\n0000');
-    await pipeline(repository.answer(body, protocol), res);
+    const chunks = async function* () {
+      for await (const chunk of repository.answer(body, protocol)) {
+        // Only now, so that an error can still be answered.
+        if (!res.headersSent && !body && !protocol.includes('version=2')) yield '001e# service=git-upload-pack\n0000';
+        yield chunk;
+      }
+    };
+    await limit.execute(() => pipeline(chunks, res.setTimeout(STALLED_MS), { end: false }));
+    res.end();
   };
 
   router.get<Params>('/*path/info/refs', async (req, res) => {

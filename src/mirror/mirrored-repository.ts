@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import type { IPolicy } from 'cockatiel';
 import { matches } from '../address/address.ts';
+import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { LarderError } from '../errors.ts';
 import { readMirror, updateMirror } from '../upstream/git.ts';
 import type { Download, Parts } from './mirrored.ts';
@@ -17,6 +19,7 @@ export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
   readonly address: string;
   private readonly url: URL;
+  private readonly limit: IPolicy;
   private readonly directory: string;
 
   /** @throws INVALID_ADDRESS; NOT_ALLOWED unless the configuration lets clients have it */
@@ -28,13 +31,14 @@ export class MirroredRepository {
     this.address = `${host}/${path}`;
     if (!PATH.test(pathname) || path.length > 200)
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
-    const { hosts, directory } = parts.repositories;
+    const { hosts, fetches, directory } = parts.repositories;
     const options = Object.hasOwn(hosts, host) ? hosts[host] : undefined;
     const refuse = (hint: string) => new LarderError('NOT_ALLOWED', `${this.address} is not mirrored here`, { hint });
     if (!options) throw refuse(`an operator can add ${host} to git`);
     const { sshKey, username = 'git', serve } = options;
     if (!serve.some((pattern) => matches(pattern, path))) throw refuse(`an operator can add it to git.${host}.serve`);
     this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
+    this.limit = fetches[host] as IPolicy;
     this.directory = join(directory, host, `${encodeURIComponent(path)}.git`);
   }
 
@@ -46,55 +50,59 @@ export class MirroredRepository {
    */
   async update(names: readonly string[] = []): Promise<void> {
     const isComplete = await this.has(names);
-    const { client, freshness, isSealed, packing, repositories } = this.parts;
+    const { client, freshness, isSealed, logger, packing, repositories } = this.parts;
     if (isSealed()) {
       if (isComplete) return;
       throw new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`);
     }
-    const load = async () => {
+    const fetch = () => {
       const signal = AbortSignal.timeout(LONGEST_FETCH_MS);
       const admit = (url: URL) => client.admit({ privateNetwork: true }, url); // operators have named the host
-      await updateMirror(this.url, this.directory, packing.scratch, { ...packing, admit, signal });
-      return true;
+      return updateMirror(this.url, this.directory, { ...packing, admit, signal });
     };
-    await repositories.refreshed.read(`repository ${this.address}`, freshness.versions, load, {
+    // An error is cached, too, so that a host in trouble is not asked for each request.
+    const load = () =>
+      this.limit.execute(fetch).catch((error: Error) => {
+        logger.warn('a repository could not be fetched', { repository: this.address, error });
+        return error;
+      });
+    // The CLIs clone without naming the tag that they want, so any mirror may lack it.
+    const freshMs = isComplete ? Math.min(freshness.versions, INCOMPLETE_MS) : 0;
+    const { value: error } = await repositories.refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
-      findStored: async () => isComplete,
+      findStored: async () => null,
     });
+    if (error && !isComplete && !(await this.has(names))) throw error; // another replica may have been faster
   }
 
   /** Returns the answer to a client. @param body of its request; undefined when it only asks what there is */
   answer(body: Buffer | undefined, protocol: string) {
     const options = ['uploadpack.allowFilter=true', 'uploadpack.allowAnySHA1InWant=true'].flatMap((one) => ['-c', one]);
     const args = [...options, 'upload-pack', '--stateless-rpc', ...(body ? [] : ['--advertise-refs']), '.'];
-    const { stdout, stderr } = readMirror(this.directory, args, body, protocol);
-    stderr.once('data', (reason) => {
-      this.parts.logger.warn('git cannot answer a client', { repository: this.address, reason: `${reason}` });
-    });
-    return stdout;
+    return readMirror(this.directory, args, body, protocol);
   }
 
   /** Returns the files of a branch, tag or commit as a tar archive. */
   async find(ref = 'HEAD'): Promise<Download> {
+    // A clone lacks commits that are in no branch or tag.
+    const lost = ['rev-list', '--max-count=1', ref, '--not', '--all', '--'];
+    const isStored = async () => (await this.has([ref])) && !(await text(readMirror(this.directory, lost)));
     const store = async () => {
       await this.update([ref]);
-      if (!(await this.has([ref]))) throw new LarderError('NOT_FOUND', `${this.address} has no ${ref}`);
+      if (!(await isStored())) throw new LarderError('NOT_FOUND', `${this.address} has no ${ref}`);
     };
     const open = async () => {
       await store();
-      const { stdout } = readMirror(this.directory, ['archive', '--format=tar', ref]);
-      const read = async function* () {
-        yield* stdout;
-      };
-      return { size: undefined, read, close: async () => void stdout.destroy() };
+      const read = () => readMirror(this.directory, ['archive', '--format=tar', ref]);
+      return { size: undefined, read, close: async () => {} };
     };
-    return { size: (await this.has([ref])) ? 0 : undefined, sha256: undefined, open, store };
+    return { size: (await isStored()) ? 0 : undefined, sha256: undefined, open, store };
   }
 
   private async has(names: readonly string[]): Promise<boolean> {
     if (!existsSync(this.directory)) return false;
     if (names.length === 0) return true;
-    const { stdout } = readMirror(this.directory, ['cat-file', '--batch-check='], names.join('\n'));
-    return !/ (?:missing|ambiguous)$/m.test(await text(stdout));
+    const found = readMirror(this.directory, ['cat-file', '--batch-check='], names.join('\n'));
+    return !/ (?:missing|ambiguous)$/m.test(await text(found));
   }
 }

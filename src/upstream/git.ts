@@ -1,11 +1,14 @@
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync, mkdirSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { setPriority } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { type Config, readToken } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
-import { DiskFiles, storageError } from '../storage/files.ts';
+import { DiskFiles, removeAbandoned, storageError, storing } from '../storage/files.ts';
 import { parseLocation } from './module-source.ts';
 
 type Credentials = Omit<Config['git'][string], 'serve'>;
@@ -60,43 +63,57 @@ export async function checkOut(url: URL, ref: string | undefined, directory: str
 const LOCKED_MS = 10 * 60_000;
 
 /**
- * Brings a bare mirror up to date with the branches and tags of a repository, or creates it.
- * @param scratch a directory in the same file system
- * @throws as `checkOut`
+ * Brings a bare mirror up to date with the branches and tags of a repository, or creates it. Deleted tags stay, as stored
+ * versions do. So do the branches of a repository that seems empty.
+ * @throws STORAGE, or as `checkOut`
  */
-export async function updateMirror(url: URL, directory: string, scratch: string, options: GitOptions): Promise<void> {
+export async function updateMirror(url: URL, directory: string, options: GitOptions): Promise<void> {
   const isNew = !existsSync(directory);
-  const place = isNew ? mkdtempSync(join(scratch, 'repository-')) : directory;
+  const scratch = join(dirname(directory), 'partial'); // mirrors may have a file system of their own
+  const place = isNew ? join(scratch, randomUUID()) : directory;
   try {
+    void removeAbandoned(scratch);
+    await mkdir(place, { recursive: true });
     const files = new DiskFiles(place, scratch);
     for await (const { path, modifiedAt } of files.walk('.'))
       if (path.endsWith('.lock') && Date.now() - modifiedAt > LOCKED_MS) await files.remove(path);
-    const git = await connect(url, undefined, place, options);
-    if (isNew) await git('init', '--quiet', '--bare', '--template=');
-    const [, head] = /^ref: (\S+)\tHEAD$/m.exec(await git('ls-remote', '--symref', url.href, 'HEAD')) ?? [];
-    const refs = ['heads', 'tags'].map((kind) => `+refs/${kind}/*:refs/${kind}/*`);
-    await git('fetch', '--quiet', '--prune', '--no-tags', url.href, ...refs);
+    const git = (await connect(url, undefined, place, options)).bind(null, '--bare');
+    if (isNew) await git('init', '--quiet', '--template=');
+    const listed = await git('ls-remote', '--symref', url.href, 'HEAD');
+    const [, head] = /^ref: (\S+)\tHEAD$/m.exec(listed) ?? [];
+    const prune = listed ? '--prune' : '--no-prune';
+    await git('fetch', '--quiet', '--force', '--tags', prune, url.href, 'refs/heads/*:refs/heads/*');
     if (head) await git('symbolic-ref', 'HEAD', head);
-    if (isNew) await mkdir(dirname(directory), { recursive: true });
     if (isNew) await rename(place, directory);
   } catch (error) {
     const other = otherName(url, error);
-    if (other) await updateMirror(other, directory, scratch, options);
+    if (other) await updateMirror(other, directory, options);
     else throw error instanceof LarderError ? error : storageError(error);
   } finally {
-    if (isNew) await rm(place, { recursive: true, force: true });
+    if (isNew) await rm(place, { recursive: true, force: true }).catch(() => {});
   }
 }
 
-/** Runs git in a mirror to read it. @param protocol what the client says about its version */
-export function readMirror(directory: string, args: string[], input: string | Buffer = '', protocol = '') {
+/**
+ * Runs git in a mirror and yields what it writes. Git ends when the caller stops reading.
+ * @param protocol what the client says about its version
+ * @throws STORAGE when git fails
+ */
+export async function* readMirror(directory: string, args: string[], input: string | Buffer = '', protocol = '') {
   const env = { ...environment(), GIT_PROTOCOL: protocol };
-  const child = spawn('git', [...SETTINGS, ...args], { cwd: directory, env });
-  child.stdout.on('error', () => {}); // whoever reads it later gets the error, too
-  child.once('error', (error) => child.stdout.destroy(storageError(error)));
-  if (child.pid) setPriority(child.pid, 19); // other requests come first
+  // Without --bare, git takes a repository around a damaged mirror for it.
+  const child = spawn('git', [...SETTINGS, '--bare', ...args], { cwd: directory, env });
+  await storing(() => once(child, 'spawn'));
+  const ended = Promise.all([once(child, 'close'), text(child.stderr)]);
+  if (child.pid) setPriority(child.pid, 10); // other requests come first
   child.stdin.on('error', () => {}).end(input);
-  return child;
+  yield* child.stdout;
+  const [[status], reason] = await ended;
+  if (status === 0) return;
+  throw new LarderError('STORAGE', `git cannot read the mirror of ${decodeURIComponent(basename(directory))}`, {
+    hint: 'see the log; an operator can remove a damaged mirror',
+    cause: new Error(reason.slice(0, 300)),
+  });
 }
 
 /** Some hosts redirect to the name with `.git`. Git follows no redirects here, because `admit` would not see them. */
