@@ -217,7 +217,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const operators = admin({ files, seal, pins, jobs, mirror, sealedMirror, getStatus });
   app.use('/admin', access.identify, access.requireAdmin, operators);
   app.use('/admin/files', adminFiles(mirror));
-  app.use('/v2', access.identify, ociRegistry(openProvider, files));
+  const forwardsTokens = Object.values(config.upstreams.hosts).some((host) => host?.credentials?.forward);
+  app.use('/v2', access.identify, ociRegistry(openProvider, files, forwardsTokens));
   app.use(registryAtRoot(upstreams, config.upstreams.default), access.identify, doors);
   app.use(application(config, access));
   app.use((req, _res) => {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Router } from 'express';
+import { LRUCache } from 'lru-cache';
 import { archiveName, type Provider } from '../address/address.ts';
 import { parseVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
@@ -21,15 +22,19 @@ type Entry = readonly [path: string, text: string];
  * Providers as OCI artifacts, to read only, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
  * registry's archives. Clients ask for everything else by digest, and perhaps another replica, so what a digest stands for is
  * kept in the store.
+ * @param forwardsTokens whether some registry decides about tokens that the mirror does not know
  * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
  */
-export function ociRegistry(open: OpenProvider, files: Files): Router {
+export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: boolean): Router {
   const router = Router();
+  /** What could not be written, so that clients get stored archives while the disk is full. */
+  const unwritten = new LRUCache<string, string>({ max: 10_000 });
   const fileOf = (provider: MirroredProvider, path: string) => `oci/${provider.address}/${path.replace(':', '-')}`;
 
   /** @throws NOT_FOUND */
   const find = async (provider: MirroredProvider, path: string): Promise<string> => {
-    const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (await files.readText(fileOf(provider, path)));
+    const file = fileOf(provider, path);
+    const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (unwritten.get(file) ?? (await files.readText(file)));
     if (text) return text;
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
   };
@@ -38,15 +43,19 @@ export function ociRegistry(open: OpenProvider, files: Files): Router {
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
     const write = ([path, text]: Entry) => files.writeText(fileOf(provider, path), text);
-    if ((await files.size(fileOf(provider, index[0]))) === undefined) {
+    if ((await files.size(fileOf(provider, index[0]))) !== undefined) return index[1];
+    try {
       await Promise.all(others.map(write));
       await write(index); // last, because it says that the others are there
+    } catch {
+      for (const [path, text] of [index, ...others]) unwritten.set(fileOf(provider, path), text);
     }
     return index[1];
   };
 
   router.get('/', (_req, res) => {
-    if (clientOf(res).addresses.length > 0) return void res.json({});
+    const { addresses, token } = clientOf(res);
+    if (addresses.length > 0 || (token && forwardsTokens)) return void res.json({});
     throw new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint: 'send it as the password' });
   });
 
@@ -73,7 +82,10 @@ export function ociRegistry(open: OpenProvider, files: Files): Router {
     res.set('Docker-Content-Digest', digest);
     if (digest === EMPTY.digest) return void res.send(Buffer.from('{}'));
     const { version, platform } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });
-    await sendArtifact(req, res, await provider.findArchive(version, platform));
+    const archive = await provider.findArchive(version, platform);
+    if (archive.sha256 && digest !== `sha256:${archive.sha256}`)
+      throw new LarderError('NOT_FOUND', `${provider.address} ${version} was published again with other bytes`);
+    await sendArtifact(req, res, archive);
   });
 
   return router;

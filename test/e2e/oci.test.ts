@@ -142,3 +142,51 @@ testWithTofu('OpenTofu installs with a login: cold, and sealed without the regis
   await larder.restart();
   expect(await tofuInit(larder, provider)).toEqual(cold);
 });
+
+test('a digest never stands for other bytes', async () => {
+  const larder = await startLarder({ registry, config });
+  const first = registry.provider('hashicorp/again');
+  await ask(larder, `${repository(first)}/manifests/1.0.0`);
+  await larder.admin('POST', '/purge', { patterns: [`${first}`] });
+  const second = registry.provider('hashicorp/again', { content: 'other' });
+  await larder.restart();
+  expect((await install(second, '1.0.0', 'linux_amd64', [larder])).body).toEqual(second.archive().bytes);
+  const old = await larder.get(`${repository(first)}/blobs/sha256:${first.archive().sha256}`, { headers: login });
+  expect(old.status).toBe(404);
+});
+
+test('the size of a stored archive replaces a wrong one', async () => {
+  const larder = await startLarder({ registry, config });
+  const provider = registry.provider('hashicorp/sized');
+  const end = registry.on(/sized.*\.zip/, (_req, res) => res.setHeader('content-length', 7).end('blocked'));
+  await ask(larder, `${repository(provider)}/manifests/1.0.0`);
+  end();
+  await ask(larder, `${repository(provider)}/blobs/sha256:${provider.archive().sha256}`);
+  await larder.stored(1);
+  await install(provider, '1.0.0', 'linux_amd64', [larder]);
+});
+
+test('a platform that is refused does not break the others, and the log names it', async () => {
+  const provider = registry.provider('hashicorp/partial');
+  registry.on(/partial.*windows_amd64\.zip/, status(403));
+  await install(provider, '1.0.0', 'linux_amd64', [larder]);
+  await expect.poll(() => larder.output()).toMatch(/partial 1\.0\.0 windows_amd64/);
+});
+
+testWithTofu('OpenTofu logs in with a token that is forwarded to the registry', async () => {
+  const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
+  const larder = await startLarder({ registry, config: { ...config, upstreams } });
+  const provider = registry.provider('registry.example.test/acme/own');
+  registry.on('registry.example.test/v1', (req, res, next) =>
+    req.headers.authorization === 'Bearer personal' ? next() : res.writeHead(401).end(),
+  );
+  expect(await tofuInit(larder, provider, 'personal')).toMatchObject({ exitCode: 0 });
+  expect((await tofuInit(larder, provider, 'wrong')).output).toContain('registry.example.test refuses');
+  expect((await tofuInit(larder, registry.provider('acme/closed'), 'personal')).output).toContain('needs a token');
+});
+
+test('clients are served while manifests cannot be written', async () => {
+  const larder = await startLarder({ registry, config });
+  writeFileSync(join(larder.data, 'oci'), '');
+  await install(registry.provider('hashicorp/full'), '1.0.0', 'linux_amd64', [larder]);
+});
