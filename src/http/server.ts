@@ -1,5 +1,6 @@
 import { createServer as createHttpServer, type RequestListener } from 'node:http';
 import { createServer as createHttpsServer, Server as HttpsServer } from 'node:https';
+import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Config } from '../config.ts';
 import type { Logger } from '../logger.ts';
@@ -12,6 +13,8 @@ const KEEP_ALIVE_MS = 120_000;
 const UPLOAD_MS = 3_600_000;
 /** How long clients may take to finish their downloads after SIGTERM. */
 const DRAIN_MS = 300_000;
+/** How many requests of one connection may wait for an earlier one. Node.js would read them without end. */
+const MAX_PIPELINED = 100;
 
 /**
  * Creates the server, with TLS as configured. Returns it with a function that finishes requests under way and closes it.
@@ -27,9 +30,19 @@ export async function createServer(
 ) {
   let underWay = 0;
   const onClose = () => void underWay--;
+  const waiting = new WeakMap<Socket, Set<unknown>>();
+  const postpone: RequestListener = (req, res) => {
+    const queue = waiting.get(req.socket) ?? new Set();
+    if (queue.size === MAX_PIPELINED) return void req.socket.destroy();
+    waiting.set(req.socket, queue.add(res));
+    res.once('socket', () => {
+      queue.delete(res);
+      process.nextTick(listener, req, res);
+    });
+  };
   const listener: RequestListener = (req, res) => {
     // One at a time: Node.js forgets answers that wait for another one when their client leaves, with all they hold.
-    if (!res.socket) return void res.once('socket', () => process.nextTick(listener, req, res));
+    if (!res.socket) return postpone(req, res);
     if (res.socket.destroyed) return;
     underWay += 1;
     res.on('close', onClose);
