@@ -58,7 +58,9 @@ async function exportProvider(server: Server, root: string, entry: InventoryEntr
     .map(([platform, { hashes }]) => [platform, { url: archiveName({ provider, version, platform }), hashes }] as const)
     .filter(([, { url }]) => names.includes(url));
   await writeJson(join(directory, `${version}.json`), { archives: Object.fromEntries(exported) });
-  const versions = [`${version}.json`, ...names].map((name) => name.replace(/\.json$/, '')).filter(isVersion);
+  const versions = [`${version}.json`, ...names]
+    .map((name) => /^(.*)(?<!\.release)\.json$/.exec(name)?.[1] ?? '')
+    .filter(isVersion);
   await writeJson(join(directory, 'index.json'), { versions: Object.fromEntries(versions.map((name) => [name, {}])) });
   return state;
 }
