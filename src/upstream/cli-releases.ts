@@ -1,15 +1,9 @@
 import * as z from 'zod';
 import { archiveName, type Platform, type Provider, parseArchiveName } from '../address/address.ts';
-import { canonicalVersion } from '../address/version.ts';
+import { canonicalVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { UpstreamClient } from './client.ts';
-import {
-  digestsIn,
-  type ProviderRegistry,
-  type Release,
-  unlessUnreachable,
-  verifyRelease,
-} from './provider-registry.ts';
+import { digestsIn, ignoreNotFound, type ProviderRegistry, type Release, verifyRelease } from './provider-registry.ts';
 import type { Upstream } from './upstream.ts';
 import { type ListedVersion, listOf } from './version-list.ts';
 
@@ -42,8 +36,8 @@ export function cliReleases(
     locate(`${files}${published}/${archiveName({ provider, version, platform })}`);
   return {
     async versions(provider) {
-      const { json } = await client.getJson(upstream, locate(list));
-      const entries = listOf(entry).parse(Object.values(json['versions'] ?? {}));
+      const answer = await client.getJson(upstream, locate(list)).catch(ignoreNotFound); // the CLI does exist
+      const entries = listOf(entry).parse(Object.values(answer?.json['versions'] ?? {}));
       const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
         const version = canonicalVersion(published);
         const names = [...files, ...builds.map(({ filename }) => filename)];
@@ -62,15 +56,16 @@ export function cliReleases(
       const readSignature = async (suffix: string) => {
         signatures[suffix] = (await read(suffix)).toString('base64');
       };
-      await Promise.all([...openpgp, ...cosign].map((suffix) => readSignature(suffix).catch(unlessUnreachable)));
+      await Promise.all([...openpgp, ...cosign].map((suffix) => readSignature(suffix).catch(ignoreNotFound)));
       const signature = openpgp.map((suffix) => signatures[suffix]).find(Boolean);
       const packages: Release['packages'] = {};
       for (const [filename, sha256] of digestsIn(shasums)) {
         const archive = parseArchiveName(provider, filename);
-        if (archive) packages[archive.platform] = { filename, sha256 };
+        if (archive?.version === version) packages[archive.platform] = { filename, sha256 };
       }
       const release = { packages, shasums, signature, signatures, protocols: [], signingKeys: { gpg_public_keys: [] } };
       await verifyRelease(upstream, `${cli} ${version}`, release);
+      checkNames(provider, version, release);
       return release;
     },
 
@@ -82,6 +77,14 @@ export function cliReleases(
       return client.getSize(upstream, urlOf(provider, listed, platform));
     },
   };
+}
+
+/** Checks that a release is of this version, because its publisher signs all with the same key. @throws INTEGRITY */
+export function checkNames(provider: Provider, version: Version, { packages }: Release): void {
+  const platforms = Object.keys(packages);
+  const isRight = (platform: Platform) => packages[platform]?.filename === archiveName({ provider, version, platform });
+  if (platforms.length > 0 && platforms.every(isRight)) return;
+  throw new LarderError('INTEGRITY', `SHA256SUMS of ${provider} ${version} does not list the archives of this version`);
 }
 
 /** OpenTofu has `id` and `files`, HashiCorp the others. */

@@ -157,9 +157,7 @@ export class ProviderRegistry {
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {
     if (!location) return undefined;
-    return this.client.getFile(this.upstream, resolveUrl(location, url)).catch((error): undefined => {
-      if (!hasCode(error, 'NOT_FOUND')) throw error;
-    });
+    return this.client.getFile(this.upstream, resolveUrl(location, url)).catch(ignoreNotFound);
   }
 
   private invalid(what: string): LarderError {
@@ -210,8 +208,12 @@ export function digestsIn(shasums: string): Map<string, string> {
   return new Map(Array.from(lines, ([, sha256 = '', name = '']) => [name, sha256.toLowerCase()]));
 }
 
+export function ignoreNotFound(error: unknown): undefined {
+  if (!hasCode(error, 'NOT_FOUND')) throw error;
+}
+
 /** Leaves out what is not there, such as a platform's package, but not for a moment of trouble. */
-export function unlessUnreachable(error: unknown): undefined {
+function unlessUnreachable(error: unknown): undefined {
   if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
 }
 

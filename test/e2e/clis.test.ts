@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
-import { startRegistry, wrongBit } from '../support/registry.ts';
+import { startRegistry, status, wrongBit } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
@@ -83,6 +83,27 @@ test('a wrong bit is refused, in a binary and in SHA256SUMS', async () => {
   await larder.stored(0);
 });
 
+test('the signed files of one version do not pass for another, from a publisher or in an import', async () => {
+  const larder = await startLarder({ registry, config });
+  registry.on('/1.11.4/', (req, _res, next) => {
+    req.url = req.url?.replaceAll('1.11.4', '1.9.0');
+    next();
+  });
+  expect((await larder.get(`${TERRAFORM}linux_amd64.zip`)).status).toBe(502);
+  const directory = '/files/providers/releases.hashicorp.com/hashicorp/terraform';
+  const old = await larder.admin('GET', `${directory}/1.9.0.release.json`);
+  await expect(larder.admin('PUT', `${directory}/1.11.4.release.json`, old)).rejects.toThrow('INTEGRITY');
+});
+
+test.for([403, 404])('a signature is not lost when its host answers %i once', async (code) => {
+  const larder = await startLarder({ registry, config: { ...config, freshness: { packages: '0s' } } });
+  const ask = async () => (await larder.get(`${TOFU}SHA256SUMS.pem`)).status;
+  registry.on('.pem', status(code), 1);
+  expect([await ask(), await ask()]).toEqual([code === 404 ? 404 : 502, 200]);
+  registry.on('.pem', status(code), 1);
+  expect(await ask()).toBe(200);
+});
+
 test('another mirror can stand for a publisher', async () => {
   const { url } = await startLarder({ registry, config });
   const clis = { 'get.opentofu.org': { ...trust, url, privateNetwork: true } };
@@ -91,10 +112,19 @@ test('another mirror can stand for a publisher', async () => {
   expect(files.get('tofu_1.12.6_linux_amd64.zip')?.equals(body)).toBe(true);
 });
 
+test('looking for gaps asks no publisher', async () => {
+  const larder = await startLarder({ registry, config: { ...config, freshness: { versions: '0s' } } });
+  await larder.get(`${TOFU}linux_amd64.zip`);
+  await larder.stored(1);
+  const before = registry.count('api.json');
+  await larder.admin('POST', '/gaps', { clis: ['tofu ~> 1.12'], platforms: ['linux_amd64'] });
+  expect(registry.count('api.json')).toBe(before);
+});
+
 test('operators fetch, carry and remove a CLI like a provider', async () => {
   const closed = { ...config, access: { anonymous: 'none' } };
   const larder = await startLarder({ registry, config: closed });
-  const clis = ['terraform ~> 1.10.0', 'tofu 1.12.6'];
+  const clis = ['terraform 1.10.0-rc1', 'tofu ~> 1.12.0'];
   const findGaps = async () => (await larder.admin('POST', '/gaps', { clis, platforms: ['linux_arm64'] })).missing;
   const warm = ['warm', ...clis.flatMap((cli) => ['--cli', cli]), '--platform', 'linux_arm64'];
   expect(await findGaps()).toHaveLength(2);
@@ -102,15 +132,19 @@ test('operators fetch, carry and remove a CLI like a provider', async () => {
   expect(await findGaps()).toEqual([]);
   const directory = temporaryDirectory();
   expect(await larder.command(['export', directory])).toEqual({ exitCode: 0, output: '2 stored\n' });
-  const purged = ['releases.hashicorp.com/hashicorp/terraform 1.10.0'];
+  const index = readFileSync(join(directory, 'releases.hashicorp.com/hashicorp/terraform/index.json'), 'utf8');
+  expect(index).toBe('{"versions":{"1.10.0-rc1":{}}}');
+  const purged = ['releases.hashicorp.com/hashicorp/terraform 1.10.0-rc1'];
   expect(await larder.admin('POST', '/purge', { patterns: purged })).toEqual({ purged });
   await larder.admin('PUT', '/seal', { sealed: true });
   expect(await findGaps()).toHaveLength(1);
   expect(await larder.command(['import', directory])).toMatchObject({ exitCode: 0 });
 
-  const path = '/terraform/1.10.0/terraform_1.10.0_linux_arm64.zip';
+  const path = '/terraform/1.10.0-rc1/terraform_1.10.0-rc1_linux_arm64.zip';
   const authorization = `Basic ${Buffer.from(`me:${LARDER_ADMIN_TOKEN}`).toString('base64')}`;
   expect((await larder.get(path)).status).toBe(401);
   expect((await larder.get('/tofu/key.asc')).body).toEqual(readFileSync(trust.key));
-  expect((await larder.get(path, { headers: { authorization } })).status).toBe(200);
+  const { status, headers } = await larder.get(path, { headers: { authorization } });
+  expect(status).toBe(200);
+  expect(headers['cache-control']).not.toContain('public'); // or a proxy may give it to clients without a token
 });
