@@ -1,10 +1,11 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
+import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
 const registry = await startRegistry();
@@ -155,4 +156,53 @@ test('HEAD, Range and conditional requests work and fetch nothing', async () => 
   expect(part.body.equals(bytes.subarray(100, 200))).toBe(true);
   expect((await larder.get(path, unchanged)).status).toBe(304);
   expect(registry.requests).toHaveLength(requests);
+});
+
+const packed =
+  (body: Buffer): Handler =>
+  (_req, res) =>
+    res.setHeader('content-encoding', 'gzip').end(body);
+
+test('however a download ends, the next one gets its turn', { timeout: 60_000 }, async () => {
+  const narrow = await startLarder({ registry, config: { limits: { downloads: 1 } } });
+  const long = Buffer.alloc(2_000_000);
+  const endings: Record<string, Handler> = {
+    redirect: (req, res) => res.writeHead(302, { location: req.url }).end('moved'),
+    error: (_req, res) => res.writeHead(500).end(long),
+    reset: (req) => req.socket.destroy(),
+    cut: cutAfter(5_000),
+    empty: status(200),
+    nothing: status(204),
+    unpacked: packed(long),
+    padded: packed(Buffer.concat([gzipSync('short'), long])),
+  };
+  for (const [ending, handler] of Object.entries(endings)) {
+    const { name, bytes, path } = publish(ending, 10_000);
+    const location = registry.serve(`https://files.example.test/${name}`, bytes);
+    registry.module(`acme/${ending}/aws`, { '1.0.0': location });
+    for (const each of [path, `/registry/registry.terraform.io/v1/modules/acme/${ending}/aws/1.0.0/package.tar.gz`]) {
+      registry.on(name, handler, 1);
+      await narrow.get(each).catch(() => {});
+    }
+  }
+  for (const { path, bytes } of [publish('divided', 70_000_000), publish('next')])
+    expect((await narrow.get(path)).body.equals(bytes)).toBe(true);
+});
+
+test('the audit log has a line for each download of a small file', async () => {
+  const audit = join(temporaryDirectory(), 'audit.log');
+  const audited = await startLarder({ registry, config: { log: { audit } } });
+  const { path } = publish('audited', 100);
+  await audited.get(path);
+  await audited.stored(1);
+  for (let count = 1; count < 5; count += 1) await audited.get(path);
+  await expect.poll(() => readFileSync(audit, 'utf8').match(/downloaded/g)).toHaveLength(5);
+});
+
+test('a file that has just been served is gone as soon as it is purged', async () => {
+  const { path } = publish('purged', 100);
+  const ask = async () => (await larder.get(path)).headers['cache-status'];
+  await expect.poll(ask).toBe('larder; hit');
+  await larder.admin('POST', '/purge', { patterns: ['registry.terraform.io/acme/purged'] });
+  expect(await ask()).toBe('larder; fwd=miss');
 });
