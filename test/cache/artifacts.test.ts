@@ -1,12 +1,11 @@
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { expect } from 'vitest';
-import { Larder, startLarder } from '../support/larder.ts';
+import { startLarder } from '../support/larder.ts';
 import { over, type PublishedProvider, startRegistry, status } from '../support/registry.ts';
-import { atEnd, freePort, testWith } from '../support/resources.ts';
+import { testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
 
@@ -78,43 +77,13 @@ test('what has just been downloaded is stored whole before the mirror stops', as
   expect(readFileSync(`${stored}.h1`, 'utf8')).toMatch(/^h1:/);
 });
 
-test('a full disk harms nothing and needs only space, and one that cannot be written is still read', async ({
-  skip,
-}) => {
-  const cramped = new Larder(await freePort(), { registry });
-  const mount = (options: string) => execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', cramped.data]);
-  mkdirSync(cramped.data);
-  try {
-    mount('size=4m');
-  } catch {
-    skip('this user may not mount a small disk');
-  }
-  atEnd(() => execFileSync('umount', ['--lazy', cramped.data]));
-  await cramped.start();
-  const small = registry.provider('hashicorp/small');
-  const large = registry.provider('hashicorp/large', { size: 8_000_000 });
-  expect((await cramped.get(pathOf(small))).status).toBe(200);
-  await expect(cramped.get(pathOf(large))).rejects.toThrow();
-  await expect.poll(() => readdirSync(join(cramped.data, 'partial'))).toEqual([]);
-
-  const fill = () => writeFileSync(join(cramped.data, 'ballast'), Buffer.alloc(4_194_304));
-  expect(fill).toThrow('ENOSPC');
-  const unknown = registry.provider('hashicorp/unknown');
-  expect((await cramped.get(`/providers/${unknown}/index.json`)).status).toBe(200);
-  expect((await cramped.get(`/providers/${unknown}/1.0.0.json`)).status).toBe(200);
-  expect((await cramped.get(pathOf(unknown))).status).toBe(500);
-  expect((await cramped.get(pathOf(small))).body).toEqual(small.archive().bytes);
-
-  mount('remount,size=64m');
-  for (const provider of [unknown, large])
-    expect((await cramped.get(pathOf(provider))).body.equals(provider.archive().bytes)).toBe(true);
-
-  await cramped.stored(3);
-  mount('remount,ro');
-  const late = registry.provider('hashicorp/late');
-  expect((await cramped.get(`/providers/${late}/1.0.0.json`)).status).toBe(200);
-  expect((await cramped.get(pathOf(late))).status).toBe(500);
-  expect((await cramped.get(pathOf(large))).body.equals(large.archive().bytes)).toBe(true);
+test('a client that sends requests without end and waits for no answer is disconnected', async () => {
+  registry.on('/hashicorp/silent/', () => {});
+  const socket = connect({ host: 'localhost', port: Number(larder.host.split(':')[1]), rejectUnauthorized: false });
+  const path = '/providers/registry.terraform.io/hashicorp/silent/index.json';
+  socket.on('error', () => {}).write(`GET ${path} HTTP/1.1\r\nHost: ${larder.host}\r\n\r\n`.repeat(500));
+  await new Promise((resolve) => socket.resume().once('close', resolve));
+  expect(socket.bytesRead).toBe(0);
 });
 
 function pathOf(provider: PublishedProvider): string {

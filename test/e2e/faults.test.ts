@@ -1,37 +1,39 @@
-import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import { expect, inject } from 'vitest';
-import { type Larder, startLarder } from '../support/larder.ts';
+import { expect, inject, vi } from 'vitest';
+import { GitRepositories } from '../support/git-host.ts';
+import { Larder, startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, type Match, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
+import { atEnd, freePort, testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('gpg');
+const test = testWith('gpg', 'git');
 
 /**
  * What clients get while a registry has a fault. `ok` is the right answer, `old` the same with the warning that it may be
  * outdated, `none` a version without archives, and a number is the status of an error that names the registry.
  */
 const PROMISES = `
-                    provider mirror          provider registry                  module registry
-                    index  version  archive  versions  download  sums  archive  versions  download  package
+                    provider mirror          provider registry                  module registry              OCI
+                    index  version  archive  versions  download  sums  archive  versions  download  package  tags  index
 nothing is known
-  any fault         502    502      502      502       502       502   502      502       502       502
-  404               404    none     404      404       404       404   404      404       404       404
-  429               503    503      503      503       503       503   503      503       503       503
-  wrong files       ok     502      502      ok        502       502   502      ok        ok        502
-  short files       ok     502      502      ok        502       502   502      ok        ok        502
+  any fault         502    502      502      502       502       502   502      502       502       502      502   502
+  404               404    none     404      404       404       404   404      404       404       404      404   404
+  429               503    503      503      503       503       503   503      503       503       503      503   503
+  wrong files       ok     502      502      ok        502       502   502      ok        ok        502      ok    502
+  short files       ok     502      502      ok        502       502   502      ok        ok        502      ok    502
 old answers are known
-  any fault         old    old      502      old       old       ok    502      old       ok        ok
-  404               404    old      404      404       old       ok    404      404       ok        ok
-  wrong files       ok     old      502      ok        old       ok    502      ok        ok        502
-  short files       ok     old      502      ok        old       ok    502      ok        ok        502
+  any fault         old    old      502      old       old       ok    502      old       ok        ok       old   ok
+  404               404    old      404      404       old       ok    404      404       ok        ok       404   ok
+  wrong files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
+  short files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
 only files are stored
-  any fault         old    old      ok       old       old       ok    ok       old       ok        ok
-  wrong files       ok     old      ok       ok        old       ok    ok       ok        ok        ok
-  short files       ok     old      ok       ok        old       ok    ok       ok        ok        ok
+  any fault         old    old      ok       old       old       ok    ok       old       ok        ok       old   ok
+  wrong files       ok     old      ok       ok        old       ok    ok       ok        ok        ok       ok    ok
+  short files       ok     old      ok       ok        old       ok    ok       ok        ok        ok       ok    ok
 `;
 
 const FAULTS: Record<string, Handler> = {
@@ -86,6 +88,8 @@ interface Door {
   readonly path: string;
   /** Is in the right answer. */
   readonly content: string | Buffer;
+  /** What errors name, unless it is the host in the path. */
+  readonly culprit?: string;
 }
 
 /** Publishes a provider and a module. Returns what clients ask for, in the order of the table. */
@@ -108,22 +112,33 @@ function publish(host: string, namespace: string): Door[] {
     { path: `${module}/versions`, content: '"version":"1.0.0"' },
     { path: `${module}/1.0.0/download`, content: '/package.tar.gz' },
     { path: `${module}/1.0.0/package.tar.gz`, content: text },
+    { path: `/v2${mirror}/tags/list`, content: '["1.0.0"]' },
+    { path: `/v2${mirror}/manifests/1.0.0`, content: '"architecture":"amd64","os":"linux"' },
   ];
 }
+
+/** Keeps the mirror from repeating its answer of the last second. */
+const UNCACHED = { headers: { 'if-none-match': '"other"' } };
 
 const isFile = ({ path }: Door) => /\.(?:zip|gz)$/.test(path);
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
   const start = performance.now();
-  const { status, headers, body } = await larder.get(door.path);
+  const { status, headers, body } = await larder.get(door.path, UNCACHED);
   const ms = performance.now() - start;
-  if (ms > 10_000 && !isFile(door)) return `after ${ms} ms`; // clients have given up
-  if (status >= 300) return `${body}`.includes(door.path.split('/')[2] ?? '') ? `${status}` : `${body}`;
+  const waitsForDisk = isFile(door) || door.path.includes('/manifests/');
+  if (ms > 10_000 && !waitsForDisk) return `after ${ms} ms`; // clients have given up
+  const culprit = status === 500 ? 'storage failed' : (door.culprit ?? /[^/]+[.:][^/]+/.exec(door.path)?.[0] ?? '');
+  if (status >= 300) return `${body}`.includes(culprit) ? `${status}` : `${body}`;
   if (`${body}` === '{"archives":{}}') return 'none';
   const text = headers['content-type'] === 'application/gzip' ? gunzipSync(body) : body;
   if (!text.includes(door.content) && !headers['x-terraform-get']?.includes(`${door.content}`)) return `wrong: ${body}`;
   return headers.warning && promised !== 'ok' ? 'old' : 'ok';
+}
+
+function askEach(larder: Larder, doors: Door[], promised: string[] = []): Promise<string[]> {
+  return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell])));
 }
 
 test('whatever fault a registry has, clients get what is promised', { timeout: 60_000 }, async () => {
@@ -144,7 +159,7 @@ test('whatever fault a registry has, clients get what is promised', { timeout: 6
     const promises = new Map(lines.map((line) => [line.slice(0, 20).trim(), line.slice(20).split(/ +/)]));
     return faults.map(async (fault, row) => {
       const promised = promises.get(fault) ?? promises.get('any fault') ?? [];
-      const given = await Promise.all((doorsOf[row] ?? []).map((door, cell) => ask(larder, door, promised[cell])));
+      const given = await askEach(larder, doorsOf[row] ?? [], promised);
       return [given, promised].map((words) => `${fault}, ${state}: ${words.join(' ')}`);
     });
   });
@@ -154,6 +169,80 @@ test('whatever fault a registry has, clients get what is promised', { timeout: 6
   for (const repair of repairs) repair();
   const doors = unknown[faults.indexOf('maintenance')] ?? [];
   expect(new Set(await Promise.all(doors.map((door) => ask(larder, door, 'new'))))).toEqual(new Set(['ok']));
+});
+
+/** The same for a CLI, whose publisher is one host. So the faults come in turn, and only those that answer at once. */
+const FURTHER_PROMISES = `
+                    nothing is known     all is stored
+                    sums  archive  git   list  sums  archive  git
+  403               502   502      502   old   ok    ok       ok
+  404               404   404      404   old   ok    ok       ok
+  500               502   502      502   old   ok    ok       ok
+  redirect loop     502   502      502   old   ok    ok       ok
+`;
+
+test('the publisher of a CLI and a git host may have faults, too', async () => {
+  const files = await registry.cli('terraform', ['1.0.0', '2.0.0']);
+  const repositories = new GitRepositories();
+  atEnd(() => repositories.remove());
+  registry.on(' github.com/', repositories.serve);
+  const doorsOf = (version: string): Door[] => [
+    ...[`terraform_${version}_SHA256SUMS`, `terraform_${version}_linux_amd64.zip`].map((name) => {
+      return { path: `/terraform/${version}/${name}`, content: files.get(name) ?? name, culprit: 'hashicorp.com' };
+    }),
+    {
+      path: `/git/github.com/acme/${version}.git/info/refs?service=git-upload-pack`,
+      content: repositories.commit(`acme/${version}.git`, { 'main.tf': version }),
+    },
+  ];
+  const stored = [{ path: '/terraform/index.json', content: '2.0.0' }, ...doorsOf('1.0.0')];
+  const doors = [...doorsOf('2.0.0'), ...stored];
+  const clis = { 'releases.hashicorp.com': { ca, key: join(ca, '../key.asc') } };
+  const freshness = { ...config.freshness, absent: '0s' };
+  const larder = await startLarder({ registry, config: { ...config, freshness, clis, git: { 'github.com': { ca } } } });
+  await askEach(larder, stored);
+  await larder.stored(1);
+  for (const line of FURTHER_PROMISES.split('\n').slice(3, -1)) {
+    const [fault = '', ...promised] = line.trim().split(/ {2,}/);
+    const repair = registry.on('.com/', FAULTS[fault] as Handler);
+    expect.soft(await askEach(larder, doors, promised), fault).toEqual(promised);
+    repair();
+  }
+  expect(new Set(await askEach(larder, doors))).toEqual(new Set(['ok']));
+});
+
+/** What clients get of something new while the disk has a fault, in the order of the first table. */
+const DISK_PROMISES = {
+  full: '       ok ok 500   ok ok ok 500   ok ok 500   ok 500',
+  'read-only': 'ok ok 500   ok ok ok 500   ok ok 500   ok 500',
+};
+
+test.for(Object.entries(DISK_PROMISES))('a %s disk harms nothing', async ([fault, row], { skip }) => {
+  const larder = new Larder(await freePort(), { registry, config: { ...config, limits: { downloads: 1 } } });
+  const mount = (options: string) => execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', larder.data]);
+  mkdirSync(larder.data);
+  try {
+    mount('size=4m');
+  } catch {
+    skip('this user may not mount a small disk');
+  }
+  atEnd(() => execFileSync('umount', ['--lazy', larder.data]));
+  await larder.start();
+  const [stored, unknown] = [publish('503.example.test', 'early'), publish('503.example.test', 'late')];
+  await askEach(larder, stored);
+  await larder.stored(2);
+  const large = registry.provider('acme/large', { size: 8_000_000 });
+  const { name, bytes: content } = large.archive();
+  const path = `/providers/${large}/${name}`;
+  await expect(larder.get(path)).rejects.toThrow();
+  await expect.poll(() => readdirSync(join(larder.data, 'partial'))).toEqual([]);
+
+  if (fault === 'read-only') await vi.waitFor(() => mount('remount,ro'), 10_000); // not while a file is written
+  expect(() => writeFileSync(join(larder.data, 'ballast'), content)).toThrow();
+  expect(await askEach(larder, unknown)).toEqual(row.trim().split(/ +/));
+  expect(new Set(await askEach(larder, stored))).toEqual(new Set(['ok']));
+  mount('remount,rw,size=64m');
+  expect(new Set(await askEach(larder, [...unknown, { path, content }]))).toEqual(new Set(['ok']));
 });
 
 test('what is missing or damaged in the store is fetched again', async () => {
