@@ -64,7 +64,7 @@ export function cliReleases(
         if (archive?.version === version) packages[archive.platform] = { filename, sha256 };
       }
       const release = { packages, shasums, signature, signatures, protocols: [], signingKeys: { gpg_public_keys: [] } };
-      await verifyRelease(upstream, `${cli} ${version}`, release);
+      await verifyRelease(upstream, `${provider} ${version}`, release);
       checkNames(provider, version, release);
       return release;
     },

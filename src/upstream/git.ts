@@ -64,7 +64,7 @@ const LOCKED_MS = 10 * 60_000;
 
 /**
  * Brings a bare mirror up to date with the branches and tags of a repository, or creates it. Deleted tags stay, as stored
- * versions do. So do the branches of a repository that seems empty.
+ * versions do.
  * @throws STORAGE, or as `checkOut`
  */
 export async function updateMirror(url: URL, directory: string, options: GitOptions): Promise<void> {
@@ -81,8 +81,10 @@ export async function updateMirror(url: URL, directory: string, options: GitOpti
     if (isNew) await git('init', '--quiet', '--template=');
     const listed = await git('ls-remote', '--symref', url.href, 'HEAD');
     const [, head] = /^ref: (\S+)\tHEAD$/m.exec(listed) ?? [];
-    const prune = listed ? '--prune' : '--no-prune';
-    await git('fetch', '--quiet', '--force', '--tags', prune, url.href, 'refs/heads/*:refs/heads/*');
+    // Git takes some login pages for an empty repository.
+    if (!listed && !(await git('ls-remote', url.href)))
+      throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty, or is no git repository`);
+    await git('fetch', '--quiet', '--force', '--tags', '--prune', url.href, 'refs/heads/*:refs/heads/*');
     if (head) await git('symbolic-ref', 'HEAD', head);
     if (isNew) await rename(place, directory);
   } catch (error) {

@@ -27,7 +27,7 @@ nothing is known
   short files       ok     502      502      ok        502       502   502      ok        ok        502      ok    502
 old answers are known
   any fault         old    old      502      old       old       ok    502      old       ok        ok       old   ok
-  404               404    old      404      404       old       ok    404      404       ok        ok       404   ok
+  404               404    old      404      404       old       ok    404      404       ok        ok       404   404
   wrong files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
   short files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
 only files are stored
@@ -127,8 +127,7 @@ async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string>
   const start = performance.now();
   const { status, headers, body } = await larder.get(door.path, UNCACHED);
   const ms = performance.now() - start;
-  const waitsForDisk = isFile(door) || door.path.includes('/manifests/');
-  if (ms > 10_000 && !waitsForDisk) return `after ${ms} ms`; // clients have given up
+  if (ms > 10_000 && !isFile(door)) return `after ${ms} ms`; // clients have given up
   const culprit = status === 500 ? 'storage failed' : (door.culprit ?? /[^/]+[.:][^/]+/.exec(door.path)?.[0] ?? '');
   if (status >= 300) return `${body}`.includes(culprit) ? `${status}` : `${body}`;
   if (`${body}` === '{"archives":{}}') return 'none';
@@ -154,17 +153,18 @@ test('whatever fault a registry has, clients get what is promised', { timeout: 6
   const env = { NO_PROXY: `${hostOf('no address')},localhost` };
   const larder = await startLarder({ registry, config: { ...config, data: before.data }, env });
   const [, ...tables] = PROMISES.split(/\n(?=\w)/);
-  const rows = [unknown, known, stored].flatMap((doorsOf, index) => {
-    const [state, ...lines] = tables[index]?.split('\n') ?? [];
-    const promises = new Map(lines.map((line) => [line.slice(0, 20).trim(), line.slice(20).split(/ +/)]));
-    return faults.map(async (fault, row) => {
+  const check = (fault: string) =>
+    [unknown, known, stored].map(async (doorsOf, index) => {
+      const [state, ...lines] = tables[index]?.split('\n') ?? [];
+      const promises = new Map(lines.map((line) => [line.slice(0, 20).trim(), line.slice(20).split(/ +/)]));
       const promised = promises.get(fault) ?? promises.get('any fault') ?? [];
-      const given = await askEach(larder, doorsOf[row] ?? [], promised);
-      return [given, promised].map((words) => `${fault}, ${state}: ${words.join(' ')}`);
+      const given = await askEach(larder, doorsOf[faults.indexOf(fault)] ?? [], promised);
+      expect.soft(given, `${fault}, ${state}`).toEqual(promised);
     });
-  });
-  const all = await Promise.all(rows);
-  expect(all.map(([given]) => given)).toEqual(all.map(([, promised]) => promised));
+  // These answers depend on deadlines, so they do not share the processor with all the others.
+  const timed = ['404', 'silence', 'dribble'];
+  await Promise.all(faults.filter((fault) => !timed.includes(fault)).flatMap(check));
+  await Promise.all(timed.flatMap(check));
 
   for (const repair of repairs) repair();
   const doors = unknown[faults.indexOf('maintenance')] ?? [];
@@ -178,6 +178,7 @@ const FURTHER_PROMISES = `
   403               502   502      502   old   ok    ok       ok
   404               404   404      404   old   ok    ok       ok
   500               502   502      502   old   ok    ok       ok
+  login page        502   502      502   old   ok    ok       ok
   redirect loop     502   502      502   old   ok    ok       ok
 `;
 
@@ -213,8 +214,8 @@ test('the publisher of a CLI and a git host may have faults, too', async () => {
 
 /** What clients get of something new while the disk has a fault, in the order of the first table. */
 const DISK_PROMISES = {
-  full: '       ok ok 500   ok ok ok 500   ok ok 500   ok 500',
-  'read-only': 'ok ok 500   ok ok ok 500   ok ok 500   ok 500',
+  full: '       ok ok 500   ok ok ok 500   ok ok 500   ok ok',
+  'read-only': 'ok ok 500   ok ok ok 500   ok ok 500   ok ok',
 };
 
 test.for(Object.entries(DISK_PROMISES))('a %s disk harms nothing', async ([fault, row], { skip }) => {
