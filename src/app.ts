@@ -114,7 +114,6 @@ export async function createApp(config: Config, version: string, logger: Logger)
     idleTimeout: 60_000,
     niceIncrement: 19, // requests come first
   });
-  const limitTo = (count: number) => bulkhead(count, Number.POSITIVE_INFINITY);
   const parts: Parts = {
     client: upstreamClient,
     discover: discoverServices,
@@ -125,7 +124,6 @@ export async function createApp(config: Config, version: string, logger: Logger)
     hashZip: (file) => workers.run(file, { name: 'hashZip' }),
     repositories: {
       hosts: config.git,
-      fetches: Object.fromEntries(Object.keys(config.git).map((host) => [host, limitTo(config.limits.downloads)])),
       directory: join(config.data, 'git'),
       refreshed: new MetadataCache(inMemory(), {
         ...timing,
@@ -190,7 +188,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     metadata: new MetadataCache(documents, timing), // so that clients do not wait for answers that nobody asks for
     isSealed: () => true,
   });
-  const half = limitTo(Math.ceil(config.limits.downloads / 2));
+  const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
     warm: (needs, progress, signal) => warm(needs, progress, { mirror, limit: half, signal }),
     verify: (_needs, progress, signal) => verify(files, mirror, progress, signal),

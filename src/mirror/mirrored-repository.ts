@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { IPolicy } from 'cockatiel';
 import { matches } from '../address/address.ts';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { LarderError } from '../errors.ts';
@@ -19,7 +18,6 @@ export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
   readonly address: string;
   private readonly url: URL;
-  private readonly limit: IPolicy;
   private readonly directory: string;
 
   /** @throws INVALID_ADDRESS; NOT_ALLOWED unless the configuration lets clients have it */
@@ -31,14 +29,13 @@ export class MirroredRepository {
     this.address = `${host}/${path}`;
     if (!PATH.test(pathname) || path.length > 200)
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
-    const { hosts, fetches, directory } = parts.repositories;
+    const { hosts, directory } = parts.repositories;
     const options = Object.hasOwn(hosts, host) ? hosts[host] : undefined;
     const refuse = (hint: string) => new LarderError('NOT_ALLOWED', `${this.address} is not mirrored here`, { hint });
     if (!options) throw refuse(`an operator can add ${host} to git`);
     const { sshKey, username = 'git', serve } = options;
     if (!serve.some((pattern) => matches(pattern, path))) throw refuse(`an operator can add it to git.${host}.serve`);
     this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
-    this.limit = fetches[host] as IPolicy;
     this.directory = join(directory, host, `${encodeURIComponent(path)}.git`);
   }
 
@@ -60,9 +57,10 @@ export class MirroredRepository {
       const admit = (url: URL) => client.admit({ privateNetwork: true }, url); // operators have named the host
       return updateMirror(this.url, this.directory, { ...packing, admit, signal });
     };
+    const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
     // An error is cached, too, so that a host in trouble is not asked for each request.
     const load = () =>
-      this.limit.execute(fetch).catch((error: Error) => {
+      queue.execute(fetch).catch((error: Error) => {
         logger.warn('a repository could not be fetched', { repository: this.address, error });
         return error;
       });

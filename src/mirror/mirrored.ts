@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto';
-import type { IPolicy } from 'cockatiel';
 import type { Module, Provider } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
@@ -27,8 +26,6 @@ export interface Parts {
   readonly hashZip: (file: string) => Promise<string>;
   readonly repositories: {
     readonly hosts: Config['git'];
-    /** Limits the fetches from each of the hosts. */
-    readonly fetches: Readonly<Record<string, IPolicy>>;
     /** Where the mirrors are. */
     readonly directory: string;
     /** When each mirror was brought up to date. In memory, because replicas may have their own. */
