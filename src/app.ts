@@ -199,8 +199,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   doors.use('/registry/:hostname/v1/providers/:namespace/:type', providerRegistry(openProvider, access));
   doors.use('/registry/:hostname/v1/modules/:namespace/:name/:system', moduleRegistry(openModule, access));
   doors.use('/registry/:hostname', registryApis(askApi, access));
-  doors.use('/terraform', cliReleases(CLIS.terraform, '/terraform', openProvider, access));
-  doors.use(['/tofu', '/opentofu/opentofu/releases/download'], cliReleases(CLIS.tofu, '/tofu', openProvider, access));
+  doors.use('/terraform', cliReleases(CLIS.terraform, openProvider, access));
+  doors.use(['/tofu', '/opentofu/opentofu/releases/download'], cliReleases(CLIS.tofu, openProvider, access));
   doors.use('/git/:hostname', git(openRepository));
 
   const app = express().disable('x-powered-by').disable('etag');

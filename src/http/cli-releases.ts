@@ -9,10 +9,9 @@ import { sendArtifact, sendJson } from './send.ts';
 
 /**
  * The releases of a CLI for version managers, in the layouts of releases.hashicorp.com and of OpenTofu's mirrors.
- * @param path where clients find it
  * @see https://github.com/opentofu/tofudl/blob/main/MIRROR-SPECIFICATION.md
  */
-export function cliReleases(cli: Provider, path: string, open: OpenProvider, access: Access): Router {
+export function cliReleases(cli: Provider, open: OpenProvider, access: Access): Router {
   const router = Router();
   const nameOf = (version: Version, platform: Platform) => archiveName({ provider: cli, version, platform });
   const sumsOf = (version: Version) => `${cli.type}_${version}_SHA256SUMS`;
@@ -27,7 +26,7 @@ export function cliReleases(cli: Provider, path: string, open: OpenProvider, acc
     const builds = platforms.map((platform) => {
       const [os, arch] = platform.split('_');
       const filename = nameOf(version, platform);
-      return { ...release, os, arch, filename, url: `${access.origin(req)}${path}/${version}/${filename}` };
+      return { ...release, os, arch, filename, url: `${access.origin(req)}/${cli.type}/${version}/${filename}` };
     });
     return {
       ...release,

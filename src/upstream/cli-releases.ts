@@ -3,7 +3,7 @@ import { archiveName, type Platform, type Provider, parseArchiveName } from '../
 import { canonicalVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { UpstreamClient } from './client.ts';
-import { digestsIn, ignoreNotFound, type ProviderRegistry, type Release, verifyRelease } from './provider-registry.ts';
+import { digestsIn, ignoreNotFound, type ProviderSource, type Release, verifyRelease } from './provider-registry.ts';
 import type { Upstream } from './upstream.ts';
 import { type ListedVersion, listOf } from './version-list.ts';
 
@@ -24,19 +24,15 @@ const LAYOUTS = {
 };
 
 /** Reads the releases of a CLI from its publisher, as if this were a registry. */
-export function cliReleases(
-  client: UpstreamClient,
-  upstream: Upstream,
-  { type: cli }: Provider,
-): Pick<ProviderRegistry, keyof ProviderRegistry> {
+export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: cli }: Provider): ProviderSource {
   const { list, files, openpgp, cosign } = LAYOUTS[cli === 'tofu' ? cli : 'terraform'];
   const locate = (url: string) => new URL(upstream.url ? url.replace(/^https:\/\/[^/]+/, upstream.url) : url);
-  const hasToken = upstream.url !== undefined; // else it is for the host of the list only
+  const hasToken = upstream.url !== undefined; // without `url`, only the host of the list gets the token
   const urlOf = (provider: Provider, { version, published }: ListedVersion, platform: Platform) =>
     locate(`${files}${published}/${archiveName({ provider, version, platform })}`);
   return {
     async versions(provider) {
-      const answer = await client.getJson(upstream, locate(list)).catch(ignoreNotFound); // the CLI does exist
+      const answer = await client.getJson(upstream, locate(list)).catch(ignoreNotFound); // a missing list is a fault
       const entries = listOf(entry).parse(Object.values(answer?.json['versions'] ?? {}));
       const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
         const version = canonicalVersion(published);

@@ -36,6 +36,9 @@ export const releaseSchema = z.object({
 });
 export type Release = z.infer<typeof releaseSchema>;
 
+/** A registry, or the publisher of a CLI. */
+export type ProviderSource = Pick<ProviderRegistry, keyof ProviderRegistry>;
+
 /**
  * The provider registry protocol, as a client of one registry.
  * @see https://opentofu.org/docs/internals/provider-registry-protocol/
