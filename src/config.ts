@@ -46,7 +46,7 @@ const upstream = z.strictObject({
   exclude: z.array(z.string()).default([]),
 });
 
-/** Of a CLI. @param key the file with its public key */
+/** Returns the schema for the publisher of a CLI. @param key the file with its public key */
 const publisher = (key: string) =>
   upstream.extend({
     url: z.url({ protocol: /^https$/ }).optional(),
@@ -150,8 +150,10 @@ export async function readToken(
   return text.trim();
 }
 
-/** The configuration cannot be used. The message lists every problem with its file, line and key, and never a value. */
-/** Merges the defaults, the user's file and the environment, in this order. @throws INVALID_REQUEST */
+/**
+ * Merges the defaults, the user's file and the environment, in this order.
+ * @throws INVALID_REQUEST, which lists every problem with its file, line and key, and never a value
+ */
 export function loadConfig(file: string | undefined, env: NodeJS.ProcessEnv): Config {
   const defaults = read(resolve(import.meta.dirname, '../config/default.yaml'), {});
   const user = file === undefined ? undefined : read(file, env);

@@ -52,7 +52,7 @@ export function countRequest({ url = '', socket }: IncomingMessage, res: ServerR
   });
 }
 
-/** @param bytes of all together */
+/** Counts answers with the same door and outcome. @param bytes their total size */
 export function countAnswers(answers: number, door: string, outcome: string, bytes: number): void {
   requests.inc({ door, outcome }, answers);
   servedBytes.inc(bytes);

@@ -11,8 +11,8 @@ export type OpenRepository = (client: Client, url: URL) => MirroredRepository;
 
 type Params = { hostname: string; path: string[] };
 
-/** How many answers git makes at the same time. Other clients wait. */
-const ANSWERS = 32;
+/** How many git processes answer at the same time. Other clients wait. */
+const MAX_PROCESSES = 32;
 /** How long a client may read nothing. Node.js may take twice as long to notice. */
 const STALLED_MS = 30_000;
 
@@ -22,7 +22,7 @@ const STALLED_MS = 30_000;
  */
 export function git(open: OpenRepository): Router {
   const router = Router({ mergeParams: true });
-  const limit = bulkhead(ANSWERS, Number.POSITIVE_INFINITY);
+  const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
     const path = req.params.path.map(encodeURIComponent).join('/');
@@ -34,7 +34,7 @@ export function git(open: OpenRepository): Router {
     res.setHeader('Cache-Control', 'no-cache');
     const chunks = async function* () {
       for await (const chunk of repository.answer(body, protocol)) {
-        // Only now, so that an error can still be answered.
+        // This line waits for git's first chunk, so that an earlier error still gets its status.
         if (!res.headersSent && !body && !protocol.includes('version=2')) yield '001e# service=git-upload-pack\n0000';
         yield chunk;
       }

@@ -19,15 +19,14 @@ const EMPTY = { mediaType: 'application/vnd.oci.empty.v1+json', digest: digestOf
 type Entry = readonly [path: string, text: string];
 
 /**
- * Providers as OCI artifacts, to read only, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
- * registry's archives. Clients ask for everything else by digest, and perhaps another replica, so what a digest stands for is
- * kept in the store.
- * @param forwardsTokens whether some registry decides about tokens that the mirror does not know
+ * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
+ * registry's archives. Clients ask for the rest by digest, perhaps at another replica, so each digest has a file in the store.
+ * @param forwardsTokens whether an unknown token may be valid at some registry
  * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
  */
 export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: boolean): Router {
   const router = Router();
-  /** What could not be written, so that clients get stored archives while the disk is full. */
+  /** The files that could not be written. With these, clients still get stored archives while the disk is full. */
   const unwritten = new LRUCache<string, string>({ max: 10_000 });
   const fileOf = (provider: MirroredProvider, path: string) => `oci/${provider.address}/${path.replace(':', '-')}`;
 
@@ -39,7 +38,7 @@ export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: bo
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
   };
 
-  /** Returns the index of a version, after keeping it and all that it refers to. */
+  /** Stores the index of a version and all that it refers to. Returns the index. */
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
     const write = ([path, text]: Entry) => files.writeText(fileOf(provider, path), text);
@@ -106,7 +105,7 @@ function describe(provider: Provider, version: Version, archives: ArchiveFile[])
   return [[`manifests/${digest}`, text], others];
 }
 
-/** Returns the text of a manifest with what others say about it. */
+/** Returns the text of a manifest and its descriptor. */
 function manifestOf(kind: 'index' | 'manifest', artifactType: string, content: object) {
   const mediaType = `application/vnd.oci.image.${kind}.v1+json`;
   const text = JSON.stringify({ schemaVersion: 2, mediaType, artifactType, ...content });

@@ -31,6 +31,7 @@ export async function createServer(
   let underWay = 0;
   const onClose = () => void underWay--;
   const waiting = new WeakMap<Socket, Set<unknown>>();
+  /** Delays a pipelined request until its turn. Node.js never closes a waiting response when its client leaves. */
   const postpone: RequestListener = (req, res) => {
     const queue = waiting.get(req.socket) ?? new Set();
     if (queue.size === MAX_PIPELINED) return void req.socket.destroy();
@@ -41,7 +42,6 @@ export async function createServer(
     });
   };
   const listener: RequestListener = (req, res) => {
-    // One at a time: Node.js forgets answers that wait for another one when their client leaves, with all they hold.
     if (!res.socket) return postpone(req, res);
     if (res.socket.destroyed) return;
     underWay += 1;

@@ -40,7 +40,7 @@ export class MirroredRepository {
   }
 
   /**
-   * Fetches what is new, once for all who wait, unless that was done lately and nothing is missing. An old mirror stands
+   * Fetches what is new, unless the mirror is fresh and has all the names. Callers share one fetch. An old mirror stands
    * in while the host is in trouble.
    * @param names branches, tags or commits that are wanted
    * @throws what `updateMirror` throws, SEALED
@@ -73,7 +73,7 @@ export class MirroredRepository {
     if (error && !isComplete && !(await this.has(names))) throw error; // another replica may have been faster
   }
 
-  /** Returns the answer to a client. @param body of its request; undefined when it only asks what there is */
+  /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
   answer(body: Buffer | undefined, protocol: string) {
     const options = ['uploadpack.allowFilter=true', 'uploadpack.allowAnySHA1InWant=true'].flatMap((one) => ['-c', one]);
     const args = [...options, 'upload-pack', '--stateless-rpc', ...(body ? [] : ['--advertise-refs']), '.'];

@@ -59,7 +59,7 @@ export async function checkOut(url: URL, ref: string | undefined, directory: str
   }
 }
 
-/** A fetch that was killed leaves locks, which no living one holds for so long. */
+/** An older lock was left by a fetch that was killed. */
 const LOCKED_MS = 10 * 60_000;
 
 /**
@@ -98,7 +98,7 @@ export async function updateMirror(url: URL, directory: string, options: GitOpti
 
 /**
  * Runs git in a mirror and yields what it writes. Git ends when the caller stops reading.
- * @param protocol what the client says about its version
+ * @param protocol the client's `Git-Protocol` header
  * @throws STORAGE when git fails
  */
 export async function* readMirror(directory: string, args: string[], input: string | Buffer = '', protocol = '') {

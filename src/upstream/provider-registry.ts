@@ -215,7 +215,7 @@ export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, 'NOT_FOUND')) throw error;
 }
 
-/** Leaves out what is not there, such as a platform's package, but not for a moment of trouble. */
+/** Ignores lasting errors, such as a missing package. Throws those that may pass. */
 function unlessUnreachable(error: unknown): undefined {
   if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
 }

@@ -12,7 +12,7 @@ export async function verifySignature(
   signature: Buffer,
   armoredKeys: readonly string[],
 ): Promise<void> {
-  const { createMessage, readKeys, readSignature } = await import('openpgp'); // not at the start, which it slows
+  const { createMessage, readKeys, readSignature } = await import('openpgp'); // loaded late, for a faster start
   try {
     const text = signature.toString('latin1').trimStart();
     const isArmored = text.startsWith('-----BEGIN');
