@@ -16,7 +16,7 @@ const { minutes, seed } = parseArgs({
 }).values;
 
 /** Of each minute; then nobody asks for anything, and the mirror is measured. */
-const [FAULTS_MS, CALM_MS] = [25_000, 20_000];
+const [FAULTS_MS, CALM_MS] = [25_000, 29_000];
 /** How long a fault of the registry explains errors after its end. */
 const SETTLE_MS = 10_000;
 const VERSIONS = ['1.0.0', '1.1.0'];
