@@ -78,12 +78,12 @@ export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: bo
   router.get<ProviderParams & { digest: string }>(`${REPOSITORY}/blobs/:digest`, async (req, res) => {
     const provider = await open(clientOf(res), providerIn(req.params));
     const { digest } = req.params;
-    res.set('Docker-Content-Digest', digest);
-    if (digest === EMPTY.digest) return void res.send(Buffer.from('{}'));
+    if (digest === EMPTY.digest) return void res.set('Docker-Content-Digest', digest).send(Buffer.from('{}'));
     const { version, platform } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });
     const archive = await provider.findArchive(version, platform);
     if (archive.sha256 && digest !== `sha256:${archive.sha256}`)
       throw new LarderError('NOT_FOUND', `${provider.address} ${version} was published again with other bytes`);
+    res.set('Docker-Content-Digest', digest);
     await sendArtifact(req, res, archive);
   });
 

@@ -96,7 +96,7 @@ test('errors say what is wrong, and 404 only that something does not exist', asy
     ['hashicorp/unknown/tags/list', login, 404, 'NAME_UNKNOWN'],
     ['hashicorp/known/manifests/2.0.0', login, 404, 'NAME_UNKNOWN'],
     [`hashicorp/known/manifests/sha256:${'0'.repeat(64)}`, login, 404, 'NAME_UNKNOWN'],
-    ['hashicorp/known/blobs/..%2Fx', login, 404, 'NAME_UNKNOWN'],
+    ['hashicorp/known/blobs/..%2Fx%0A', login, 404, 'NAME_UNKNOWN'],
     ['hashicorp/broken/tags/list', login, 502, 'UNKNOWN'],
   ] as const;
   for (const [path, headers, expected, code] of answers) {
