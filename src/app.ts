@@ -26,7 +26,7 @@ import { RecentAnswers } from './http/recent-answers.ts';
 import { type AskApi, registryApis, registryAtRoot } from './http/registry-apis.ts';
 import { createServer } from './http/server.ts';
 import { createAudit, type Logger } from './logger.ts';
-import { countRequest, storedLimit } from './metrics.ts';
+import { storedLimit } from './metrics.ts';
 import type { Mirrored, Parts } from './mirror/mirrored.ts';
 import { MirroredModule } from './mirror/mirrored-module.ts';
 import { MirroredCli, MirroredProvider } from './mirror/mirrored-provider.ts';
@@ -204,8 +204,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   doors.use('/git/:hostname', git(openRepository));
 
   const app = express().disable('x-powered-by').disable('etag');
-  const recentAnswers = new RecentAnswers();
-  app.locals.recentAnswers = recentAnswers;
+  app.locals.recentAnswers = new RecentAnswers();
   if (config.log.audit) app.locals.audit = createAudit(config.log.audit, logger);
   const { router: healthRoutes, leave } = health(files, config.data, isSealed);
   app.use(healthRoutes);
@@ -226,11 +225,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
   app.use(errorHandler(logger));
 
-  const { server, close: closeServer } = await createServer(config, files, local, logger, (req, res) => {
-    if (recentAnswers.answer(req, res)) return;
-    countRequest(req, res);
-    app(req, res);
-  });
+  const { server, close: closeServer } = await createServer(config, files, local, logger, app);
   const close = async () => {
     await leave();
     jobs.close();

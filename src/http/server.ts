@@ -1,9 +1,11 @@
-import { createServer as createHttpServer, type RequestListener } from 'node:http';
+import { createServer as createHttpServer, IncomingMessage, type RequestListener, ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Express } from 'express';
 import type { Config } from '../config.ts';
 import type { Logger } from '../logger.ts';
+import { countRequest } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
 import { certificateFor, followCertificate } from './certificates.ts';
 
@@ -21,13 +23,7 @@ const MAX_PIPELINED = 100;
  * @param files the store of all replicas
  * @param local the data directory
  */
-export async function createServer(
-  config: Config,
-  files: Files,
-  local: Files,
-  logger: Logger,
-  answer: RequestListener,
-) {
+export async function createServer(config: Config, files: Files, local: Files, logger: Logger, app: Express) {
   let underWay = 0;
   const onClose = () => void underWay--;
   const waiting = new WeakMap<Socket, Set<unknown>>();
@@ -47,13 +43,16 @@ export async function createServer(
     underWay += 1;
     res.on('close', onClose);
     if (!server.listening) res.shouldKeepAlive = false; // the client's next request is for another replica
-    answer(req, res);
+    if (app.locals.recentAnswers.answer(req, res)) return;
+    countRequest(req, res);
+    app(req, res);
   };
   const { tls } = config;
+  const classes = createClasses(app);
   const server =
     tls.mode === 'off'
-      ? createHttpServer(listener)
-      : createHttpsServer(await certificateFor(config, files, local), listener);
+      ? createHttpServer(classes, listener)
+      : createHttpsServer({ ...classes, ...(await certificateFor(config, files, local)) }, listener);
   if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, logger);
   server.keepAliveTimeout = KEEP_ALIVE_MS;
   server.requestTimeout = UPLOAD_MS;
@@ -69,4 +68,16 @@ export async function createServer(
     server.closeAllConnections();
   };
   return { server, close };
+}
+
+/**
+ * Returns classes for requests and responses that have the methods of Express. Else Express changes the prototype of
+ * each object, which slows all of Node.js's HTTP code.
+ */
+function createClasses(app: Express) {
+  class Request extends IncomingMessage {}
+  class Response<R extends IncomingMessage> extends ServerResponse<R> {}
+  app.request = Object.setPrototypeOf(Request.prototype, app.request);
+  app.response = Object.setPrototypeOf(Response.prototype, app.response);
+  return { IncomingMessage: Request, ServerResponse: Response };
 }
