@@ -169,9 +169,10 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
     console.log(`minute ${minute}: ${JSON.stringify({ ...counts, ...points.at(-1) })} after ${caused.splice(0)}`);
     expect(problems, `seed ${seed}`).toEqual([]);
   }
+  // The first quarter does not count: resident memory takes some minutes to reach its level.
   const middle = (points.length + 1) >> 1;
   for (const key of ['live', 'resident', 'files'] as const) {
     const least = (part: typeof points) => Math.min(...part.map((point) => point[key]));
-    expect(least(points.slice(middle)), key).toBeLessThanOrEqual(1.2 * least(points.slice(1, middle)));
+    expect(least(points.slice(middle)), key).toBeLessThanOrEqual(1.2 * least(points.slice(middle >> 1, middle)));
   }
 });
