@@ -48,6 +48,11 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is LarderE
   return error instanceof LarderError && codes.includes(error.code);
 }
 
+/** Throws the error again unless it is NOT_FOUND. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (!hasCode(error, 'NOT_FOUND')) throw error;
+}
+
 /** Returns the message of an error, and what the reader can do about it. */
 export function explain(error: unknown): string {
   const { message, hint } = error as LarderError;

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Problem } from '../configuration/configuration.ts';
-import { LarderError } from '../errors.ts';
+import { ignoreNotFound, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import type { Needs } from './plan.ts';
@@ -89,7 +89,8 @@ export class Jobs {
   /** Lists the newest first. */
   async list(): Promise<Job[]> {
     const names = (await this.files.list(JOBS)).sort().reverse();
-    return Promise.all(names.map((name) => this.get(name.replace('.json', ''))));
+    const jobs = await Promise.all(names.map((name) => this.get(name.replace('.json', '')).catch(ignoreNotFound)));
+    return jobs.filter((job) => job !== undefined); // an old one may have been removed meanwhile
   }
 
   /** Goes through a job again, unless all went well. What is stored costs nothing. @throws NOT_FOUND */

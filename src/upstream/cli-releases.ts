@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { archiveName, type Platform, type Provider, parseArchiveName } from '../address/address.ts';
 import { canonicalVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { ignoreNotFound, LarderError } from '../errors.ts';
 import type { UpstreamClient } from './client.ts';
-import { digestsIn, ignoreNotFound, type ProviderSource, type Release, verifyRelease } from './provider-registry.ts';
+import { digestsIn, type ProviderSource, type Release, verifyRelease } from './provider-registry.ts';
 import type { Upstream } from './upstream.ts';
 import { type ListedVersion, listOf } from './version-list.ts';
 

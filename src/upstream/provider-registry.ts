@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import * as z from 'zod';
 import type { Platform, Provider } from '../address/address.ts';
 import { canonicalVersion } from '../address/version.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
 import { verifySignature } from './signature.ts';
 import type { Upstream } from './upstream.ts';
@@ -209,10 +209,6 @@ async function verifyShasums(
 export function digestsIn(shasums: string): Map<string, string> {
   const lines = shasums.matchAll(/^([0-9a-f]{64})\s+\*?(\S+)/gim);
   return new Map(Array.from(lines, ([, sha256 = '', name = '']) => [name, sha256.toLowerCase()]));
-}
-
-export function ignoreNotFound(error: unknown): undefined {
-  if (!hasCode(error, 'NOT_FOUND')) throw error;
 }
 
 /** Ignores lasting errors, such as a missing package. Throws those that may pass. */

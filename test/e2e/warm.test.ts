@@ -274,3 +274,10 @@ test('a job of 50 items goes on after kill -9 and fetches nothing twice', async 
   expect(stored()).toHaveLength(50);
   for (const name of before) expect(registry.count(name.split('/').at(-1) ?? ''), name).toBe(1);
 });
+
+test('jobs start while others remove the old ones', async () => {
+  const startMany = async () => {
+    for (let count = 0; count < 15; count += 1) expect(await larder.admin('POST', '/warm')).toHaveProperty('job');
+  };
+  await Promise.all(Array.from({ length: 8 }, startMany));
+});
