@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
@@ -41,6 +42,9 @@ const modules = Array.from({ length: 10 }, (_, index) => {
 });
 const counts = { right: 0, explained: 0 };
 const problems: string[] = [];
+/** Of this process, which is also the registry. */
+const stalls = monitorEventLoopDelay();
+stalls.enable();
 /** Until when errors are explained, by `performance.now()`: all of them, and those of `restarted`. */
 const explainedUntil = { registry: 0, restarted: 0 };
 
@@ -53,7 +57,15 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
   const isExplained = startedAt < until && /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected/.test(`${outcome}`);
   const isLate = path.endsWith('.json') && ms > 15_000; // clients wait for 10 s, but this process may be slow itself
   if (!isLate && (outcome === true || isExplained)) counts[isExplained ? 'explained' : 'right'] += 1;
-  else problems.push(`${new Date().toISOString()} ${larder.host}${path} after ${ms} ms: ${outcome}`);
+  else {
+    const evidence = [
+      `${new Date().toISOString()} ${larder === steady ? 'steady' : 'restarted'} ${path} after ${ms} ms: ${outcome}`,
+      `asked ${Math.round(startedAt - until + SETTLE_MS)} ms after the last fault`,
+      `the longest stall of the registry in this minute: ${Math.round(stalls.max / 1e6)} ms`,
+      larder.output().slice(-5_000),
+    ];
+    problems.push(evidence.join('\n'));
+  }
 }
 
 /** Returns a function for numbers below a limit, which are the same for the same seed and name. */
@@ -160,6 +172,7 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
   for (const provider of providers) // so that the registry has signed them
     for (const version of VERSIONS) await steady.get(`/providers/${provider}/${version}.json`);
   for (let minute = 1; minute <= Number(minutes); minute += 1) {
+    stalls.reset();
     const until = performance.now() + FAULTS_MS;
     const clients = randoms.map(async (random) => {
       while (performance.now() < until + CALM_MS) await delay(random(4_000)).then(() => work(random));
@@ -167,12 +180,11 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
     await Promise.all([cause('registry', until), cause('restarted', until), ...clients]);
     points.push(await measure());
     console.log(`minute ${minute}: ${JSON.stringify({ ...counts, ...points.at(-1) })} after ${caused.splice(0)}`);
-    expect(problems, `seed ${seed}`).toEqual([]);
+    expect.soft(problems.splice(0), `seed ${seed}`).toEqual([]);
   }
-  // The first quarter does not count: resident memory takes some minutes to reach its level.
   const middle = (points.length + 1) >> 1;
   for (const key of ['live', 'resident', 'files'] as const) {
     const least = (part: typeof points) => Math.min(...part.map((point) => point[key]));
-    expect(least(points.slice(middle)), key).toBeLessThanOrEqual(1.2 * least(points.slice(middle >> 1, middle)));
+    expect(least(points.slice(middle)), key).toBeLessThanOrEqual(1.2 * least(points.slice(1, middle)));
   }
 });
