@@ -276,6 +276,8 @@ test('a job of 50 items goes on after kill -9 and fetches nothing twice', async 
 });
 
 test('jobs start while others remove the old ones', async () => {
+  const larder = await startLarder({ registry });
+
   const startMany = async () => {
     for (let count = 0; count < 15; count += 1) expect(await larder.admin('POST', '/warm')).toHaveProperty('job');
   };
