@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
+import { Agent } from 'node:https';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -45,6 +46,8 @@ const problems: string[] = [];
 /** Of this process, which is also the registry. */
 const stalls = monitorEventLoopDelay();
 stalls.enable();
+/** A handshake for each request would leave this process too little time to answer as the registry. */
+const agent = new Agent({ keepAlive: true });
 /** Until when errors are explained, by `performance.now()`: all of them, and those of `restarted`. */
 const explainedUntil = { registry: 0, restarted: 0 };
 
@@ -84,7 +87,7 @@ async function work(random: typeof faults): Promise<void> {
   const { name, bytes } = provider.archive(version, pick(random, PLATFORMS));
   const start = random(bytes.length);
   const get = async (path: string, headers = {}) => {
-    const answer = await larder.get(path, { headers });
+    const answer = await larder.get(path, { headers, agent });
     if (answer.status >= 500) throw new Error(`${answer.status} ${answer.body}`);
     return answer;
   };
@@ -155,6 +158,7 @@ async function cause(where: keyof typeof explainedUntil, until: number): Promise
 
 /** Measures the mirror when it has nothing to do: what is in use after a garbage collection, and open files. */
 async function measure() {
+  agent.destroy();
   const isBusy = async () =>
     /larder_downloads_running [1-9]/.test(`${(await steady.get('/metrics')).body}`) ||
     JSON.stringify(await steady.admin('GET', '/jobs')).includes('running');
