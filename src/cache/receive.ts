@@ -7,7 +7,7 @@ import type { GrowingFile } from './growing-file.ts';
 const MAX_ATTEMPTS = 4;
 /** Many hosts limit the speed of each connection. */
 const CONNECTIONS = 4;
-/** The first bytes go to clients before the handshakes of further connections take the processor. */
+/** Delays further connections, so that their handshakes do not hold up the first bytes. */
 const HEAD_START_MS = 10;
 const DIVIDED_FROM_BYTES = 64 * 1024 * 1024;
 

@@ -71,7 +71,7 @@ export async function createServer(config: Config, files: Files, local: Files, l
 }
 
 /**
- * Returns classes for requests and responses that have the methods of Express. Else Express changes the prototype of
+ * Returns classes for requests and responses that have the methods of Express. Otherwise Express changes the prototype of
  * each object, which slows all of Node.js's HTTP code.
  */
 function createClasses(app: Express) {

@@ -43,7 +43,7 @@ const modules = Array.from({ length: 10 }, (_, index) => {
 });
 const counts = { right: 0, explained: 0 };
 const problems: string[] = [];
-/** Of this process, which is also the registry. */
+/** Measures stalls of this process, which also runs the registry. */
 const stalls = monitorEventLoopDelay();
 stalls.enable();
 /** A handshake for each request would leave this process too little time to answer as the registry. */
