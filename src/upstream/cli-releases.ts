@@ -75,7 +75,7 @@ export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: 
   };
 }
 
-/** Checks that a release is of this version, because its publisher signs all with the same key. @throws INTEGRITY */
+/** Checks that the archives belong to this version. The signature alone does not prove that. @throws INTEGRITY */
 export function checkNames(provider: Provider, version: Version, { packages }: Release): void {
   const platforms = Object.keys(packages);
   const isRight = (platform: Platform) => packages[platform]?.filename === archiveName({ provider, version, platform });

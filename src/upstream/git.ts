@@ -83,7 +83,7 @@ export async function updateMirror(url: URL, directory: string, options: GitOpti
     const [, head] = /^ref: (\S+)\tHEAD$/m.exec(listed) ?? [];
     // Git takes some login pages for an empty repository.
     if (!listed && !(await git('ls-remote', url.href)))
-      throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty, or is no git repository`);
+      throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty or is not a git repository`);
     await git('fetch', '--quiet', '--force', '--tags', '--prune', url.href, 'refs/heads/*:refs/heads/*');
     if (head) await git('symbolic-ref', 'HEAD', head);
     if (isNew) await rename(place, directory);
