@@ -32,8 +32,8 @@ export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: 
     locate(`${files}${published}/${archiveName({ provider, version, platform })}`);
   return {
     async versions(provider) {
-      const answer = await client.getJson(upstream, locate(list)).catch(ignoreNotFound); // a missing list is a fault
-      const entries = listOf(entry).parse(Object.values(answer?.json['versions'] ?? {}));
+      const { json } = await client.getJson(upstream, locate(list));
+      const entries = listOf(entry).parse(Object.values(json['versions'] ?? {}));
       const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
         const version = canonicalVersion(published);
         const names = [...files, ...builds.map(({ filename }) => filename)];

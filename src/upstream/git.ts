@@ -38,8 +38,9 @@ export async function checkOut(url: URL, ref: string | undefined, directory: str
   } catch (error) {
     const other = otherName(url, error);
     if (other) return checkOut(other, ref, directory, options);
+    if (hasCode(error, 'NOT_FOUND')) await requireRefs(git, url);
     // Not every host serves single commits, and none serves abbreviated ones.
-    if (!hasCode(error, 'NOT_FOUND') || !ref || !/^[0-9a-f]{7,64}$/.test(ref)) throw error;
+    if (!ref || !/^[0-9a-f]{7,64}$/.test(ref)) throw error;
     await git('fetch', '--quiet', '--tags', url.href, '+refs/heads/*:refs/remotes/origin/*');
     await git('checkout', '--quiet', '--detach', ref, '--');
   }
@@ -81,9 +82,7 @@ export async function updateMirror(url: URL, directory: string, options: GitOpti
     if (isNew) await git('init', '--quiet', '--template=');
     const listed = await git('ls-remote', '--symref', url.href, 'HEAD');
     const [, head] = /^ref: (\S+)\tHEAD$/m.exec(listed) ?? [];
-    // Git takes some login pages for an empty repository.
-    if (!listed && !(await git('ls-remote', url.href)))
-      throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty or is not a git repository`);
+    if (!listed) await requireRefs(git, url);
     await git('fetch', '--quiet', '--force', '--tags', '--prune', url.href, 'refs/heads/*:refs/heads/*');
     if (head) await git('symbolic-ref', 'HEAD', head);
     if (isNew) await rename(place, directory);
@@ -116,6 +115,12 @@ export async function* readMirror(directory: string, args: string[], input: stri
     hint: 'see the log; an operator can remove a damaged mirror',
     cause: new Error(reason.slice(0, 300)),
   });
+}
+
+/** Throws unless a repository has a branch or tag. Git takes some login pages for an empty repository. */
+async function requireRefs(git: (...args: string[]) => Promise<string>, url: URL): Promise<void> {
+  if (await git('ls-remote', url.href)) return;
+  throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty or is not a git repository`);
 }
 
 /** Some hosts redirect to the name with `.git`. Git follows no redirects here, because `admit` would not see them. */
@@ -196,7 +201,7 @@ async function run(args: string[], cwd: string, env: NodeJS.ProcessEnv, signal: 
 
 const MEANINGS = [
   ['UPSTREAM_REFUSED', /could not read Username|Authentication failed|error: 40[13]|Permission denied|Host key verif/],
-  ['NOT_FOUND', /couldn't find remote ref|not found|not our ref|unadvertised object|invalid reference|not a tree/],
+  ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found|invalid reference|not a tree/],
   ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/],
 ] as const;
 

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import { expect, inject, vi } from 'vitest';
+import { beforeAll, expect, inject, vi } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { Larder, startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, type Match, startRegistry, status, wrongBit } from '../support/registry.ts';
@@ -13,27 +13,30 @@ import { zip } from '../support/zip.ts';
 const test = testWith('gpg', 'git');
 
 /**
- * What clients get while a registry has a fault. `ok` is the right answer, `old` the same with the warning that it may be
- * outdated, `none` a version without archives, and a number is the status of an error that names the registry.
+ * What clients get while upstreams have a fault. `ok` is the right answer, `old` the same with the warning that it may be
+ * outdated, `none` a version without archives, and a number is the status of an error that names the upstream. `cut` is a
+ * download that breaks off. `wait` is one that still waits for its host, because downloads may take minutes.
  */
 const PROMISES = `
-                    provider mirror          provider registry                  module registry              OCI
-                    index  version  archive  versions  download  sums  archive  versions  download  package  tags  index
+                    provider mirror     provider registry          module registry      OCI          CLI               git
+                    list  version  zip  list  download  sums  zip  list  download  tar  list  index  list  sums  zip   refs
 nothing is known
-  any fault         502    502      502      502       502       502   502      502       502       502      502   502
-  404               404    none     404      404       404       404   404      404       404       404      404   404
-  429               503    503      503      503       503       503   503      503       503       503      503   503
-  wrong files       ok     502      502      ok        502       502   502      ok        ok        502      ok    502
-  short files       ok     502      502      ok        502       502   502      ok        ok        502      ok    502
+  any fault         502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   502
+  silence, dribble  502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   wait
+  404               404   none     404  404   404       404   404  404   404       404  404   404    502   502   502   404
+  404 everywhere    502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   404
+  wrong, short      ok    502      502  ok    502       502   502  ok    ok        502  ok    502    ok    502   502   502
 old answers are known
-  any fault         old    old      502      old       old       ok    502      old       ok        ok       old   ok
-  404               404    old      404      404       old       ok    404      404       ok        ok       404   404
-  wrong files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
-  short files       ok     old      502      ok        old       ok    502      ok        ok        502      ok    ok
-only files are stored
-  any fault         old    old      ok       old       old       ok    ok       old       ok        ok       old   ok
-  wrong files       ok     old      ok       ok        old       ok    ok       ok        ok        ok       ok    ok
-  short files       ok     old      ok       ok        old       ok    ok       ok        ok        ok       ok    ok
+  any fault         old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    502   502
+  refused           old   old      502  old   old       ok    502  old   ok        502  old   ok     old   ok    502   502
+  silence, dribble  old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    wait  wait
+  404               404   old      404  404   old       ok    404  404   ok        ok   404   404    old   ok    502   404
+  404 everywhere    old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    502   404
+  cut off           old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    cut   502
+  wrong, short      ok    old      502  ok    old       ok    502  ok    ok        502  ok    ok     ok    ok    cut   502
+files are stored
+  any fault         old   old      ok   old   old       ok    ok   old   ok        ok   old   ok     old   ok    ok    ok
+  wrong, short      ok    old      ok   ok    old       ok    ok   ok    ok        ok   ok    ok     ok    ok    ok    ok
 `;
 
 const FAULTS: Record<string, Handler> = {
@@ -50,37 +53,45 @@ const FAULTS: Record<string, Handler> = {
   403: status(403),
   404: status(404),
   '404 everywhere': status(404), // from a load balancer, say
-  429: status(429, { 'retry-after': '60' }),
+  429: status(429), // for Retry-After, see providers.test.ts
   500: status(500),
   503: status(503),
   'login page': (_req, res) => res.setHeader('content-type', 'text/html').end('<h1>Sign in</h1>'),
   maintenance: (_req, res) => res.end('{"message":"We are back soon"}'),
   'redirect loop': (req, res) => res.writeHead(302, { location: req.url }).end(),
-  'wrong files': wrongBit,
-  'short files': (_req, _res, next) =>
+  wrong: wrongBit,
+  short: (_req, _res, next) =>
     next((body, res) => {
       res.setHeader('content-length', body.length - 30);
       return [body.subarray(0, -30)];
     }),
 };
-const faults = Object.keys(FAULTS);
 
-/** Each fault has a registry of its own. */
-const hostOf = (fault: string) => (fault === 'refused' ? 'localhost:9' : `${fault.replaceAll(' ', '-')}.example.test`);
+const HOST = 'registry.example.test';
 
-/** Returns what has the fault: the whole registry, its API, or the files that it refers to. */
+/** Returns what has the fault: the files, all but discovery and the registry's file host, or all but that host. */
 function partOf(fault: string): Match {
-  if (fault.endsWith('files')) return `files.example.test/${hostOf(fault)}`;
-  return ` ${hostOf(fault)}/${fault === '404' ? 'v1' : ''}`;
+  if (fault === 'wrong' || fault === 'short') return / files\.|SHA256SUMS|\.zip|POST/;
+  return fault === '404' ? / (?!files\.|.*well-known)/ : / (?!files\.)/;
 }
+
+/** The environment of Larder for faults that keep it from connecting. */
+const ENVIRONMENTS: Record<string, Record<string, string>> = {
+  'no address': { NO_PROXY: HOST },
+  refused: { HTTPS_PROXY: 'http://127.0.0.1:9' },
+};
 
 const registry = await startRegistry();
 const ca = join(inject('identity'), 'ca.pem');
-const hosts = Object.fromEntries(faults.map((fault) => [hostOf(fault), { ca, privateNetwork: fault === 'refused' }]));
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+registry.on('.git/', repositories.serve);
+const publisher = { url: `https://${HOST}`, ca, key: join(ca, '../key.asc') };
 const config = {
   tls: { mode: 'off', cert: undefined, key: undefined },
   publicUrl: 'https://larder.example.test',
-  upstreams: { hosts },
+  clis: { 'releases.hashicorp.com': publisher, 'get.opentofu.org': publisher },
+  git: { [HOST]: { ca, serve: ['*'] } },
   freshness: { discovery: '0s', versions: '0s', packages: '0s' },
 };
 
@@ -88,19 +99,17 @@ interface Door {
   readonly path: string;
   /** Is in the right answer. */
   readonly content: string | Buffer;
-  /** What errors name, unless it is the host in the path. */
-  readonly culprit?: string;
 }
 
 /** Publishes a provider and a module. Returns what clients ask for, in the order of the table. */
-function publish(host: string, namespace: string): Door[] {
-  const { name, bytes, sha256 } = registry.provider(`${host}/${namespace}/demo`).archive();
-  const text = `of ${host}`.repeat(20);
-  const location = registry.serve(`https://files.example.test/${host}/${namespace}.zip`, zip({ 'main.tf': text }));
-  registry.module(`${host}/${namespace}/demo/aws`, { '1.0.0': location });
-  const mirror = `/providers/${host}/${namespace}/demo`;
-  const provider = `/registry/${host}/v1/providers/${namespace}/demo`;
-  const module = `/registry/${host}/v1/modules/${namespace}/demo/aws`;
+function publish(namespace: string): Door[] {
+  const { name, bytes, sha256 } = registry.provider(`${HOST}/${namespace}/demo`).archive();
+  const text = `of ${HOST}`.repeat(20);
+  const location = registry.serve(`https://files.example.test/${HOST}/${namespace}.zip`, zip({ 'main.tf': text }));
+  registry.module(`${HOST}/${namespace}/demo/aws`, { '1.0.0': location });
+  const mirror = `/providers/${HOST}/${namespace}/demo`;
+  const provider = `/registry/${HOST}/v1/providers/${namespace}/demo`;
+  const module = `/registry/${HOST}/v1/modules/${namespace}/demo/aws`;
   return [
     { path: `${mirror}/index.json`, content: '{"1.0.0":{}}' },
     { path: `${mirror}/1.0.0.json`, content: `zh:${sha256}` },
@@ -117,19 +126,32 @@ function publish(host: string, namespace: string): Door[] {
   ];
 }
 
+/** Does the same with a CLI and a repository as well. */
+async function publishAll(namespace: string, cli: 'terraform' | 'tofu', version: string): Promise<Door[]> {
+  const files = await registry.cli(cli, ['1.0.0', '2.0.0'], HOST);
+  const names = [`${cli}_${version}_SHA256SUMS`, `${cli}_${version}_linux_amd64.zip`];
+  const commit = repositories.commit(`${namespace}/demo.git`, { 'main.tf': namespace });
+  return [
+    ...publish(namespace),
+    { path: `/${cli}/index.json`, content: version },
+    ...names.map((name) => ({ path: `/${cli}/${version}/${name}`, content: files.get(name) ?? name })),
+    { path: `/git/${HOST}/${namespace}/demo.git/info/refs?service=git-upload-pack`, content: commit },
+  ];
+}
+
 /** Keeps the mirror from repeating its answer of the last second. */
 const UNCACHED = { headers: { 'if-none-match': '"other"' } };
 
-const isFile = ({ path }: Door) => /\.(?:zip|gz)$/.test(path);
+const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
-  const start = performance.now();
-  const { status, headers, body } = await larder.get(door.path, UNCACHED);
-  const ms = performance.now() - start;
-  if (ms > 10_000 && !isFile(door)) return `after ${ms} ms`; // clients have given up
-  const culprit = status === 500 ? 'storage failed' : (door.culprit ?? /[^/]+[.:][^/]+/.exec(door.path)?.[0] ?? '');
-  if (status >= 300) return `${body}`.includes(culprit) ? `${status}` : `${body}`;
+  const asking = larder.get(door.path, UNCACHED).catch(() => 'cut');
+  const answer = await Promise.race([asking, delay(isFile(door) ? 14_000 : 10_000, 'wait')]);
+  if (typeof answer === 'string') return answer;
+  const { status, headers, body } = answer;
+  const culprit = status === 500 ? /storage failed/ : /example\.test|hashicorp\.com|opentofu\.org/;
+  if (status >= 300) return culprit.test(`${body}`) ? `${status}` : `${body}`;
   if (`${body}` === '{"archives":{}}') return 'none';
   const text = headers['content-type'] === 'application/gzip' ? gunzipSync(body) : body;
   if (!text.includes(door.content) && !headers['x-terraform-get']?.includes(`${door.content}`)) return `wrong: ${body}`;
@@ -140,85 +162,52 @@ function askEach(larder: Larder, doors: Door[], promised: string[] = []): Promis
   return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell])));
 }
 
-test('whatever fault a registry has, clients get what is promised', { timeout: 60_000 }, async () => {
-  const publishAll = (namespace: string) => faults.map((fault) => publish(hostOf(fault), namespace));
-  const [unknown, known, stored] = [publishAll('unknown'), publishAll('known'), publishAll('stored')];
-  const before = await startLarder({ registry, config });
-  await Promise.all(stored.flat().map((door) => isFile(door) && before.get(door.path)));
-  rmSync(join(before.data, 'metadata'), { recursive: true });
-  await Promise.all(known.flat().map((door) => isFile(door) || before.get(door.path)));
-  await before.stop();
+/** The doors for each part of the table. */
+let unknown: Door[], known: Door[], stored: Door[];
+/** A store in that state. */
+let data: string;
 
-  const repairs = Object.entries(FAULTS).map(([fault, handler]) => registry.on(partOf(fault), handler));
-  const env = { NO_PROXY: `${hostOf('no address')},localhost` };
-  const larder = await startLarder({ registry, config: { ...config, data: before.data }, env });
-  const [, ...tables] = PROMISES.split(/\n(?=\w)/);
-  const check = (fault: string) =>
-    [unknown, known, stored].map(async (doorsOf, index) => {
-      const [state, ...lines] = tables[index]?.split('\n') ?? [];
-      const promises = new Map(lines.map((line) => [line.slice(0, 20).trim(), line.slice(20).split(/ +/)]));
-      const promised = promises.get(fault) ?? promises.get('any fault') ?? [];
-      const given = await askEach(larder, doorsOf[faults.indexOf(fault)] ?? [], promised);
-      expect.soft(given, `${fault}, ${state}`).toEqual(promised);
-    });
-  // These answers depend on deadlines, so they do not share the processor with all the others.
-  const timed = ['404', 'silence', 'dribble'];
-  await Promise.all(faults.filter((fault) => !timed.includes(fault)).flatMap(check));
-  await Promise.all(timed.flatMap(check));
-
-  for (const repair of repairs) repair();
-  const doors = unknown[faults.indexOf('maintenance')] ?? [];
-  expect(new Set(await Promise.all(doors.map((door) => ask(larder, door, 'new'))))).toEqual(new Set(['ok']));
-});
-
-/** The same for a CLI, whose publisher is one host. So the faults come in turn, and only those that answer at once. */
-const FURTHER_PROMISES = `
-                    nothing is known     all is stored
-                    sums  archive  git   list  sums  archive  git
-  403               502   502      502   old   ok    ok       ok
-  404               404   404      404   old   ok    ok       ok
-  500               502   502      502   old   ok    ok       ok
-  login page        502   502      502   old   ok    ok       ok
-  redirect loop     502   502      502   old   ok    ok       ok
-`;
-
-test('the publisher of a CLI and a git host may have faults, too', async () => {
-  const files = await registry.cli('terraform', ['1.0.0', '2.0.0']);
-  const repositories = new GitRepositories();
-  atEnd(() => repositories.remove());
-  registry.on(' github.com/', repositories.serve);
-  const doorsOf = (version: string): Door[] => [
-    ...[`terraform_${version}_SHA256SUMS`, `terraform_${version}_linux_amd64.zip`].map((name) => {
-      return { path: `/terraform/${version}/${name}`, content: files.get(name) ?? name, culprit: 'hashicorp.com' };
-    }),
-    {
-      path: `/git/github.com/acme/${version}.git/info/refs?service=git-upload-pack`,
-      content: repositories.commit(`acme/${version}.git`, { 'main.tf': version }),
-    },
-  ];
-  const stored = [{ path: '/terraform/index.json', content: '2.0.0' }, ...doorsOf('1.0.0')];
-  const doors = [...doorsOf('2.0.0'), ...stored];
-  const clis = { 'releases.hashicorp.com': { ca, key: join(ca, '../key.asc') } };
-  const freshness = { ...config.freshness, absent: '0s' };
-  const larder = await startLarder({ registry, config: { ...config, freshness, clis, git: { 'github.com': { ca } } } });
+beforeAll(async () => {
+  unknown = await publishAll('unknown', 'tofu', '1.0.0');
+  known = await publishAll('known', 'terraform', '2.0.0');
+  stored = await publishAll('stored', 'terraform', '1.0.0');
+  const larder = await startLarder({ registry, config });
   await askEach(larder, stored);
-  await larder.stored(1);
-  for (const line of FURTHER_PROMISES.split('\n').slice(3, -1)) {
-    const [fault = '', ...promised] = line.trim().split(/ {2,}/);
-    const repair = registry.on('.com/', FAULTS[fault] as Handler);
-    expect.soft(await askEach(larder, doors, promised), fault).toEqual(promised);
-    repair();
-  }
-  expect(new Set(await askEach(larder, doors))).toEqual(new Set(['ok']));
+  await larder.stop();
+  rmSync(join(larder.data, 'metadata'), { recursive: true });
+  await larder.start();
+  await Promise.all(known.map((door) => isFile(door) || larder.get(door.path)));
+  await larder.stop();
+  data = larder.data;
 });
 
-/** What clients get of something new while the disk has a fault, in the order of the first table. */
-const DISK_PROMISES = {
-  full: '       ok ok 500   ok ok ok 500   ok ok 500   ok ok',
-  'read-only': 'ok ok 500   ok ok ok 500   ok ok 500   ok ok',
-};
+/** Starts a mirror on a copy of that store. */
+async function startOnCopy(larder: Larder): Promise<void> {
+  cpSync(data, larder.data, { recursive: true });
+  await larder.start();
+}
 
-test.for(Object.entries(DISK_PROMISES))('a %s disk harms nothing', async ([fault, row], { skip }) => {
+test.for(Object.entries(FAULTS))('clients get what is promised: %s', async ([fault, handler]) => {
+  const larder = new Larder(await freePort(), { registry, config, env: ENVIRONMENTS[fault] ?? {} });
+  await startOnCopy(larder);
+  const repair = registry.on(partOf(fault), handler);
+  const [, ...tables] = PROMISES.trimEnd().split(/\n(?=\w)/);
+  const checks = [unknown, known, stored].map(async (doors, index) => {
+    const [state, ...rows] = tables[index]?.split('\n').map((line) => line.trim().split(/ {2,}/)) ?? [];
+    const [, ...promised] = rows.find(([faults]) => faults?.split(', ').includes(fault)) ?? rows[0] ?? [];
+    expect.soft((await askEach(larder, doors, promised)).join(' '), `${state}`).toBe(promised.join(' '));
+  });
+  await Promise.all(checks);
+
+  if (fault !== 'maintenance' && fault !== 'wrong') return; // these answers have status 200, and must not be cached
+  repair();
+  expect(new Set(await Promise.all(unknown.map((door) => ask(larder, door, 'new'))))).toEqual(new Set(['ok']));
+});
+
+/** What clients get of something new while the disk has a fault, in the order of the table. */
+const DISK_PROMISES = 'ok ok 500   ok ok ok 500   ok ok 500   ok ok   ok ok 500   500'.split(/ +/);
+
+test.for(['full', 'read-only'])('a %s disk harms nothing', async (fault, { skip }) => {
   const larder = new Larder(await freePort(), { registry, config: { ...config, limits: { downloads: 1 } } });
   const mount = (options: string) => execFileSync('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', larder.data]);
   mkdirSync(larder.data);
@@ -228,10 +217,7 @@ test.for(Object.entries(DISK_PROMISES))('a %s disk harms nothing', async ([fault
     skip('this user may not mount a small disk');
   }
   atEnd(() => execFileSync('umount', ['--lazy', larder.data]));
-  await larder.start();
-  const [stored, unknown] = [publish('503.example.test', 'early'), publish('503.example.test', 'late')];
-  await askEach(larder, stored);
-  await larder.stored(2);
+  await startOnCopy(larder);
   const large = registry.provider('acme/large', { size: 8_000_000 });
   const { name, bytes: content } = large.archive();
   const path = `/providers/${large}/${name}`;
@@ -240,7 +226,7 @@ test.for(Object.entries(DISK_PROMISES))('a %s disk harms nothing', async ([fault
 
   if (fault === 'read-only') await vi.waitFor(() => mount('remount,ro'), 10_000); // not while a file is written
   expect(() => writeFileSync(join(larder.data, 'ballast'), content)).toThrow();
-  expect(await askEach(larder, unknown)).toEqual(row.trim().split(/ +/));
+  expect(await askEach(larder, unknown)).toEqual(DISK_PROMISES);
   expect(new Set(await askEach(larder, stored))).toEqual(new Set(['ok']));
   mount('remount,rw,size=64m');
   expect(new Set(await askEach(larder, [...unknown, { path, content }]))).toEqual(new Set(['ok']));
@@ -254,7 +240,7 @@ test('what is missing or damaged in the store is fetched again', async () => {
     ...remove.map((name) => ({ name, harm: rmSync })),
     ...damage.map((name) => ({ name, harm: (file: string) => writeFileSync(file, '') })),
   ];
-  const doors = harms.map((_, index) => publish('503.example.test', `harm${index}`));
+  const doors = harms.map((_, index) => publish(`harm${index}`));
   const askAll = () => Promise.all(doors.flat().map((door) => ask(larder, door)));
   await askAll();
   await larder.stored(2 * harms.length);

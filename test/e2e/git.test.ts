@@ -16,7 +16,7 @@ const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
-registry.on(/ (?:github\.com|git\.example\.test)\//, (req, res) => repositories.serve(req, res));
+registry.on(/ (?:github\.com|git\.example\.test)\//, repositories.serve);
 const config = {
   freshness: { versions: '1h' },
   git: { 'github.com': { ca }, 'git.example.test': { ca, token: 'git-token', serve: ['acme/shared'] } },

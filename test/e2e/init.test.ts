@@ -14,7 +14,7 @@ test.for(['host', 'mirror'] as const)('init works cold, warm and without any ups
   const registry = await startRegistry();
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
-  registry.on(/ git\.example\.test/, (req, res) => repositories.serve(req, res));
+  registry.on(/ git\.example\.test/, repositories.serve);
   const ca = join(inject('identity'), 'ca.pem');
   const larder = await startLarder({ registry, config: { git: { 'git.example.test': { ca } } } });
 

@@ -20,7 +20,7 @@ const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
-registry.on(/ git\.example\.test/, (req, res) => repositories.serve(req, res));
+registry.on(/ git\.example\.test/, repositories.serve);
 const config = {
   upstreams: { hosts: { [HOST]: { credentials: { token: 'registry-token' } } } },
   git: { 'git.example.test': { ca } },

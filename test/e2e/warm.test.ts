@@ -19,7 +19,7 @@ const config = {
 const registry = await startRegistry();
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
-registry.on(/ git\.example\.test/, (req, res) => repositories.serve(req, res));
+registry.on(/ git\.example\.test/, repositories.serve);
 const larder = await startLarder({ registry, config });
 
 /** Waits until a job has ended, as its events tell. Returns it with the state of each item. */

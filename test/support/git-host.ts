@@ -1,11 +1,13 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { generate } from 'selfsigned';
+import { type Change, send } from './registry.ts';
 
 /** Repositories in a temporary directory, and a handler that serves them over HTTP with git's own server program. */
 export class GitRepositories {
@@ -42,7 +44,7 @@ export class GitRepositories {
     return git('rev-parse', 'HEAD');
   }
 
-  readonly serve: RequestListener = (req: IncomingMessage, res: ServerResponse) => {
+  readonly serve = async (req: IncomingMessage, res: ServerResponse, _next?: unknown, change?: Change) => {
     const { pathname, search } = new URL(req.url ?? '/', 'https://localhost');
     const backend = spawn('git', ['http-backend'], {
       env: {
@@ -59,21 +61,13 @@ export class GitRepositories {
       stdio: ['pipe', 'pipe', 'ignore'],
     });
     req.pipe(backend.stdin.on('error', () => {}));
-    let head = '';
-    const readHead = (chunk: Buffer) => {
-      head += chunk.toString('latin1');
-      const end = head.indexOf('\r\n\r\n');
-      if (end < 0) return;
-      for (const line of head.slice(0, end).split('\r\n')) {
-        const [name = '', value = ''] = line.split(/: (.*)/);
-        if (name === 'Status') res.statusCode = Number.parseInt(value, 10);
-        else res.setHeader(name, value);
-      }
-      backend.stdout.off('data', readHead);
-      res.write(Buffer.from(head.slice(end + 4), 'latin1'));
-      backend.stdout.pipe(res);
-    };
-    backend.stdout.on('data', readHead);
+    const output = await buffer(backend.stdout);
+    const end = output.indexOf('\r\n\r\n');
+    for (const [, name = '', value = ''] of output.toString('latin1', 0, end).matchAll(/^(.+?): (.*)/gm)) {
+      if (name === 'Status') res.statusCode = Number.parseInt(value, 10);
+      else res.setHeader(name, value);
+    }
+    await send(res, output.subarray(end + 4), change);
   };
 
   remove(): void {
@@ -94,7 +88,7 @@ export async function startGitHost(intercept: (req: IncomingMessage, res: Server
   const ca = join(repositories.root, 'ca.pem');
   writeFileSync(ca, cert);
   const server = createServer({ cert, key }, (req, res) => {
-    if (!intercept(req, res)) repositories.serve(req, res);
+    if (!intercept(req, res)) void repositories.serve(req, res);
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const host = `localhost:${(server.address() as AddressInfo).port}`;

@@ -19,8 +19,16 @@ import { zip } from './zip.ts';
 /** Part of `METHOD HOST/PATH?QUERY`, such as `.zip`, or an expression for it. */
 export type Match = string | RegExp;
 
-/** Answers a request itself, or calls `next`, which goes on and sends what `change` makes of the body. */
-export type Handler = (req: IncomingMessage, res: ServerResponse, next: (change?: Change) => void) => unknown;
+/**
+ * Answers a request itself, or calls `next`, which goes on and sends what `change` makes of the body.
+ * @param change what an earlier handler has passed to `next`
+ */
+export type Handler = (
+  req: IncomingMessage,
+  res: ServerResponse,
+  next: (change?: Change) => void,
+  change?: Change,
+) => unknown;
 export type Change = (body: Buffer, res: ServerResponse) => Iterable<Buffer> | AsyncIterable<Buffer>;
 
 export interface LoggedRequest {
@@ -195,8 +203,13 @@ export class Registry {
     };
   }
 
-  /** Publishes `terraform` or `tofu`, the newest version last. Returns all files by name. */
-  async cli(name: 'terraform' | 'tofu', versions: string[]): Promise<Map<string, Buffer>> {
+  /**
+   * Publishes `terraform` or `tofu`, the newest version last. Returns all files by name.
+   * @param host stands in for those of the publisher
+   */
+  async cli(name: 'terraform' | 'tofu', versions: string[], host?: string): Promise<Map<string, Buffer>> {
+    const serve = (url: string, content: object) =>
+      this.serve(`https://${host ? url.replace(/[^/]+/, host) : url}`, content);
     const isTofu = name === 'tofu';
     const base = isTofu ? 'github.com/opentofu/opentofu/releases/download/v' : 'releases.hashicorp.com/terraform/';
     const published = new Map<string, Buffer>();
@@ -218,13 +231,12 @@ export class Registry {
         : { sig: signature, '72D7468F.sig': signature };
       files.set(`${name}_${id}_SHA256SUMS`, Buffer.from(sums.join('')));
       for (const [end, bytes] of Object.entries(signatures)) files.set(`${name}_${id}_SHA256SUMS.${end}`, bytes);
-      for (const [file, bytes] of files)
-        published.set(file, bytes) && this.serve(`https://${base}${id}/${file}`, bytes);
+      for (const [file, bytes] of files) published.set(file, bytes) && serve(`${base}${id}/${file}`, bytes);
       list.push({ id, files: [...files.keys()] });
     }
     const builds = list.map(({ id, files }) => [id, { version: id, builds: files.map((filename) => ({ filename })) }]);
-    if (isTofu) this.serve('https://get.opentofu.org/tofu/api.json', { versions: list });
-    else this.serve('https://releases.hashicorp.com/terraform/index.json', { versions: Object.fromEntries(builds) });
+    if (isTofu) serve('get.opentofu.org/tofu/api.json', { versions: list });
+    else serve('releases.hashicorp.com/terraform/index.json', { versions: Object.fromEntries(builds) });
     return published;
   }
 
@@ -268,7 +280,7 @@ export class Registry {
     const handlers = this.handlers.filter((entry) => matches(entry.match, line) && entry.times-- > 0);
     const next = (change?: Change): unknown => {
       const handler = handlers.shift()?.handler;
-      return handler ? handler(req, res, (other) => next(other ?? change)) : this.answer(req, res, change);
+      return handler ? handler(req, res, (other) => next(other ?? change), change) : this.answer(req, res, change);
     };
     await next();
   }
@@ -285,8 +297,13 @@ export class Registry {
     if (status !== 204 && !res.hasHeader('transfer-encoding')) res.setHeader('content-length', part.length);
     for (const [name, value] of Object.entries(headers)) res.setHeader(name, value);
     if (req.method === 'HEAD') return void res.end();
-    await pipeline(Readable.from(change?.(part, res) ?? inChunks(part)), res).catch(() => {}); // the client has left, or the connection was cut
+    await send(res, part, change);
   }
+}
+
+/** Sends a body, or what `change` makes of it. Also resolves when the connection ends early. */
+export async function send(res: ServerResponse, body: Buffer, change?: Change): Promise<void> {
+  await pipeline(Readable.from(change?.(body, res) ?? inChunks(body)), res).catch(() => {});
 }
 
 /** Cuts the connection after so many bytes of the body. */

@@ -24,6 +24,7 @@ beforeAll(async () => {
     if (redirect) res.writeHead(301, { location: `${redirect[1]}.git${redirect[2]}` }).end();
     else if (req.url?.startsWith('/private/') && req.headers.authorization !== basic) res.writeHead(401).end();
     else if (req.url?.startsWith('/broken/')) res.writeHead(503).end();
+    else if (req.url?.startsWith('/login/')) res.end('<h1>Sign in</h1>');
     else if (req.url?.startsWith('/silent/')) return true;
     else return false;
     return true;
@@ -252,6 +253,19 @@ test.each([
 ])('says why %s at %s cannot be packed', async (repository, ref, code) => {
   const message = expect.stringContaining(`${ref} of ${host.host}/${repository}`);
   await expect(pack(git(repository, ref))).rejects.toMatchObject({ code, message });
+});
+
+test.each(['v1', '0123456789', undefined])('does not take a login page for a repository without %s', async (ref) => {
+  await expect(pack(git('login/net.git', ref))).rejects.toMatchObject({ code: 'UPSTREAM_INVALID' });
+});
+
+test('does not take a missing ssh for a missing repository', async () => {
+  vi.stubEnv('PATH', `${execFileSync('git', ['--exec-path'])}`.trim());
+  const packing = pack({ git: 'ssh://git@localhost/acme/net.git', ref: 'v1' }).finally(vi.unstubAllEnvs);
+  await expect(packing).rejects.toMatchObject({
+    code: 'UPSTREAM_UNREACHABLE',
+    message: expect.stringContaining('ssh:'),
+  });
 });
 
 test('tells an upstream in trouble from a disk that is full and from a missing git', async () => {
