@@ -174,6 +174,10 @@ test('init', async () => {
       rmSync(directory, { recursive: true }); // or the system writes it to the disk during the next one
       return ms;
     };
+    for (const [index, provider] of providers.entries()) {
+      const signature = `${provider}/1.0.0/terraform-provider-n${index}_1.0.0_SHA256SUMS.sig`;
+      await download(`https://files.example.test/${signature}`, registry.proxy); // the registry signs on first use
+    }
     const started = await startLarder({ registry });
     const first = await run({ door: 'host', larder: started });
     await started.stop();
