@@ -144,7 +144,7 @@ export class Jobs {
 
   private async work(id: string): Promise<void> {
     const job = await this.get(id).catch(ignoreNotFound);
-    if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // it has just ended
+    if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // it has ended or been removed
     const needs = JSON.parse((await this.files.readText(`${NEEDS}/${id}.json`)) ?? '{}');
     this.own.set(id, job);
     const cancelling = new AbortController();

@@ -11,6 +11,8 @@ import { hasCode, LarderError } from '../errors.ts';
 import { DiskFiles, removeAbandoned, storageError, storing } from '../storage/files.ts';
 import { parseLocation } from './module-source.ts';
 
+const COMMIT = /^[0-9a-f]{7,64}$/;
+
 type Credentials = Omit<Config['git'][string], 'serve'>;
 
 export interface GitOptions {
@@ -38,9 +40,10 @@ export async function checkOut(url: URL, ref: string | undefined, directory: str
   } catch (error) {
     const other = otherName(url, error);
     if (other) return checkOut(other, ref, directory, options);
-    if (hasCode(error, 'NOT_FOUND')) await requireRefs(git, url);
+    if (!hasCode(error, 'NOT_FOUND')) throw error;
+    await requireRefs(git, url);
     // Not every host serves single commits, and none serves abbreviated ones.
-    if (!ref || !/^[0-9a-f]{7,64}$/.test(ref)) throw error;
+    if (!ref || !COMMIT.test(ref)) throw error;
     await git('fetch', '--quiet', '--tags', url.href, '+refs/heads/*:refs/remotes/origin/*');
     await git('checkout', '--quiet', '--detach', ref, '--');
   }
@@ -206,7 +209,9 @@ const MEANINGS = [
 ] as const;
 
 function failure({ host, pathname }: URL, ref = 'HEAD', errors: string): LarderError {
-  const [code = 'UPSTREAM_UNREACHABLE'] = MEANINGS.find(([, pattern]) => pattern.test(errors)) ?? [];
+  const [meaning = 'UPSTREAM_UNREACHABLE'] = MEANINGS.find(([, pattern]) => pattern.test(errors)) ?? [];
+  // For a branch or tag, the host has just listed the commit that it refuses, so it is in trouble.
+  const code = COMMIT.test(ref) && /not our ref|unadvertised object/.test(errors) ? 'NOT_FOUND' : meaning;
   const useless = /^(?:\s*$|fatal: Could not read from|Please make sure|and the repository)/;
   const reason = errors.split('\n').findLast((line) => !useless.test(line)) ?? 'git does not say why';
   return new LarderError(code, `git cannot fetch ${ref} of ${host}${pathname}: ${reason.slice(0, 300)}`, {

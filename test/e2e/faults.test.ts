@@ -21,13 +21,13 @@ const PROMISES = `
                     provider mirror     provider registry          module registry      OCI          CLI               git
                     list  version  zip  list  download  sums  zip  list  download  tar  list  index  list  sums  zip   refs
 nothing is known
-  any fault         502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   502
+  most faults       502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   502
   silence, dribble  502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   wait
   404               404   none     404  404   404       404   404  404   404       404  404   404    502   502   502   404
   404 everywhere    502   502      502  502   502       502   502  502   502       502  502   502    502   502   502   404
   wrong, short      ok    502      502  ok    502       502   502  ok    ok        502  ok    502    ok    502   502   502
 old answers are known
-  any fault         old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    502   502
+  most faults       old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    502   502
   refused           old   old      502  old   old       ok    502  old   ok        502  old   ok     old   ok    502   502
   silence, dribble  old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    wait  wait
   404               404   old      404  404   old       ok    404  404   ok        ok   404   404    old   ok    502   404
@@ -35,7 +35,7 @@ old answers are known
   cut off           old   old      502  old   old       ok    502  old   ok        ok   old   ok     old   ok    cut   502
   wrong, short      ok    old      502  ok    old       ok    502  ok    ok        502  ok    ok     ok    ok    cut   502
 files are stored
-  any fault         old   old      ok   old   old       ok    ok   old   ok        ok   old   ok     old   ok    ok    ok
+  most faults       old   old      ok   old   old       ok    ok   old   ok        ok   old   ok     old   ok    ok    ok
   wrong, short      ok    old      ok   ok    old       ok    ok   ok    ok        ok   ok    ok     ok    ok    ok    ok
 `;
 
@@ -69,10 +69,10 @@ const FAULTS: Record<string, Handler> = {
 
 const HOST = 'registry.example.test';
 
-/** Returns what has the fault: the files, all but discovery and the registry's file host, or all but that host. */
+/** Returns the requests that fail. Only `wrong` and `short` hit the file host; `404` spares discovery. */
 function partOf(fault: string): Match {
   if (fault === 'wrong' || fault === 'short') return / files\.|SHA256SUMS|\.zip|POST/;
-  return fault === '404' ? / (?!files\.|.*well-known)/ : / (?!files\.)/;
+  return new RegExp(` ${HOST}/${fault === '404' ? '(?!.well-known)' : ''}`);
 }
 
 /** The environment of Larder for faults that keep it from connecting. */
@@ -126,7 +126,7 @@ function publish(namespace: string): Door[] {
   ];
 }
 
-/** Does the same with a CLI and a repository as well. */
+/** Also publishes a CLI and a repository. */
 async function publishAll(namespace: string, cli: 'terraform' | 'tofu', version: string): Promise<Door[]> {
   const files = await registry.cli(cli, ['1.0.0', '2.0.0'], HOST);
   const names = [`${cli}_${version}_SHA256SUMS`, `${cli}_${version}_linux_amd64.zip`];
@@ -146,11 +146,11 @@ const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
-  const asking = larder.get(door.path, UNCACHED).catch(() => 'cut');
+  const asking = larder.get(door.path, UNCACHED).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
   const answer = await Promise.race([asking, delay(isFile(door) ? 14_000 : 10_000, 'wait')]);
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;
-  const culprit = status === 500 ? /storage failed/ : /example\.test|hashicorp\.com|opentofu\.org/;
+  const culprit = status === 500 ? /storage failed/ : /(?:registry|files)\.example\.test|hashicorp\.com|opentofu\.org/;
   if (status >= 300) return culprit.test(`${body}`) ? `${status}` : `${body}`;
   if (`${body}` === '{"archives":{}}') return 'none';
   const text = headers['content-type'] === 'application/gzip' ? gunzipSync(body) : body;
@@ -173,6 +173,7 @@ beforeAll(async () => {
   stored = await publishAll('stored', 'terraform', '1.0.0');
   const larder = await startLarder({ registry, config });
   await askEach(larder, stored);
+  await larder.stored(3);
   await larder.stop();
   rmSync(join(larder.data, 'metadata'), { recursive: true });
   await larder.start();
@@ -198,6 +199,8 @@ test.for(Object.entries(FAULTS))('clients get what is promised: %s', async ([fau
     expect.soft((await askEach(larder, doors, promised)).join(' '), `${state}`).toBe(promised.join(' '));
   });
   await Promise.all(checks);
+  const elsewhere = { path: `/providers/${registry.provider('acme/healthy')}/index.json`, content: '1.0.0' };
+  if (fault !== 'refused') expect(await ask(larder, elsewhere), 'another registry').toBe('ok');
 
   if (fault !== 'maintenance' && fault !== 'wrong') return; // these answers have status 200, and must not be cached
   repair();
@@ -241,7 +244,7 @@ test('what is missing or damaged in the store is fetched again', async () => {
     ...damage.map((name) => ({ name, harm: (file: string) => writeFileSync(file, '') })),
   ];
   const doors = harms.map((_, index) => publish(`harm${index}`));
-  const askAll = () => Promise.all(doors.flat().map((door) => ask(larder, door)));
+  const askAll = () => askEach(larder, doors.flat());
   await askAll();
   await larder.stored(2 * harms.length);
   const files = readdirSync(larder.data, { recursive: true, encoding: 'utf8' });
