@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
@@ -226,6 +226,7 @@ test.for(['full', 'read-only'])('a %s disk harms nothing', async (fault, { skip 
   const path = `/providers/${large}/${name}`;
   await expect(larder.get(path)).rejects.toThrow();
   await expect.poll(() => readdirSync(join(larder.data, 'partial'))).toEqual([]);
+  await expect.poll(() => statfsSync(larder.data).bfree).toBeGreaterThan(100); // a removed file takes space until it is closed
 
   if (fault === 'read-only') await vi.waitFor(() => mount('remount,ro'), 10_000); // not while a file is written
   expect(() => writeFileSync(join(larder.data, 'ballast'), content)).toThrow();
