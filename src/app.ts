@@ -131,11 +131,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
         patienceMs: GIT_PATIENCE_MS,
       }),
     },
-    packing: {
-      scratch,
-      hosts: config.git,
-      repack: (job) => workers.run(job, { name: 'repack' }),
-    },
+    packing: { scratch, repack: (job) => workers.run(job, { name: 'repack' }) },
     freshness: config.freshness,
     cooldown: config.cooldown,
     isSealed,

@@ -48,7 +48,7 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is LarderE
   return error instanceof LarderError && codes.includes(error.code);
 }
 
-/** Throws the error again unless it is NOT_FOUND. */
+/** Rethrows the error unless it is NOT_FOUND. */
 export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, 'NOT_FOUND')) throw error;
 }

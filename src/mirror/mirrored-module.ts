@@ -141,7 +141,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   }
 
   private async pack(name: string, signal: AbortSignal, freshMs?: number) {
-    const { client, packing } = this.parts;
+    const { client, packing, repositories } = this.parts;
     const release = isVersion(name)
       ? await this.release(name, freshMs)
       : await this.readRecord<ModuleRelease>(`${name}.json`);
@@ -149,6 +149,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const { location } = release;
     const file = await packModule(location, {
       ...packing,
+      hosts: repositories.hosts,
       signal,
       fetchArchive: async (url) => (await client.open(this.upstream, url, 0, signal, location.needsToken)).body,
       admit: (url) => client.admitProgram(this.upstream, url),

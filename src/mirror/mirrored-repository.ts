@@ -47,7 +47,7 @@ export class MirroredRepository {
    */
   async update(names: readonly string[] = []): Promise<void> {
     const isComplete = await this.has(names);
-    const { client, freshness, isSealed, logger, packing, repositories } = this.parts;
+    const { client, freshness, isSealed, logger, repositories } = this.parts;
     if (isSealed()) {
       if (isComplete) return;
       throw new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`);
@@ -55,7 +55,7 @@ export class MirroredRepository {
     const fetch = () => {
       const signal = AbortSignal.timeout(LONGEST_FETCH_MS);
       const admit = (url: URL) => client.admit({ privateNetwork: true }, url); // operators have named the host
-      return updateMirror(this.url, this.directory, { ...packing, admit, signal });
+      return updateMirror(this.url, this.directory, { hosts: repositories.hosts, admit, signal });
     };
     const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
     // An error is cached, too, so that a host in trouble is not asked for each request.

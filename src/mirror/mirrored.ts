@@ -31,7 +31,7 @@ export interface Parts {
     /** When each mirror was brought up to date. In memory, because replicas may have their own. */
     readonly refreshed: MetadataCache;
   };
-  readonly packing: Pick<PackOptions, 'scratch' | 'hosts' | 'repack'>;
+  readonly packing: Pick<PackOptions, 'scratch' | 'repack'>;
   /** In milliseconds. */
   readonly freshness: Readonly<Record<'versions' | 'packages', number>>;
   /** How long a registry must have listed a version before it is offered, in milliseconds. */

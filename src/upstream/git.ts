@@ -120,7 +120,7 @@ export async function* readMirror(directory: string, args: string[], input: stri
   });
 }
 
-/** Throws unless a repository has a branch or tag. Git takes some login pages for an empty repository. */
+/** Throws unless a repository has a branch or tag. Git mistakes some login pages for an empty repository. */
 async function requireRefs(git: (...args: string[]) => Promise<string>, url: URL): Promise<void> {
   if (await git('ls-remote', url.href)) return;
   throw new LarderError('UPSTREAM_INVALID', `${url.host}${url.pathname} is empty or is not a git repository`);
@@ -210,7 +210,7 @@ const MEANINGS = [
 
 function failure({ host, pathname }: URL, ref = 'HEAD', errors: string): LarderError {
   const [meaning = 'UPSTREAM_UNREACHABLE'] = MEANINGS.find(([, pattern]) => pattern.test(errors)) ?? [];
-  // For a branch or tag, the host has just listed the commit that it refuses, so it is in trouble.
+  // These errors mean "not found" only when the caller named the commit. Otherwise the host advertised it.
   const code = COMMIT.test(ref) && /not our ref|unadvertised object/.test(errors) ? 'NOT_FOUND' : meaning;
   const useless = /^(?:\s*$|fatal: Could not read from|Please make sure|and the repository)/;
   const reason = errors.split('\n').findLast((line) => !useless.test(line)) ?? 'git does not say why';
