@@ -1,13 +1,9 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { generate } from 'selfsigned';
-import { type Change, send } from './registry.ts';
+import { type Handler, send } from './registry.ts';
 
 /** Repositories in a temporary directory, and a handler that serves them over HTTP with git's own server program. */
 export class GitRepositories {
@@ -44,7 +40,7 @@ export class GitRepositories {
     return git('rev-parse', 'HEAD');
   }
 
-  readonly serve = async (req: IncomingMessage, res: ServerResponse, _next?: unknown, change?: Change) => {
+  readonly serve: Handler = async (req, res, _next, change) => {
     const { pathname, search } = new URL(req.url ?? '/', 'https://localhost');
     const backend = spawn('git', ['http-backend'], {
       env: {
@@ -73,29 +69,4 @@ export class GitRepositories {
   remove(): void {
     rmSync(this.root, { recursive: true, force: true });
   }
-}
-
-/**
- * Starts an HTTPS server for repositories at `https://localhost:PORT`.
- * @param intercept may answer a request itself; then it returns true
- */
-export async function startGitHost(intercept: (req: IncomingMessage, res: ServerResponse) => boolean = () => false) {
-  const repositories = new GitRepositories();
-  const { cert, private: key } = await generate([{ name: 'commonName', value: 'localhost' }], {
-    keyType: 'ec',
-    algorithm: 'sha256',
-  });
-  const ca = join(repositories.root, 'ca.pem');
-  writeFileSync(ca, cert);
-  const server = createServer({ cert, key }, (req, res) => {
-    if (!intercept(req, res)) void repositories.serve(req, res);
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const host = `localhost:${(server.address() as AddressInfo).port}`;
-  const close = () => {
-    server.close();
-    server.closeAllConnections();
-    repositories.remove();
-  };
-  return { host, url: `https://${host}`, ca, repositories, close };
 }

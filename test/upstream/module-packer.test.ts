@@ -5,42 +5,42 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { list, type ReadEntry } from 'tar';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, expect, inject, test, vi } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
 import { type PackOptions, packModule, repack } from '../../src/upstream/module-packer.ts';
 import type { ModuleSource } from '../../src/upstream/module-source.ts';
-import { startGitHost } from '../support/git-host.ts';
+import { GitRepositories } from '../support/git-host.ts';
+import { startRegistry, status } from '../support/registry.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'packer-'));
 const token = 'secret-token';
 const basic = `Basic ${Buffer.from(`git:${token}`).toString('base64')}`;
-let host: Awaited<ReturnType<typeof startGitHost>>;
-let options: PackOptions;
-const admitted: string[] = [];
+const registry = await startRegistry();
+const { host } = registry;
+const origin = `https://${host}`;
+const ca = join(inject('identity'), 'ca.pem');
+const repositories = new GitRepositories();
+registry.on(host, repositories.serve);
+registry.on(/\/moved\/[a-z]+\//, (req, res) =>
+  res.writeHead(301, { location: req.url?.replace('/info', '.git/info') }).end(),
+);
+registry.on('/private/', (req, res, next) => (req.headers.authorization === basic ? next() : res.writeHead(401).end()));
+registry.on('/broken/', status(503));
+registry.on('/login/', (_req, res) => res.end('<h1>Sign in</h1>'));
+registry.on('/silent/', () => {});
 
-beforeAll(async () => {
-  host = await startGitHost((req, res) => {
-    const redirect = /^(\/moved\/[a-z]+)(\/.*)/.exec(req.url ?? '');
-    if (redirect) res.writeHead(301, { location: `${redirect[1]}.git${redirect[2]}` }).end();
-    else if (req.url?.startsWith('/private/') && req.headers.authorization !== basic) res.writeHead(401).end();
-    else if (req.url?.startsWith('/broken/')) res.writeHead(503).end();
-    else if (req.url?.startsWith('/login/')) res.end('<h1>Sign in</h1>');
-    else if (req.url?.startsWith('/silent/')) return true;
-    else return false;
-    return true;
-  });
-  options = {
-    scratch,
-    fetchArchive: () => Promise.reject(new Error('no archive expected')),
-    hosts: { [host.host]: { ca: host.ca } },
-    admit: (url) => void admitted.push(url.pathname),
-    repack,
-    signal: new AbortController().signal,
-  };
-});
+const admitted: string[] = [];
+const options: PackOptions = {
+  scratch,
+  fetchArchive: () => Promise.reject(new Error('no archive expected')),
+  hosts: { [host]: { ca } },
+  admit: (url) => void admitted.push(url.pathname),
+  repack,
+  signal: new AbortController().signal,
+};
 
 afterAll(() => {
-  host.close();
+  repositories.remove();
   rmSync(scratch, { recursive: true });
 });
 
@@ -59,15 +59,15 @@ async function pack(source: ModuleSource, subdir = '', more: Partial<PackOptions
   return { files, digest: createHash('sha256').update(bytes).digest('hex') };
 }
 
-const git = (repository: string, ref?: string) => ({ git: `${host.url}/${repository}`, ref });
+const git = (repository: string, ref?: string) => ({ git: `${origin}/${repository}`, ref });
 
 /** Packs what `git archive` and a filter make of some files. */
 function packArchive(files: Record<string, string>, how: ArchiveOptions = {}) {
   const name = `archives/${Math.random()}.git`;
-  host.repositories.commit(name, files);
+  repositories.commit(name, files);
   const { format = 'tar', filter = 'cat', subdir, ...source } = how;
   const command = `git archive --format=${format} HEAD | ${filter}`;
-  const bytes = execFileSync('sh', ['-c', command], { cwd: join(host.repositories.root, name) });
+  const bytes = execFileSync('sh', ['-c', command], { cwd: join(repositories.root, name) });
   return packBytes(bytes, subdir, source);
 }
 
@@ -85,18 +85,17 @@ function packBytes(bytes: Buffer, subdir?: string, more = {}) {
 }
 
 test('packs a branch, a tag, a commit and an abbreviated commit', async () => {
-  const first = host.repositories.commit('acme/net.git', { 'main.tf': 'one' }, 'v1.0.0');
-  host.repositories.commit('acme/net.git', { 'main.tf': 'two' });
+  const first = repositories.commit('acme/net.git', { 'main.tf': 'one' }, 'v1.0.0');
+  repositories.commit('acme/net.git', { 'main.tf': 'two' });
   for (const ref of ['v1.0.0', first, first.slice(0, 8)])
     expect((await pack(git('acme/net.git', ref))).files).toEqual({ 'main.tf': 'one' });
   for (const ref of [undefined, 'main']) expect((await pack(git('acme/net.git', ref))).files['main.tf']).toBe('two');
 });
 
 test('includes submodules of submodules, each admitted first', async () => {
-  const { repositories, url } = host;
   const inner = repositories.commit('lib/inner.git', { 'inner.tf': 'inner' });
   const outer = repositories.commit('lib/outer.git', { 'outer.tf': 'outer', in: `submodule ./../inner.git ${inner}` });
-  repositories.commit('acme/app.git', { 'main.tf': 'app', 'a/lib': `submodule ${url}/lib/outer.git ${outer}` });
+  repositories.commit('acme/app.git', { 'main.tf': 'app', 'a/lib': `submodule ${origin}/lib/outer.git ${outer}` });
   admitted.length = 0;
   const { files } = await pack(git('acme/app.git'));
   expect(files).toMatchObject({ 'a/lib/in/inner.tf': 'inner', 'a/lib/outer.tf': 'outer', 'main.tf': 'app' });
@@ -109,7 +108,7 @@ test('includes submodules of submodules, each admitted first', async () => {
 });
 
 test('replaces links by what they lead to', async () => {
-  host.repositories.commit('acme/links.git', {
+  repositories.commit('acme/links.git', {
     'shared/a.tf': 'a',
     'net/b.tf': '-> ../shared/a.tf',
     'net/c.tf': '-> b.tf',
@@ -137,7 +136,7 @@ test('makes the same bytes from the same files, however they arrive', async () =
     'a/link.tf': '-> b.tf',
     [`${'long/'.repeat(40)}x`]: 'x',
   };
-  host.repositories.commit('acme/same.git', files);
+  repositories.commit('acme/same.git', files);
   const { digest, files: packed } = await pack(git('acme/same.git'));
   expect(packed).toMatchObject({ 'main.tf': 'main', 'a/link.tf': 'b' });
   for (const how of [
@@ -211,27 +210,27 @@ test.each([
 });
 
 test('sends a token to its host alone, and follows no redirect but to NAME.git', async () => {
-  host.repositories.commit('private/net.git', { 'main.tf': 'private' });
-  host.repositories.commit('moved/net.git', { 'main.tf': 'moved' });
-  const hosts = { [host.host]: { ca: host.ca, token } };
+  repositories.commit('private/net.git', { 'main.tf': 'private' });
+  repositories.commit('moved/net.git', { 'main.tf': 'moved' });
+  const hosts = { [host]: { ca, token } };
   expect((await pack(git('private/net.git'), '', { hosts })).files).toEqual({
     'main.tf': 'private',
   });
   expect((await pack(git('moved/net'))).files).toEqual({ 'main.tf': 'moved' });
-  const elsewhere = { [host.host]: { ca: host.ca }, localhost: { token }, 'localhost:1': { token } };
+  const elsewhere = { [host]: { ca }, localhost: { token }, 'localhost:1': { token } };
   await expect(pack(git('private/net.git'), '', { hosts: elsewhere })).rejects.toMatchObject({
     code: 'UPSTREAM_REFUSED',
   });
 });
 
 test('uses ssh without prompts and with the key of the host', async () => {
-  host.repositories.commit('acme/ssh.git', { 'main.tf': 'ssh' });
+  repositories.commit('acme/ssh.git', { 'main.tf': 'ssh' });
   const bin = mkdtempSync(join(scratch, 'bin-'));
   const script = `#!/bin/sh\necho "$@" >${bin}/arguments\nfor command; do :; done\neval "$command"\n`;
   writeFileSync(join(bin, 'ssh'), script, { mode: 0o755 });
   vi.stubEnv('PATH', `${bin}:${process.env['PATH']}`);
   const hosts = { 'git.example.test': { sshKey: '/keys/id', knownHosts: '/keys/hosts' } };
-  const source = { git: `ssh://git@git.example.test${host.repositories.root}/acme/ssh.git` };
+  const source = { git: `ssh://git@git.example.test${repositories.root}/acme/ssh.git` };
   expect((await pack(source, '', { hosts }).finally(vi.unstubAllEnvs)).files).toEqual({ 'main.tf': 'ssh' });
   const passed = readFileSync(join(bin, 'arguments'), 'utf8');
   for (const option of [
@@ -251,12 +250,17 @@ test.each([
   ['acme/missing.git', 'v1', 'NOT_FOUND'],
   ['broken/net.git', 'v1', 'UPSTREAM_UNREACHABLE'],
 ])('says why %s at %s cannot be packed', async (repository, ref, code) => {
-  const message = expect.stringContaining(`${ref} of ${host.host}/${repository}`);
+  const message = expect.stringContaining(`${ref} of ${host}/${repository}`);
   await expect(pack(git(repository, ref))).rejects.toMatchObject({ code, message });
 });
 
 test.each(['v1', '0123456789', undefined])('does not take a login page for a repository without %s', async (ref) => {
   await expect(pack(git('login/net.git', ref))).rejects.toMatchObject({ code: 'UPSTREAM_INVALID' });
+});
+
+test('does not take a short outage for a missing commit', async () => {
+  registry.on('/acme/net.git/', status(503), 1);
+  await expect(pack(git('acme/net.git', 'a'.repeat(40)))).rejects.toMatchObject({ code: 'UPSTREAM_UNREACHABLE' });
 });
 
 test('does not take a missing ssh for a missing repository', async () => {
