@@ -1,8 +1,8 @@
 import { Router } from 'express';
-import { archiveName } from '../address/address.ts';
-import { parseVersion } from '../address/version.ts';
-import { hasCode } from '../errors.ts';
-import { type Access, clientOf } from './access.ts';
+import { archiveName } from '../../address/address.ts';
+import { parseVersion } from '../../address/version.ts';
+import { hasCode } from '../../errors.ts';
+import { type Access, clientOf } from '../access.ts';
 import {
   archiveIn,
   type OpenProvider,
@@ -10,8 +10,8 @@ import {
   providerIn,
   type WithFile,
   type WithVersion,
-} from './params.ts';
-import { sendArtifact, sendJson } from './send.ts';
+} from '../params.ts';
+import { sendArtifact, sendJson } from '../send.ts';
 
 /**
  * The provider network mirror protocol.

@@ -1,18 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import express, { type Response, Router } from 'express';
 import * as z from 'zod';
-import { parsePlatform } from '../address/address.ts';
-import { findGaps } from '../operations/gaps.ts';
-import { listInventory, parsePatterns } from '../operations/inventory.ts';
-import type { Jobs, Progress } from '../operations/jobs.ts';
-import { completeLockFile } from '../operations/lock.ts';
-import type { Mirror } from '../operations/plan.ts';
-import { purge } from '../operations/retention.ts';
-import type { Status } from '../operations/status.ts';
-import type { Files } from '../storage/files.ts';
-import type { State } from '../storage/state.ts';
-import { recordEvent } from './access.ts';
-import { bodyOf } from './params.ts';
+import { parsePlatform } from '../../address/address.ts';
+import { findGaps } from '../../operations/gaps.ts';
+import { listInventory, parsePatterns } from '../../operations/inventory.ts';
+import type { Jobs, Progress } from '../../operations/jobs.ts';
+import { completeLockFile } from '../../operations/lock.ts';
+import type { Mirror } from '../../operations/plan.ts';
+import { purge } from '../../operations/retention.ts';
+import type { Status } from '../../operations/status.ts';
+import type { Files } from '../../storage/files.ts';
+import type { State } from '../../storage/state.ts';
+import { recordEvent } from '../access.ts';
+import { bodyOf } from '../params.ts';
 
 /** How often the events of a job tell what has changed. */
 const EVENTS_EVERY_MS = 500;

@@ -1,11 +1,11 @@
 import { pipeline } from 'node:stream/promises';
 import { type RequestHandler, Router } from 'express';
-import { parseHostname } from '../address/address.ts';
-import { LarderError } from '../errors.ts';
-import type { Upstreams } from '../mirror/upstreams.ts';
-import { LOOP_HINT } from '../upstream/address-guard.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
-import { type Access, type Client, clientOf } from './access.ts';
+import { parseHostname } from '../../address/address.ts';
+import { LarderError } from '../../errors.ts';
+import type { Upstreams } from '../../mirror/upstreams.ts';
+import { LOOP_HINT } from '../../upstream/address-guard.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
+import { type Access, type Client, clientOf } from '../access.ts';
 
 /** Passes a request on to an API such as `v2/provider-docs`. @throws NOT_ALLOWED, NOT_FOUND, UNAUTHENTICATED, FORBIDDEN */
 export type AskApi = (

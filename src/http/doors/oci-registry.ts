@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import { Router } from 'express';
 import { LRUCache } from 'lru-cache';
-import { archiveName, type Provider } from '../address/address.ts';
-import { parseVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
-import type { ArchiveFile, MirroredProvider } from '../mirror/mirrored-provider.ts';
-import type { Files } from '../storage/files.ts';
-import { clientOf } from './access.ts';
-import { archiveIn, type OpenProvider, type ProviderParams, providerIn } from './params.ts';
-import { sendArtifact, sendJson } from './send.ts';
+import { archiveName, type Provider } from '../../address/address.ts';
+import { parseVersion, type Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import type { ArchiveFile, MirroredProvider } from '../../mirror/mirrored-provider.ts';
+import type { Files } from '../../storage/files.ts';
+import { clientOf } from '../access.ts';
+import { archiveIn, type OpenProvider, type ProviderParams, providerIn } from '../params.ts';
+import { sendArtifact, sendJson } from '../send.ts';
 
 const REPOSITORY = '/providers/:hostname/:namespace/:type';
 const ARTIFACT = 'application/vnd.opentofu.provider';

@@ -1,7 +1,7 @@
 import { Router } from 'express';
-import { archiveName, parsePlatform } from '../address/address.ts';
-import { parseVersion } from '../address/version.ts';
-import { type Access, clientOf } from './access.ts';
+import { archiveName, parsePlatform } from '../../address/address.ts';
+import { parseVersion } from '../../address/version.ts';
+import { type Access, clientOf } from '../access.ts';
 import {
   archiveIn,
   type OpenProvider,
@@ -9,8 +9,8 @@ import {
   providerIn,
   type WithFile,
   type WithVersion,
-} from './params.ts';
-import { sendArtifact, sendJson } from './send.ts';
+} from '../params.ts';
+import { sendArtifact, sendJson } from '../send.ts';
 
 /**
  * The provider registry protocol, for clients that a `host` block leads here. SHA256SUMS, signature and keys are the

@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http';
 import express, { Router } from 'express';
-import { parseVersion } from '../address/version.ts';
-import { exportedVersionSchema } from '../mirror/mirrored-module.ts';
-import type { Mirror } from '../operations/plan.ts';
-import { releaseSchema } from '../upstream/provider-registry.ts';
-import { recordEvent } from './access.ts';
+import { parseVersion } from '../../address/version.ts';
+import { exportedVersionSchema } from '../../mirror/mirrored-module.ts';
+import type { Mirror } from '../../operations/plan.ts';
+import { releaseSchema } from '../../upstream/provider-registry.ts';
+import { recordEvent } from '../access.ts';
 import {
   archiveIn,
   bodyOf,
@@ -14,7 +14,7 @@ import {
   providerIn,
   type WithFile,
   type WithVersion,
-} from './params.ts';
+} from '../params.ts';
 
 /**
  * Carries releases, archives and packages from one mirror to another. An archive is compared with its release, so that

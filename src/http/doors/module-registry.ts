@@ -1,8 +1,8 @@
 import { Router } from 'express';
-import { parseVersion } from '../address/version.ts';
-import { type Access, clientOf } from './access.ts';
-import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from './params.ts';
-import { sendArtifact, sendJson } from './send.ts';
+import { parseVersion } from '../../address/version.ts';
+import { type Access, clientOf } from '../access.ts';
+import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
+import { sendArtifact, sendJson } from '../send.ts';
 
 /**
  * The module registry protocol. Clients download modules from the mirror, wherever their registry keeps them.

@@ -1,11 +1,11 @@
 import { type Request, type Response, Router } from 'express';
 import semver from 'semver';
-import { archiveName, type Platform, type Provider, parseArchiveName } from '../address/address.ts';
-import { parseVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
-import { type Access, clientOf } from './access.ts';
-import type { OpenProvider, WithFile, WithVersion } from './params.ts';
-import { sendArtifact, sendJson } from './send.ts';
+import { archiveName, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
+import { parseVersion, type Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import { type Access, clientOf } from '../access.ts';
+import type { OpenProvider, WithFile, WithVersion } from '../params.ts';
+import { sendArtifact, sendJson } from '../send.ts';
 
 /**
  * The releases of a CLI for version managers, in the layouts of releases.hashicorp.com and of OpenTofu's mirrors.
