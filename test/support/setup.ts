@@ -9,6 +9,9 @@ import type { TestProject } from 'vitest/node';
 const PROGRAMS = {
   terraform: 'install Terraform or OpenTofu',
   tofu: 'install OpenTofu 1.10 or newer',
+  terragrunt: 'install Terragrunt 1.0 or newer',
+  minio: 'install the MinIO server',
+  'git-lfs': 'apt-get install git-lfs',
   gpg: 'apt-get install gnupg',
   git: 'apt-get install git',
   'redis-server': 'apt-get install redis-server',
