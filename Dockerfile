@@ -1,10 +1,10 @@
 FROM node:24-bookworm-slim AS build
 WORKDIR /larder
 COPY build.js package.json package-lock.json tsconfig.json ./
-RUN npm ci
+RUN npm ci --ignore-scripts
 COPY config ./config
 COPY src ./src
-RUN npm run build && npm prune --omit=dev
+RUN npm run build && npm prune --omit=dev --ignore-scripts
 
 FROM node:24-bookworm-slim
 # Packing modules takes git, ssh, bzip2 and xz. When git is killed, tini removes the processes that it leaves.
