@@ -11,7 +11,14 @@ import type { Config } from './config.ts';
 import { LarderError } from './errors.ts';
 import { Access, type Client, createAdminToken } from './http/access.ts';
 import { admin } from './http/admin/admin.ts';
-import { adminFiles } from './http/admin/files.ts';
+import { fileRoutes } from './http/admin/files.ts';
+import { jobRoutes } from './http/admin/jobs.ts';
+import { lockRoutes } from './http/admin/lock.ts';
+import { needsRoutes } from './http/admin/needs.ts';
+import { pinRoutes } from './http/admin/pins.ts';
+import { sealRoutes } from './http/admin/seal.ts';
+import { statusRoutes } from './http/admin/status.ts';
+import { storeRoutes } from './http/admin/store.ts';
 import { application } from './http/application.ts';
 import { cliReleases } from './http/doors/cli-releases.ts';
 import { git, type OpenRepository } from './http/doors/git.ts';
@@ -207,9 +214,17 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use('/get/:ticket', access.redeem, doors);
   const readTraffic = shareTraffic(files);
   const getStatus = () => readStatus(files, seal.value.sealed, config, upstreamClient, readTraffic);
-  const operators = admin({ files, seal, pins, jobs, mirror, sealedMirror, getStatus });
-  app.use('/admin', access.identify, access.requireAdmin, operators);
-  app.use('/admin/files', adminFiles(mirror));
+  const adminRoutes = [
+    ...needsRoutes(jobs, sealedMirror),
+    ...lockRoutes(mirror),
+    ...jobRoutes(jobs),
+    ...statusRoutes(getStatus),
+    ...storeRoutes(files, pins, jobs),
+    ...sealRoutes(seal),
+    ...pinRoutes(pins),
+    ...fileRoutes(mirror),
+  ];
+  app.use('/admin', access.identify, admin(adminRoutes));
   const forwardsTokens = Object.values(config.upstreams.hosts).some((host) => host?.credentials?.forward);
   app.use('/v2', access.identify, ociRegistry(openProvider, files, forwardsTokens));
   app.use(registryAtRoot(upstreams, config.upstreams.default), access.identify, doors);

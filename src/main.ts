@@ -7,11 +7,12 @@ import { setFlagsFromString } from 'node:v8';
 import { Command } from 'commander';
 import { type App, createApp } from './app.ts';
 import { commands } from './cli/commands.ts';
-import { type Config, loadConfig } from './config.ts';
+import type { Config } from './config.ts';
 import { explain, LarderError } from './errors.ts';
 import { ADMIN_TOKEN_FILE } from './http/access.ts';
 import { connectionTo } from './http/application.ts';
 import { createLogger } from './logger.ts';
+import { loadConfig } from './settings/load.ts';
 import { hostBlocks } from './ui/snippets.ts';
 
 // With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.

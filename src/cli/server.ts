@@ -7,9 +7,9 @@ import type { Readable } from 'node:stream';
 import { rootCertificates } from 'node:tls';
 import { Agent, request } from 'undici';
 import { createApp } from '../app.ts';
-import { loadConfig } from '../config.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
+import { loadConfig } from '../settings/load.ts';
 
 export interface ServerOptions {
   readonly server?: string;

@@ -1,0 +1,78 @@
+import type { Request, Response } from 'express';
+import type { RouteParameters } from 'express-serve-static-core';
+import * as z from 'zod';
+import { LarderError } from '../../errors.ts';
+import { recordEvent } from '../access.ts';
+
+/** The type of a body that is not JSON. The handler reads or writes such a body itself. */
+type MediaType = `${string}/${string}`;
+export type Content = z.ZodType | MediaType;
+
+/** A route of the admin API, from which both the router and the OpenAPI document are made. */
+export interface Route {
+  readonly method: 'get' | 'post' | 'put' | 'delete';
+  /** Below `/admin`, in the syntax of Express. */
+  readonly path: string;
+  readonly summary: string;
+  /** With `read`, the handler has to keep within the client's addresses. */
+  readonly role: 'read' | 'admin';
+  readonly query?: z.ZodObject;
+  readonly body?: Content;
+  readonly answer: Content;
+  /** 200 by default. */
+  readonly status?: number;
+  /** Whether it changes what clients get. Such requests are written to the audit log, with their body. */
+  readonly isChange?: boolean;
+  respond(req: Request, res: Response): Promise<void>;
+}
+
+type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
+type Result<Answer> = Answer extends z.ZodType ? DeepReadonly<z.input<Answer>> : unknown;
+
+interface Declaration<Path extends string, Query, Body, Answer>
+  extends Omit<Route, 'query' | 'body' | 'answer' | 'respond'> {
+  readonly path: Path;
+  readonly query?: Query;
+  readonly body?: Body;
+  readonly answer: Answer;
+  handle(request: {
+    params: RouteParameters<Path>;
+    query: z.output<Query>;
+    body: z.output<Body>;
+    req: Request;
+    res: Response;
+  }): Result<Answer> | Promise<Result<Answer>>;
+}
+
+/** Declares a route. Its handler gets the checked query and body, and returns the answer. */
+export function route<Path extends string, Query extends z.ZodObject, Body extends Content, Answer extends Content>(
+  declaration: Declaration<Path, Query, Body, Answer>,
+): Route {
+  const { handle, ...declared } = declaration;
+  const respond = async (req: Request, res: Response): Promise<void> => {
+    const params = req.params as RouteParameters<Path>;
+    const query = parse('query', declared.query, req.query);
+    const body = parse('body', declared.body, req.body);
+    const answer = await handle({ params, query, body, req, res });
+    if (declared.isChange) noteChange(res);
+    if (isJson(declared.answer)) res.status(declared.status ?? 200).json(answer);
+  };
+  return { ...declared, respond };
+}
+
+export function isJson(content: Content | undefined): content is z.ZodType {
+  return typeof content === 'object';
+}
+
+/** @throws INVALID_REQUEST */
+function parse<Schema extends Content>(part: string, schema: Schema | undefined, value: unknown): z.output<Schema> {
+  const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
+  if (!error) return data as z.output<Schema>;
+  throw new LarderError('INVALID_REQUEST', `the ${part} of the request is wrong:\n${z.prettifyError(error)}`);
+}
+
+/** Records a change, and lets the clients of this replica see it at once. */
+function noteChange(res: Response): void {
+  recordEvent(res, 'changed');
+  res.app.locals.recentAnswers.clear();
+}

@@ -1,0 +1,37 @@
+import * as z from 'zod';
+import type { Status } from '../../operations/status.ts';
+import { type Route, route } from './route.ts';
+import { time } from './schemas.ts';
+
+const registry = z.object({
+  hostname: z.string(),
+  lastTrouble: z.object({ at: time, message: z.string() }).optional(),
+});
+const stored = z.object({
+  providers: z.number(),
+  modules: z.number(),
+  files: z.number(),
+  bytes: z.number(),
+  limit: z.number().nullable(),
+});
+const minute = z.object({
+  time,
+  servedBytes: z.number(),
+  fetchedBytes: z.number(),
+  hits: z.number(),
+  misses: z.number(),
+  failures: z.number(),
+});
+
+export function statusRoutes(getStatus: () => Promise<Status>): Route[] {
+  return [
+    route({
+      method: 'get',
+      path: '/status',
+      summary: 'Get the state of the store and the registries, and the traffic of the last hour',
+      role: 'admin',
+      answer: z.object({ sealed: z.boolean(), registries: z.array(registry), stored, traffic: z.array(minute) }),
+      handle: getStatus,
+    }),
+  ];
+}
