@@ -8,6 +8,7 @@ import { Upload } from '@aws-sdk/lib-storage';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile } from './files.ts';
+import { updateText } from './lock.ts';
 
 /** For requests with little to send, each of which is tried three times: clients wait no longer than 10 s. */
 const QUICK = { requestTimeout: 2_000 };
@@ -64,10 +65,8 @@ export class BucketFiles implements Files {
   }
 
   async createText(path: string, text: string): Promise<string> {
-    const known = await this.readText(path); // some servers ignore the condition
-    if (known !== undefined) return known;
-    await this.ask(this.s3.putObject({ ...this.at(path), Body: Buffer.from(text), IfNoneMatch: '*' }, QUICK));
-    return (await this.readText(path)) ?? text;
+    // Not with If-None-Match, which some servers refuse and others ignore.
+    return (await this.readText(path)) ?? updateText(this, path, (known) => known ?? text);
   }
 
   async add(localFile: string, path: string): Promise<void> {

@@ -1,13 +1,19 @@
 import { LarderError } from '../errors.ts';
 import type { Files } from './files.ts';
+import { updateText } from './lock.ts';
 
 const READ_EVERY_MS = 1_000;
 
 /** A JSON value in the store that replicas share and that survives restarts. */
 export class State<T> {
-  /** At most a second old, once `read` has resolved. Change it with `set`. */
+  /** At most a second old, once `read` has resolved. Change it with `update`. */
   value: T;
-  private writes = 0;
+  /** What `value` was read from. It stays the same object while this does not change. */
+  private text: string | undefined;
+  /** Numbers reads and writes, so that a slow read does not bring an older value back. */
+  private begun = 0;
+  private accepted = 0;
+  private lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly files: Files,
@@ -20,22 +26,39 @@ export class State<T> {
 
   /** Returns the value that is stored now. @throws STORAGE */
   async read(): Promise<T> {
-    const { writes } = this;
-    const text = await this.files.readText(this.path);
-    if (writes === this.writes) this.value = text === undefined ? this.initial : this.parse(text);
+    const number = ++this.begun;
+    return this.accept(number, await this.files.readText(this.path));
+  }
+
+  /**
+   * Changes the stored value and returns the new one. No update of any replica is lost.
+   * @param change is called once, with the value that is stored now
+   * @throws STORAGE, and what `change` throws
+   */
+  update(change: (value: T) => T): Promise<T> {
+    const update = this.lastUpdate.then(async () => {
+      const text = await updateText(this.files, this.path, (text) => JSON.stringify(change(this.parse(text))));
+      return this.accept(++this.begun, text);
+    });
+    this.lastUpdate = update.catch(() => {});
+    return update;
+  }
+
+  async set(value: T): Promise<void> {
+    await this.update(() => value);
+  }
+
+  private accept(number: number, text: string | undefined): T {
+    if (number < this.accepted) return this.value;
+    if (text !== this.text) this.value = this.parse(text);
+    this.text = text;
+    this.accepted = number;
     return this.value;
   }
 
-  /** @throws STORAGE */
-  async set(value: T): Promise<void> {
-    await this.files.writeText(this.path, JSON.stringify(value));
-    this.writes += 1; // what is being read now may be older
-    this.value = value;
-  }
-
-  private parse(text: string): T {
+  private parse(text: string | undefined): T {
     try {
-      return JSON.parse(text);
+      return text === undefined ? structuredClone(this.initial) : JSON.parse(text);
     } catch (cause) {
       throw new LarderError('STORAGE', `${this.path} is damaged; remove it or write it again`, { cause });
     }

@@ -1,16 +1,16 @@
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
-import { BucketFiles } from '../../src/storage/bucket.ts';
+import { describe, expect } from 'vitest';
 import { type ByteRange, DiskFiles, type Files, type OpenFile } from '../../src/storage/files.ts';
-import { temporaryDirectory } from '../support/resources.ts';
+import { State } from '../../src/storage/state.ts';
+import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
+
+const test = testWith('minio');
 
 const scratch = temporaryDirectory();
 const s3 = await startS3();
-for (const [name, value] of Object.entries(s3.env)) vi.stubEnv(name, value);
-const settings = { ...s3.settings, prefix: 'some/where', region: null };
-const inBucket = new BucketFiles(s3.settings.bucket, settings);
+const inBucket = s3.open({ ...s3.settings, prefix: 'some/where' });
 const large = Buffer.alloc(12_000_000, 'the same text again and again, '); // in three parts
 
 describe.each<[string, Files]>([
@@ -53,10 +53,35 @@ describe.each<[string, Files]>([
     expect(await read(files, 'large', range)).toEqual(part);
     const [whole, partly] = [await files.open('large'), await files.open('large')];
     expect(whole?.size).toBe(large.length);
-    await files.remove('large');
+    const removed = files.remove('large');
+    if (files !== inBucket) await removed; // MinIO waits for those who read
     expect((await readAll(whole)).equals(large)).toBe(true);
     expect(await readAll(partly, range)).toEqual(part);
+    await removed;
   });
+
+  test('lose no update of a state, of one replica or of several', async () => {
+    const open = (): State<number[]> => new State<number[]>(files, 'state/list.json', []);
+    const replicas = [open(), open(), open()];
+    const numbers = Array.from({ length: 21 }, (_, number) => number);
+    const refused = replicas[0]?.update(() => expect.fail('refused'));
+    const updates = numbers.map((number) => replicas[number % 3]?.update((list) => [...list, number]));
+    await expect(refused).rejects.toThrow('refused');
+    await Promise.all(updates);
+    expect((await open().read()).sort((a, b) => a - b)).toEqual(numbers);
+    expect(await files.list('state/locks')).toEqual([]);
+  });
+});
+
+test('the lock of a process that died expires', async () => {
+  const root = temporaryDirectory();
+  const dying = Object.assign(new DiskFiles(root, scratch), { remove: async () => {} });
+  await new State(dying, 'count', 0).update((count) => count + 1);
+  const [lock = ''] = await dying.list('state/locks');
+  const earlier = new Date(Date.now() - 21_000);
+  utimesSync(join(root, 'state/locks', lock), earlier, earlier);
+  expect(await new State(new DiskFiles(root, scratch), 'count', 0).update((count) => count + 1)).toBe(2);
+  expect(await dying.list('state/locks')).toEqual([]);
 });
 
 test('reading from a bucket goes on when the connection breaks', async () => {
@@ -72,7 +97,7 @@ test('reading from a bucket goes on when the connection breaks', async () => {
 });
 
 test('a bucket that cannot be used is named, with what to check', async () => {
-  const missing = new BucketFiles('missing', settings);
+  const missing = s3.open({ bucket: 'missing' });
   const error = { code: 'STORAGE', message: 'the bucket missing failed: NoSuchBucket' };
   await expect(missing.readText('x')).rejects.toMatchObject({ ...error, hint: expect.stringContaining('check s3') });
 });
