@@ -139,7 +139,7 @@ fuzz('archives are packed or refused, and nothing gets out of them', archive, as
   const directory = join(outside, 'deep/job');
   mkdirSync(directory, { recursive: true });
   writeFileSync(join(directory, 'archive'), bytes, 'latin1');
-  expect(await hashZip(join(directory, 'archive'))).toMatch(/^(?:h1:.{44})?$/);
+  expect(await hashZip(join(directory, 'archive')).catch(String)).toMatch(/^(?:h1:.{44}|RangeError: .*the zip .*)?$/);
   expect(`${await repack({ directory, subdir: '', stripTop: false })}`).not.toContain(outside);
   rmSync(join(directory, 'package.tar.gz'), { force: true });
   expect(readdirSync(outside, { recursive: true })).toEqual(['deep', 'deep/job', 'deep/job/archive']);

@@ -1,0 +1,33 @@
+import type { Readable } from 'node:stream';
+import { type Entry, openPromise } from 'yauzl';
+
+/** The size of a local file header without its name. */
+const HEADER_BYTES = 30;
+
+export interface ZipEntry {
+  /** Its name is in `fileNameRaw`. */
+  readonly entry: Entry;
+  open(): Promise<Readable>;
+}
+
+/**
+ * Yields the entries of a zip. Checks all of them first, so that a refusal is quick.
+ * @param count gets the unpacked size of each entry, and throws to refuse the zip
+ * @throws RangeError when entries overlap: such a zip can unpack to a million times its size
+ */
+export async function* readZip(file: string, count: (size: number) => void): AsyncGenerator<ZipEntry, void> {
+  const zip = await openPromise(file, { decodeStrings: false, autoClose: false });
+  try {
+    const entries: Entry[] = [];
+    let packedBytes = 0;
+    for await (const entry of zip.eachEntry()) {
+      packedBytes += HEADER_BYTES + entry.compressedSize;
+      if (packedBytes > zip.fileSize) throw new RangeError('the entries of the zip overlap');
+      count(entry.uncompressedSize);
+      entries.push(entry);
+    }
+    for (const entry of entries) yield { entry, open: () => zip.openReadStreamPromise(entry) };
+  } finally {
+    zip.close();
+  }
+}
