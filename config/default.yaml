@@ -46,7 +46,7 @@ clis:                              # the publishers of terraform and tofu themse
 
 access:
   anonymous: read                  # none: every client needs a token; /healthz, /readyz and /metrics do not
-  tokens: []                       # { name, token or tokenFile, roles: [read], addresses: [HOST/NAMESPACE/*] }
+  tokens: []                       # { name, token or tokenFile or sha256, roles: [read], addresses: [HOST/NAMESPACE/*] }
                                    # LARDER_ADMIN_TOKEN adds one with both roles. Without the role admin in any, the first
                                    # start creates a token in state/admin-token
   links:
@@ -59,7 +59,14 @@ freshness:                         # how long an answer is served without asking
   absent: 60s
   keep: 90d                        # how long an old answer may stand in for a registry that is unreachable
 
-cooldown: null                     # such as 7d: releases are offered only when they are this old
+cooldown: null                     # such as 7d: releases are offered only when they are this old. Or by address:
+# cooldown:
+#   default: 7d
+#   patterns: [{ address: registry.corp.example, age: null }]   # the first that fits counts
+#   allow: ["registry.opentofu.org/hashicorp/random 3.7.2"]     # offered at any age
+
+policy:
+  block: []                        # { pattern, reason }: refused to all clients, stored or not. Also `larder block`
 
 limits:
   downloads: 16                    # at the same time from one host

@@ -2,15 +2,15 @@ import { access as checkAccess, constants, mkdir } from 'node:fs/promises';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
-import express, { Router } from 'express';
+import express from 'express';
 import { Piscina } from 'piscina';
-import { CLIS, isCli } from './address/address.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import type { Config } from './config.ts';
 import { LarderError } from './errors.ts';
-import { Access, type Client, createAdminToken } from './http/access.ts';
+import { Access } from './http/access.ts';
 import { admin } from './http/admin/admin.ts';
+import { blockRoutes } from './http/admin/blocks.ts';
 import { fileRoutes } from './http/admin/files.ts';
 import { jobRoutes } from './http/admin/jobs.ts';
 import { lockRoutes } from './http/admin/lock.ts';
@@ -20,24 +20,16 @@ import { sealRoutes } from './http/admin/seal.ts';
 import { statusRoutes } from './http/admin/status.ts';
 import { storeRoutes } from './http/admin/store.ts';
 import { application } from './http/application.ts';
-import { cliReleases } from './http/doors/cli-releases.ts';
-import { git, type OpenRepository } from './http/doors/git.ts';
-import { moduleRegistry } from './http/doors/module-registry.ts';
-import { networkMirror } from './http/doors/network-mirror.ts';
-import { ociRegistry } from './http/doors/oci-registry.ts';
-import { providerRegistry } from './http/doors/provider-registry.ts';
-import { type AskApi, registryApis, registryAtRoot } from './http/doors/registry-apis.ts';
+import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
-import type { OpenModule, OpenProvider } from './http/params.ts';
 import { RecentAnswers } from './http/recent-answers.ts';
 import { createServer } from './http/server.ts';
 import { createAudit, type Logger } from './logger.ts';
 import { storedLimit } from './metrics.ts';
-import type { Mirrored, Parts } from './mirror/mirrored.ts';
-import { MirroredModule } from './mirror/mirrored-module.ts';
-import { MirroredCli, MirroredProvider } from './mirror/mirrored-provider.ts';
-import { LONGEST_FETCH_MS, MirroredRepository } from './mirror/mirrored-repository.ts';
+import { Mirrors } from './mirror/mirror.ts';
+import type { Parts } from './mirror/mirrored.ts';
+import { LONGEST_FETCH_MS } from './mirror/mirrored-repository.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { measureStore } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
@@ -47,11 +39,16 @@ import { readStatus } from './operations/status.ts';
 import { shareTraffic } from './operations/traffic.ts';
 import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
+import { type Block, Blocks } from './policy/blocks.ts';
+import { addAdminToken, Clients, OPERATOR } from './policy/clients.ts';
+import { Policy } from './policy/policy.ts';
+import { readRules } from './policy/rules.ts';
+import { Tickets } from './policy/tickets.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
 import { UpstreamClient } from './upstream/client.ts';
-import { apiUrl, discover } from './upstream/discovery.ts';
+import { discover } from './upstream/discovery.ts';
 import type { Upstream } from './upstream/upstream.ts';
 
 /** JSON answers take at most 8 s, because clients give up after 10 s. Upstreams get this much of it. */
@@ -91,7 +88,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const seal = new State(files, 'state/seal.json', { sealed: false });
   const pins = new State<readonly string[]>(files, 'state/pins.json', []);
-  await Promise.all([seal.read(), pins.read()]);
+  const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
+  await Promise.all([seal.read(), pins.read(), blocks.read()]);
+  const policy = new Policy(readRules(config), new Blocks(config, blocks));
   const retention = new Retention(files, config.limits.disk, pins);
   const artifacts = new ArtifactCache(files, scratch, redis, logger, retention.add);
   storedLimit.set(config.limits.disk ?? 0);
@@ -140,78 +139,32 @@ export async function createApp(config: Config, version: string, logger: Logger)
     },
     packing: { scratch, repack: (job) => workers.run(job, { name: 'repack' }) },
     freshness: config.freshness,
-    cooldown: config.cooldown,
+    policy,
     isSealed,
     logger,
   };
 
   const upstreams = new Upstreams({ ...config.clis, ...config.upstreams.hosts });
-  const hasAdmin = config.access.tokens.some(({ roles }) => roles.includes('admin'));
-  const adminToken = hasAdmin ? undefined : await createAdminToken(files);
-  if (adminToken) config.access.tokens.push({ name: 'admin', token: adminToken.token, roles: ['read', 'admin'] });
-  const access = new Access(config.access, config.publicUrl, files);
+  const adminToken = await addAdminToken(config.access, files);
+  const clients = new Clients(config.access);
+  await clients.start();
+  const access = new Access(config.publicUrl, clients, new Tickets(config.access.links.lifetime, clients, files));
 
-  const mirrorWith = (parts: Parts): Mirror => ({
-    openProvider: (provider, token) => {
-      const Kind = isCli(provider) ? MirroredCli : MirroredProvider;
-      return new Kind(parts, upstreams.of(provider, token), provider);
-    },
-    openModule: (module, token) => new MirroredModule(parts, upstreams.of(module, token), module),
-    openRepository: (url) => new MirroredRepository(parts, url),
-    readBlocks: (file) => workers.run(file, { name: 'readBlocks' }),
-  });
-  const mirror = mirrorWith(parts);
-  /** Returns a provider or a module if the client may have it. The only place that decides this. */
-  const authorize = async <M extends Mirrored>(client: Client, mirrored: M): Promise<M> => {
-    if (client.hasTicket) return mirrored;
-    if (mirrored.upstream.forwardsToken) await mirrored.confirmAccess();
-    else access.check(client, `${mirrored.address}`);
-    return mirrored;
-  };
-  const openProvider: OpenProvider = async (client, provider) =>
-    authorize(client, mirror.openProvider(provider, client.token));
-  const openModule: OpenModule = async (client, module) => {
-    if (!client.hasTicket) return authorize(client, mirror.openModule(module, client.token));
-    // Its package may belong to other modules, too, so `include` and `exclude` do not count.
-    return new MirroredModule(parts, upstreams.get(module.hostname, client.token), module);
-  };
-  const openRepository: OpenRepository = (client, url) => {
-    const repository = mirror.openRepository(url);
-    access.check(client, repository.address);
-    return repository;
-  };
-  const askApi: AskApi = async (client, hostname, path, request) => {
-    const upstream = upstreams.get(hostname, client.token);
-    if (!upstream.forwardsToken) access.check(client, `${hostname}/*`);
-    return upstreamClient.forward(upstream, apiUrl(await discoverServices(upstream), path, hostname), request);
-  };
-
-  const sealedMirror = mirrorWith({
-    ...parts,
-    metadata: new MetadataCache(documents, timing), // so that clients do not wait for answers that nobody asks for
-    isSealed: () => true,
-  });
+  const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
+  const readBlocks: Mirror['readBlocks'] = (file) => workers.run(file, { name: 'readBlocks' });
+  const mirror = { ...mirrors.for(OPERATOR), readBlocks };
+  const sealedMirror = { ...mirrors.sealedFor(OPERATOR), readBlocks };
   const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
     warm: (needs, progress, signal) => warm(needs, progress, { mirror, limit: half, signal }),
-    verify: (_needs, progress, signal) => verify(files, mirror, progress, signal),
+    verify: (_needs, progress, signal) => verify(files, mirrors.forMaintenance(), progress, signal),
   });
-
-  const doors = Router();
-  doors.use('/providers/:hostname/:namespace/:type', networkMirror(openProvider, access));
-  doors.use('/registry/:hostname/v1/providers/:namespace/:type', providerRegistry(openProvider, access));
-  doors.use('/registry/:hostname/v1/modules/:namespace/:name/:system', moduleRegistry(openModule, access));
-  doors.use('/registry/:hostname', registryApis(askApi, access));
-  doors.use('/terraform', cliReleases(CLIS.terraform, openProvider, access));
-  doors.use(['/tofu', '/opentofu/opentofu/releases/download'], cliReleases(CLIS.tofu, openProvider, access));
-  doors.use('/git/:hostname', git(openRepository));
 
   const app = express().disable('x-powered-by').disable('etag');
   app.locals.recentAnswers = new RecentAnswers();
   if (config.log.audit) app.locals.audit = createAudit(config.log.audit, logger);
   const { router: healthRoutes, leave } = health(files, config.data, isSealed);
   app.use(healthRoutes);
-  app.use('/get/:ticket', access.redeem, doors);
   const readTraffic = shareTraffic(files);
   const getStatus = () => readStatus(files, seal.value.sealed, config, upstreamClient, readTraffic);
   const adminRoutes = [
@@ -221,13 +174,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...statusRoutes(getStatus),
     ...storeRoutes(files, pins, jobs),
     ...sealRoutes(seal),
+    ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
     ...fileRoutes(mirror),
   ];
   app.use('/admin', access.identify, admin(adminRoutes));
-  const forwardsTokens = Object.values(config.upstreams.hosts).some((host) => host?.credentials?.forward);
-  app.use('/v2', access.identify, ociRegistry(openProvider, files, forwardsTokens));
-  app.use(registryAtRoot(upstreams, config.upstreams.default), access.identify, doors);
+  const defaultRegistry = config.upstreams.default;
+  app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
   app.use(application(config, access));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {

@@ -55,6 +55,20 @@ const publisher = (key: string) =>
     key: file.default(resolve(CONFIG_DIRECTORY, key)),
   });
 
+/** In a list of warnings, or in the status line of an answer. */
+export const blockReason = z
+  .string()
+  .trim()
+  .min(1)
+  .max(500)
+  .regex(/^\P{Cc}*$/u, 'write it in one line');
+
+const cooldown = z.strictObject({
+  default: duration.nullable().default(null),
+  patterns: z.array(z.strictObject({ address: z.string(), age: duration.nullable() })).default([]),
+  allow: z.array(z.string()).default([]),
+});
+
 const settings = z.strictObject({
   listen: z.strictObject({ host: z.string(), port: z.number('must be a number').int().min(0).max(65_535) }),
   tls: z.discriminatedUnion('mode', [
@@ -89,10 +103,18 @@ const settings = z.strictObject({
         .strictObject({
           name: z.string(),
           ...secret,
+          sha256: z
+            .string()
+            .regex(/^[0-9a-f]{64}$/i, 'write it as 64 hexadecimal digits')
+            .toLowerCase()
+            .optional(),
           roles: z.array(z.enum(['read', 'admin'])).default(['read']),
           addresses: z.array(z.string()).optional(),
         })
-        .refine(({ token, tokenFile }) => !token !== !tokenFile, 'set one of token and tokenFile'),
+        .refine(
+          ({ token, tokenFile, sha256 }) => [token, tokenFile, sha256].filter(Boolean).length === 1,
+          'set one of token, tokenFile and sha256',
+        ),
     ),
     links: z.strictObject({ lifetime: duration }),
   }),
@@ -103,7 +125,8 @@ const settings = z.strictObject({
     absent: duration,
     keep: duration,
   }),
-  cooldown: duration.nullable(),
+  cooldown: z.preprocess((value) => (typeof value === 'object' && value ? value : { default: value }), cooldown),
+  policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
   limits: z.strictObject({ downloads: z.number().int().min(1), disk: size.nullable() }),
   git: z.record(
     z.string(),

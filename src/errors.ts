@@ -10,6 +10,7 @@ export type ErrorCode =
   | 'INVALID_REQUEST' // a command, a setting or a request to the admin API that cannot be followed
   | 'NOT_FOUND' // its registry says that it does not exist
   | 'NOT_ALLOWED' // the registry or the address is not mirrored here
+  | 'BLOCKED' // an operator has withdrawn it
   | 'UPSTREAM_UNREACHABLE' // DNS, connection, TLS, timeout, 429, 5xx: may pass by itself
   | 'UPSTREAM_REFUSED' // 401 or 403: the credentials configured for the upstream are missing or wrong
   | 'UPSTREAM_INVALID' // an answer that is not in the registry's protocol, such as a login page

@@ -9,9 +9,9 @@ import { type App, createApp } from './app.ts';
 import { commands } from './cli/commands.ts';
 import type { Config } from './config.ts';
 import { explain, LarderError } from './errors.ts';
-import { ADMIN_TOKEN_FILE } from './http/access.ts';
 import { connectionTo } from './http/application.ts';
 import { createLogger } from './logger.ts';
+import { ADMIN_TOKEN_FILE } from './policy/clients.ts';
 import { loadConfig } from './settings/load.ts';
 import { hostBlocks } from './ui/snippets.ts';
 

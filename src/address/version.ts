@@ -74,6 +74,19 @@ export function satisfies(version: Version, constraints: string): boolean {
   return meetsAll(version, parseConstraints(constraints));
 }
 
+/**
+ * Returns a function that tells whether a version is in the range of the constraints. Unlike for `satisfies`, prereleases
+ * are, and `2.1.0` also names `2.1.0+build`.
+ * @throws INVALID_ADDRESS
+ */
+export function parseRange(text: string): (version: Version) => boolean {
+  const constraints = parseConstraints(text);
+  return (version) => {
+    const withoutBuild = version.replace(/\+.*/, '');
+    return constraints.every((constraint) => meets(constraint[1].includes('+') ? version : withoutBuild, constraint));
+  };
+}
+
 /** Returns the newest version that satisfies all constraints together. @throws INVALID_ADDRESS */
 export function newestOf(versions: Iterable<Version>, constraints: readonly string[]): Version | undefined {
   const all = constraints.flatMap(parseConstraints);

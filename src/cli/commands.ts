@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { blockCommand } from './block.ts';
 import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
 import { importCommand } from './import.ts';
@@ -18,6 +19,7 @@ export const commands: readonly Command[] = [
   exportCommand,
   importCommand,
   listCommand,
+  blockCommand,
   pinCommand,
   purgeCommand,
   verifyCommand,

@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
@@ -6,6 +7,7 @@ import { hasCode, LarderError } from '../errors.ts';
 import { packModule } from '../upstream/module-packer.ts';
 import { ModuleRegistry } from '../upstream/module-registry.ts';
 import type { ModuleLocation } from '../upstream/module-source.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 import { type Download, digest, Mirrored } from './mirrored.ts';
 
@@ -34,6 +36,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
    * @throws NOT_FOUND, SEALED
    */
   async locate(version: Version) {
+    this.check(version);
     const stored = await this.findStored(version);
     if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
     const { location, package: name } = stored ?? (await this.release(version));
@@ -41,24 +44,48 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     return { package: name, subdir: location.subdir, sha256: stored?.sha256 };
   }
 
+  /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */
+  async findVersion(version: Version): Promise<Download> {
+    this.check(version);
+    const release = (await this.readRecord<ModuleRelease>(`${version}.json`)) ?? (await this.release(version));
+    return this.openPackage(release.package, version);
+  }
+
   /**
-   * Returns a package, which is made when it is first opened.
+   * Returns a package by its name in the store.
    * @param name the last part of its path
    * @param upload its bytes, if another mirror has made it; `importVersion` comes first
    */
   async findPackage(name: string, upload?: Incoming): Promise<Download> {
     if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
+    const path = `${this.address.path}/${name}`;
+    if (isVersion(name)) this.check(name);
+    else await this.checkShared(path);
+    return this.openPackage(path, name, upload);
+  }
+
+  /** Refuses a shared package while a refused version of this module is in it. */
+  private async checkShared(path: string): Promise<void> {
+    for (const record of await this.parts.files.list(this.directory)) {
+      const version = record.replace(/\.json$/, '');
+      const refusal = record.endsWith('.json') && isVersion(version) && this.refusal(version);
+      if (refusal && (await this.readRecord<ModuleRelease>(record))?.package === path) throw refusal;
+    }
+  }
+
+  /** @param name the version or package that was asked for */
+  private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
     const { artifacts } = this.parts;
-    const paths = this.filesOf(`${this.address.path}/${name}`);
+    const paths = this.filesOf(path);
     const artifact: Artifact = {
       ...paths,
       expectedSha256: async () =>
         upload && ((await this.parts.files.readText(paths.hashPath)) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) =>
         upload ??
-        this.pack(name, signal).catch((error) => {
+        this.pack(path, signal).catch((error) => {
           // The location may have expired: some are valid for seconds only.
-          if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(name, signal, 0);
+          if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, signal, 0);
           throw error;
         }),
       hash: async (_file, sha256) => sha256,
@@ -88,8 +115,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       .map((version) => ({ version, published: version, protocols: [], platforms: [] }));
   }
 
-  protected registry(base: string): ModuleRegistry {
-    return new ModuleRegistry(this.parts.client, this.upstream, base);
+  protected registry(base: string, upstream: Upstream): ModuleRegistry {
+    return new ModuleRegistry(this.parts.client, upstream, base);
   }
 
   /** Returns undefined unless the package of the version is stored. */
@@ -113,7 +140,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /**
    * Returns the path of a version's package. Modules in one repository share a package, so that the mirror fetches the
-   * repository once and clients download it once. The package belongs to the module that was asked for first. Its
+   * repository once. The package belongs to the module that was asked for first. Its
    * location is recorded separately, because that module may have moved when the package is made.
    */
   private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
@@ -140,11 +167,12 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
   }
 
-  private async pack(name: string, signal: AbortSignal, freshMs?: number) {
+  private async pack(path: string, signal: AbortSignal, freshMs?: number) {
     const { client, packing, repositories } = this.parts;
+    const name = posix.basename(path);
     const release = isVersion(name)
       ? await this.release(name, freshMs)
-      : await this.readRecord<ModuleRelease>(`${name}.json`);
+      : await this.readRecord<ModuleRelease>(`${path}.json`, `modules/${this.address.hostname}`);
     if (!release || 'elsewhere' in release.location) throw this.noPackage(name);
     const { location } = release;
     const file = await packModule(location, {

@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { matches } from '../address/address.ts';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { LarderError } from '../errors.ts';
 import { readMirror, updateMirror } from '../upstream/git.ts';
@@ -20,7 +19,7 @@ export class MirroredRepository {
   private readonly url: URL;
   private readonly directory: string;
 
-  /** @throws INVALID_ADDRESS; NOT_ALLOWED unless the configuration lets clients have it */
+  /** @throws INVALID_ADDRESS */
   constructor(
     private readonly parts: Parts,
     { host, pathname }: URL,
@@ -31,10 +30,7 @@ export class MirroredRepository {
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
     const { hosts, directory } = parts.repositories;
     const options = Object.hasOwn(hosts, host) ? hosts[host] : undefined;
-    const refuse = (hint: string) => new LarderError('NOT_ALLOWED', `${this.address} is not mirrored here`, { hint });
-    if (!options) throw refuse(`an operator can add ${host} to git`);
-    const { sshKey, username = 'git', serve } = options;
-    if (!serve.some((pattern) => matches(pattern, path))) throw refuse(`an operator can add it to git.${host}.serve`);
+    const { sshKey, username = 'git' } = options ?? {};
     this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
     this.directory = join(directory, host, `${encodeURIComponent(path)}.git`);
   }

@@ -1,17 +1,22 @@
 import { createHash } from 'node:crypto';
-import type { Module, Provider } from '../address/address.ts';
+import { Module, type Provider } from '../address/address.ts';
+import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { Client } from '../policy/clients.ts';
+import type { Policy } from '../policy/policy.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { PackOptions } from '../upstream/module-packer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
+import { type FirstSeen, noteFirstSeen } from './first-seen.ts';
+import { confirmToken } from './forwarded-tokens.ts';
 
 /** What providers and modules are mirrored with. */
 export interface Parts {
@@ -34,8 +39,7 @@ export interface Parts {
   readonly packing: Pick<PackOptions, 'scratch' | 'repack'>;
   /** In milliseconds. */
   readonly freshness: Readonly<Record<'versions' | 'packages', number>>;
-  /** How long a registry must have listed a version before it is offered, in milliseconds. */
-  readonly cooldown: number | null;
+  readonly policy: Policy;
   readonly isSealed: () => boolean;
   readonly logger: Logger;
 }
@@ -52,6 +56,11 @@ export interface Download {
   store(): Promise<void>;
 }
 
+/** The versions that a client is told about, and those that the policy refuses. */
+export interface Offer extends VersionList {
+  readonly withheld: readonly { readonly version: Version; readonly refusal: LarderError }[];
+}
+
 interface Registry<A> {
   versions(address: A): Promise<VersionList>;
 }
@@ -65,73 +74,91 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   /** An object serves one request, whose answers all have to come in time. */
   protected readonly startedAt = performance.now();
 
+  /**
+   * @param client whom the policy is asked about; undefined for maintenance, to which no rule applies
+   * @throws a refusal of the policy
+   */
   constructor(
     protected readonly parts: Parts,
     readonly upstream: Upstream,
     readonly address: A,
-  ) {}
+    private readonly client: Client | undefined,
+  ) {
+    this.check();
+  }
 
   /** @param base the URL of its API */
-  protected abstract registry(base: string): R;
+  protected abstract registry(base: string, upstream: Upstream): R;
   protected abstract listStored(): Promise<ListedVersion[]>;
 
   /**
    * Lists the versions that clients can have: those of the registry and those that are stored. While the mirror is
-   * sealed, only the latter.
+   * sealed, only the latter. Blocked versions of a module stay in the list, because the CLIs show a reason only when
+   * its download fails.
    * @throws NOT_FOUND, SEALED
    */
-  async versions(): Promise<Answer<VersionList>> {
+  async versions(): Promise<Answer<Offer>> {
     const stored = await this.listStored();
     if (stored.length === 0) this.refuseIfSealed(`${this.address}`);
     const answer = await this.listed();
-    const versions = new Map<Version, ListedVersion>();
-    const available = this.parts.isSealed() ? [] : answer.value.versions;
-    for (const listed of available) if (!this.heldUntil(listed)) versions.set(listed.version, listed);
+    const isSealed = this.parts.isSealed();
+    const available = isSealed ? [] : answer.value.versions;
+    const firstSeen = await this.readFirstSeen(available);
+    const versions = new Map(available.map((listed) => [listed.version, listed]));
     for (const entry of stored) {
       const listed = versions.get(entry.version) ?? entry;
       const platforms = new Set([...listed.platforms, ...entry.platforms]);
       versions.set(entry.version, { ...listed, platforms: [...platforms] });
+      delete firstSeen[entry.version]; // what is stored has no cooldown
     }
-    const held = available.flatMap((listed) => {
-      const until = versions.has(listed.version) ? undefined : this.heldUntil(listed);
-      return until ? `${listed.version} until ${until}` : [];
+    const withheld = [...versions.keys()].flatMap((version) => {
+      const refusal = this.refusal(version, firstSeen[version]);
+      return refusal ? [{ version, refusal }] : [];
     });
-    const warnings = [...answer.value.warnings];
-    if (held.length > 0) warnings.push(`This mirror holds back new versions: ${held.join(', ')}.`);
-    return { ...answer, value: { versions: [...versions.values()], warnings } };
+    for (const { version, refusal } of withheld) {
+      if (this.kind === 'providers' || refusal.code !== 'BLOCKED') versions.delete(version);
+    }
+    const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
+    if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
+    return { ...answer, value: { versions: [...versions.values()], warnings, withheld } };
   }
 
-  /**
-   * Asks the registry whether it lets the owner of the upstream's token see this address.
-   * @throws UNAUTHENTICATED when it does not
-   */
-  async confirmAccess(): Promise<void> {
-    const token = digest((await this.upstream.token()) ?? '');
-    const look = async () => {
-      try {
-        const list = await this.list();
-        await this.listed(undefined, async () => list); // so that a slow registry is not asked again for the same list
-        return true;
-      } catch (error) {
-        if (hasCode(error, 'UPSTREAM_REFUSED')) return false;
-        throw error;
-      }
+  /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
+  async confirmAccess(): Promise<this> {
+    const { parts, upstream, client } = this;
+    if (!upstream.forwardsToken || !client || client.hasTicket) return this;
+    const request = async (asked: Upstream) => {
+      const list = await this.list(asked);
+      await this.listed(undefined, async () => list); // so that a slow registry is not asked again for the same list
     };
-    const key = `access ${this.directory} ${token}`;
-    const { startedAt } = this;
-    const { value: isVisible } = await this.parts.permissions.read(key, this.parts.freshness.versions, look, {
-      startedAt,
-      isComplete: (isVisible) => isVisible,
-    });
-    if (isVisible) return;
-    throw new LarderError('UNAUTHENTICATED', `${this.upstream.hostname} refuses ${this.address} to this client`, {
-      hint: `it needs a token of ${this.upstream.hostname}`,
-    });
+    await confirmToken(parts, upstream, client, `${this.address}`, request, this.startedAt);
+    return this;
+  }
+
+  /** Returns what the policy is asked about. */
+  subject(version?: Version): Subject {
+    return { kind: this.address instanceof Module ? 'module' : 'provider', address: `${this.address}`, version };
+  }
+
+  /** Applies all rules to a version that the mirror does not fetch itself. @throws a refusal of the policy */
+  async checkWithCooldown(version: Version): Promise<void> {
+    this.check(version);
+    if (this.parts.policy.hasCooldown(`${this.address}`)) await this.find(version);
+  }
+
+  /** @throws a refusal of the policy */
+  protected check(version?: Version, firstSeen?: number): void {
+    const refusal = this.refusal(version, firstSeen);
+    if (refusal) throw refusal;
+  }
+
+  protected refusal(version?: Version, firstSeen?: number): LarderError | undefined {
+    return this.client && this.parts.policy.refusal(this.client, this.subject(version), firstSeen);
   }
 
   /** Asks the registry for its list. */
-  private list(): Promise<VersionList> {
-    return this.ask((registry) => registry.versions(this.address));
+  private list(upstream: Upstream = this.upstream): Promise<VersionList> {
+    return this.ask((registry) => registry.versions(this.address), upstream);
   }
 
   protected get directory(): string {
@@ -142,12 +169,12 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    * Asks the registry something. Believes "not found" only while its discovery document is there, because load balancers
    * say the same of a registry that is down.
    */
-  protected async ask<T>(question: (registry: R) => Promise<T>): Promise<T> {
+  protected async ask<T>(question: (registry: R) => Promise<T>, upstream: Upstream = this.upstream): Promise<T> {
     const { client, discover: findServices, isSealed } = this.parts;
     const { hostname } = this.upstream;
     if (isSealed()) throw new LarderError('SEALED', `the mirror is sealed and does not ask ${hostname}`);
     const base = serviceUrl(await findServices(this.upstream), `${this.kind}.v1`, hostname);
-    return question(this.registry(base)).catch(async (error) => {
+    return question(this.registry(base, upstream)).catch(async (error) => {
       if (hasCode(error, 'NOT_FOUND')) await discover(client, this.upstream);
       throw error;
     });
@@ -167,18 +194,21 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       // An old list does not say what is missing.
       throw stale ?? new LarderError('NOT_FOUND', `${this.upstream.hostname} does not list ${this.address} ${version}`);
     }
-    const held = this.heldUntil(found);
-    if (!held) return found;
-    throw new LarderError('NOT_ALLOWED', `${this.address} ${version} is new and held back until ${held}`);
+    const firstSeen = (await this.readFirstSeen(value.versions))[version];
+    const refusal = this.refusal(version, firstSeen);
+    // Once a version is stored for one platform, it is listed for all.
+    if (refusal && !(await this.listStored()).some((stored) => stored.version === version)) throw refusal;
+    return found;
   }
 
   /** Reads a JSON file of this address. Returns undefined when it is missing or damaged. */
-  protected async readRecord<T>(name: string): Promise<T | undefined> {
-    const text = await this.parts.files.readText(`${this.directory}/${name}`);
+  protected async readRecord<T>(name: string, directory: string = this.directory): Promise<T | undefined> {
+    const record = `${directory}/${name}`;
+    const text = await this.parts.files.readText(record);
     try {
       return text === undefined ? undefined : JSON.parse(text);
     } catch (error) {
-      this.parts.logger.warn('a record is damaged', { record: `${this.directory}/${name}`, error });
+      this.parts.logger.warn('a record is damaged', { record, error });
     }
   }
 
@@ -193,6 +223,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     load: () => Promise<T>,
     isComplete: (release: T) => boolean,
   ): Promise<Answer<T>> {
+    this.check(version);
     const recorded = await this.readRecord<T>(record);
     return this.parts.metadata.read(`release ${this.directory} ${version}`, recorded ? freshMs : 0, load, {
       startedAt: this.startedAt,
@@ -221,31 +252,27 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       const stored = await this.listStored();
       return stored.length > 0 ? { versions: [], warnings: [] } : undefined;
     };
-    const load = async () => this.noteFirstSeen(await list());
     const { metadata, freshness } = this.parts;
-    return metadata.read(`versions ${this.directory}`, freshness.versions, load, {
+    return metadata.read(`versions ${this.directory}`, freshness.versions, list, {
       startedAt: this.startedAt,
       isComplete,
       findStored,
     });
   }
 
-  /** With a cooldown, adds when each version was first listed. Those of the first list count as old. */
-  private async noteFirstSeen(list: VersionList): Promise<VersionList> {
-    if (this.parts.cooldown === null) return list;
-    const known = await this.readRecord<Record<Version, number>>('first-seen.json');
-    const seen = { ...known };
-    for (const { version } of list.versions) seen[version] ??= known ? Date.now() : 0;
-    if (Object.keys(seen).length > Object.keys(known ?? {}).length)
-      await this.parts.files.writeText(`${this.directory}/first-seen.json`, JSON.stringify(seen));
-    return { ...list, versions: list.versions.map((listed) => ({ ...listed, firstSeen: seen[listed.version] })) };
+  private async readFirstSeen(listed: readonly ListedVersion[]): Promise<FirstSeen> {
+    return this.parts.policy.hasCooldown(`${this.address}`) ? noteFirstSeen(this.parts, this.directory, listed) : {};
   }
+}
 
-  /** Returns the day on which the cooldown of a version ends; undefined when it has ended. */
-  private heldUntil({ firstSeen = 0 }: ListedVersion): string | undefined {
-    const until = firstSeen + (this.parts.cooldown ?? 0);
-    return until > Date.now() ? new Date(until).toISOString().slice(0, 10) : undefined;
+/** Returns one warning for all versions that are refused for the same reason. */
+function describeWithheld(withheld: Offer['withheld']): string[] {
+  const byReason = new Map<string, Version[]>();
+  for (const { version, refusal } of withheld) {
+    const reason = refusal.message.replace(/^.*? is /, '');
+    byReason.set(reason, [...(byReason.get(reason) ?? []), version]);
   }
+  return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
 }
 
 /** Hashes a text, such as a secret that must not be part of a key. */

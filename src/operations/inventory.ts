@@ -1,7 +1,7 @@
 import { bulkhead } from 'cockatiel';
-import { type Archive, matches, type Platform, Provider, parseArchiveName } from '../address/address.ts';
-import { isVersion, satisfies, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { type Archive, type Platform, Provider, parseArchiveName } from '../address/address.ts';
+import { parsePatterns } from '../address/pattern.ts';
+import { isVersion, type Version } from '../address/version.ts';
 import { storedBytes } from '../metrics.ts';
 import type { FileInfo, Files } from '../storage/files.ts';
 
@@ -72,31 +72,6 @@ export async function listStored(files: Files) {
     stored.push({ path, hashPath, size, usedAt: found.get(hashPath)?.modifiedAt ?? modifiedAt, contents });
   }
   return { stored, recorded, totalBytes };
-}
-
-/**
- * Reads patterns such as `registry.terraform.io/hashicorp/aws ~> 5.0` or `registry.terraform.io/hashicorp`. Returns
- * whether one of them covers something.
- * @throws INVALID_ADDRESS
- */
-export function parsePatterns(patterns: readonly string[]): (content: Content) => boolean {
-  const parsed = patterns.map(parsePattern);
-  return (content) => parsed.some((covers) => covers(content));
-}
-
-function parsePattern(text: string): (content: Content) => boolean {
-  const [, address = '', constraints = ''] = /^\s*(\S*)\s*(.*?)\s*$/.exec(text) ?? [];
-  if (!/^(?:\*|[^/]+[.:][^/]+)(?:\/[^/]+){0,3}$/.test(address)) {
-    throw new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} is not a pattern`, {
-      hint: 'begin with the registry, as in registry.terraform.io/hashicorp/aws ~> 5.0',
-    });
-  }
-  satisfies('1.0.0', constraints); // throws if they cannot be read
-  const parts = address.split('/').length;
-  return ({ kind, address: full, version }) =>
-    (parts < 3 || parts === (kind === 'provider' ? 3 : 4)) &&
-    matches(address, full) &&
-    (constraints === '' || satisfies(version, constraints));
 }
 
 /** Lists the versions that are stored. */

@@ -2,7 +2,7 @@ import type { Platform } from '../address/address.ts';
 import type { ConfigFile, Problem } from '../configuration/configuration.ts';
 import { type LockEntry, readLockFile } from '../configuration/lock-file.ts';
 import { explain } from '../errors.ts';
-import type { Mirror } from './plan.ts';
+import type { Mirror } from '../mirror/mirror.ts';
 
 /**
  * Adds the hashes that a lock file lacks: `zh:` for all platforms that are wanted, `h1:` where it is known. Changes

@@ -16,10 +16,8 @@ import {
 } from '../configuration/configuration.ts';
 import { type LockEntry, readLockFile } from '../configuration/lock-file.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
+import type { Mirror as ClientMirror } from '../mirror/mirror.ts';
 import type { Download } from '../mirror/mirrored.ts';
-import type { MirroredModule } from '../mirror/mirrored-module.ts';
-import type { MirroredProvider } from '../mirror/mirrored-provider.ts';
-import type { MirroredRepository } from '../mirror/mirrored-repository.ts';
 import type { OpenFile } from '../storage/files.ts';
 import { parseLocation } from '../upstream/module-source.ts';
 
@@ -46,11 +44,7 @@ export interface Item {
   find(): Promise<Download>;
 }
 
-/** Opens what is mirrored, with the mirror's own credentials or, for registries that get it, a client's token. */
-export interface Mirror {
-  openProvider(provider: Provider, clientToken?: string): MirroredProvider;
-  openModule(module: Module, clientToken?: string): MirroredModule;
-  openRepository(url: URL): MirroredRepository;
+export interface Mirror extends ClientMirror {
   readonly readBlocks: ReadBlocks;
 }
 
@@ -181,10 +175,8 @@ class Planner {
       name = `${module} ${version}`;
       const found = await mirrored.locate(version);
       if ('elsewhere' in found) throw new LarderError('NOT_FOUND', `no mirror can hold ${name}; clients fetch it`);
-      const [namespace = '', shared = '', system = '', id = ''] = found.package.split('/'); // maybe of another module
-      const owner = this.mirror.openModule(Module.parse(module.hostname, namespace, shared, system));
       directory = resolve(found.subdir, subdir);
-      find = () => owner.findPackage(id);
+      find = () => this.mirror.openModule(module).findVersion(version);
     } catch (error) {
       find = () => Promise.reject(error);
     }

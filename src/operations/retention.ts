@@ -1,7 +1,8 @@
+import { parsePatterns } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import type { Files } from '../storage/files.ts';
 import type { State } from '../storage/state.ts';
-import { listStored, parsePatterns, type StoredFile } from './inventory.ts';
+import { listStored, type StoredFile } from './inventory.ts';
 
 /** How long a replica relies on its own count, because others store files, too. */
 const COUNT_AGAIN_MS = 10_000;

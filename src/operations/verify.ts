@@ -1,10 +1,10 @@
 import { Module } from '../address/address.ts';
 import { explain } from '../errors.ts';
+import type { Mirror } from '../mirror/mirror.ts';
 import type { Download } from '../mirror/mirrored.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
 import { listStored, type StoredFile } from './inventory.ts';
 import type { ItemProgress, Progress } from './jobs.ts';
-import type { Mirror } from './plan.ts';
 
 /** Reads every stored archive and package again. Moves what is damaged to `damaged/` and fetches it again. */
 export async function verify(files: Files, mirror: Mirror, progress: Progress, signal: AbortSignal): Promise<void> {

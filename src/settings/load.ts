@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type Document, LineCounter, parseDocument, visit } from 'yaml';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
 import { LarderError } from '../errors.ts';
+import { checkRules } from '../policy/rules.ts';
 
 /**
  * Merges the defaults, the user's file and the environment, in this order.
@@ -12,7 +13,11 @@ export function loadConfig(file: string | undefined, env: NodeJS.ProcessEnv): Co
   const defaults = read(join(CONFIG_DIRECTORY, 'default.yaml'), {});
   const user = file === undefined ? undefined : read(file, env);
   const merged = merge(merge(defaults.document.toJS(), user?.document.toJS() ?? {}), shortcuts(env));
-  const parsed = schema.safeParse(merged);
+  const withRules = schema.transform((config, context) => {
+    for (const problem of checkRules(config)) context.addIssue({ code: 'custom', ...problem });
+    return config;
+  });
+  const parsed = withRules.safeParse(merged);
   if (parsed.success) {
     const { LARDER_ADMIN_TOKEN: token } = env;
     if (token) parsed.data.access.tokens.push({ name: 'admin', token, roles: ['read', 'admin'] });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { archiveName, Module, matches, Provider, parseArchiveName, parseHostname } from '../../src/address/address.ts';
+import { archiveName, Module, Provider, parseArchiveName, parseHostname } from '../../src/address/address.ts';
+import { Pattern } from '../../src/address/pattern.ts';
 import { canonicalVersion, newestOf, parseVersion, satisfies } from '../../src/address/version.ts';
 
 const invalid = expect.objectContaining({ code: 'INVALID_ADDRESS' });
@@ -56,9 +57,11 @@ test.for([
   ['ACME/demo', true],
   ['acme', true],
   ['*/demo', true],
-  ['acme/de*', false],
+  ['acme/de*', true],
   ['acme/demo/more', false],
-] as const)('the pattern %s fits acme/demo: %s', ([pattern, fits]) => expect(matches(pattern, 'acme/demo')).toBe(fits));
+] as const)('the pattern %s fits acme/demo: %s', ([pattern, fits]) =>
+  expect(new Pattern(pattern, 'a.example').matches('a.example/acme/demo')).toBe(fits),
+);
 
 test.for([
   ['', '2.0.0'],

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import * as z from 'zod';
 import { parseVersion } from '../../address/version.ts';
+import type { Mirror } from '../../mirror/mirror.ts';
 import { exportedVersionSchema } from '../../mirror/mirrored-module.ts';
-import type { Mirror } from '../../operations/plan.ts';
 import { releaseSchema } from '../../upstream/provider-registry.ts';
 import { archiveIn, moduleIn, providerIn } from '../params.ts';
 import { type Route, route } from './route.ts';

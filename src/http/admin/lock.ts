@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import type { Mirror } from '../../mirror/mirror.ts';
 import { completeLockFile } from '../../operations/lock.ts';
-import type { Mirror } from '../../operations/plan.ts';
 import { type Route, route } from './route.ts';
 import { file, platforms, problems } from './schemas.ts';
 

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { parsePatterns } from '../../operations/inventory.ts';
+import { parsePatterns } from '../../address/pattern.ts';
 import type { State } from '../../storage/state.ts';
 import { type Route, route } from './route.ts';
 import { patterns } from './schemas.ts';

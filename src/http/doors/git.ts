@@ -4,7 +4,8 @@ import express, { type Request, type Response, Router } from 'express';
 import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
-import { type Client, clientOf, recordEvent } from '../access.ts';
+import type { Client } from '../../policy/clients.ts';
+import { clientOf, recordEvent } from '../access.ts';
 
 /** Opens a repository for a client. @throws NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN */
 export type OpenRepository = (client: Client, url: URL) => MirroredRepository;

@@ -1,5 +1,5 @@
 import { Router } from 'express';
-import { parseVersion } from '../../address/version.ts';
+import { isVersion, parseVersion } from '../../address/version.ts';
 import { type Access, clientOf } from '../access.ts';
 import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
 import { sendArtifact, sendJson } from '../send.ts';
@@ -20,12 +20,12 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   router.get<ModuleParams & WithVersion>('/:version/download', async (req, res) => {
     const client = clientOf(res);
     const module = await open(client, moduleIn(req.params));
-    const found = await module.locate(parseVersion(req.params.version));
+    const version = parseVersion(req.params.version);
+    const found = await module.locate(version);
     if ('elsewhere' in found) return void res.status(204).set('X-Terraform-Get', found.elsewhere).end();
-    const path = `/registry/${module.address.hostname}/v1/modules/${found.package}/package.tar.gz`;
-    // The package may belong to another module, which the client may not ask for.
-    const isOpen = found.package.startsWith(`${module.address.path}/`) ? undefined : false;
-    const url = access.origin(req) + (await access.link(client, path, isOpen));
+    // By address and version even when the package is shared, so that the rules for these apply to the link.
+    const path = `/registry/${module.address.hostname}/v1/modules/${module.address.path}/${version}/package.tar.gz`;
+    const url = access.origin(req) + (await access.link(client, path));
     const subdir = found.subdir && `//${encodeURI(found.subdir)}`;
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
     // Not all clients read a location in JSON.
@@ -34,7 +34,9 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
 
   router.get<ModuleParams & { package: string }>('/:package/package.tar.gz', async (req, res) => {
     const module = await open(clientOf(res), moduleIn(req.params));
-    await sendArtifact(req, res, await module.findPackage(req.params.package), 'application/gzip');
+    const { package: name } = req.params;
+    const download = await (isVersion(name) ? module.findVersion(name) : module.findPackage(name));
+    await sendArtifact(req, res, download, 'application/gzip');
   });
 
   return router;

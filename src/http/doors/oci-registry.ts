@@ -5,6 +5,7 @@ import { archiveName, type Provider } from '../../address/address.ts';
 import { parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import type { ArchiveFile, MirroredProvider } from '../../mirror/mirrored-provider.ts';
+import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
 import { clientOf } from '../access.ts';
 import { archiveIn, type OpenProvider, type ProviderParams, providerIn } from '../params.ts';
@@ -21,10 +22,9 @@ type Entry = readonly [path: string, text: string];
 /**
  * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
  * registry's archives. Clients ask for the rest by digest, perhaps at another replica, so each digest has a file in the store.
- * @param forwardsTokens whether an unknown token may be valid at some registry
  * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
  */
-export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: boolean): Router {
+export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {
   const router = Router();
   /** The files that could not be written. With these, clients still get stored archives while the disk is full. */
   const unwritten = new LRUCache<string, string>({ max: 10_000 });
@@ -53,8 +53,7 @@ export function ociRegistry(open: OpenProvider, files: Files, forwardsTokens: bo
   };
 
   router.get('/', (_req, res) => {
-    const { addresses, token } = clientOf(res);
-    if (addresses.length > 0 || (token && forwardsTokens)) return void res.json({});
+    if (policy.admits(clientOf(res))) return void res.json({});
     throw new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint: 'send it as the password' });
   });
 

@@ -2,18 +2,11 @@ import { pipeline } from 'node:stream/promises';
 import { type RequestHandler, Router } from 'express';
 import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
+import type { Mirrors } from '../../mirror/mirror.ts';
 import type { Upstreams } from '../../mirror/upstreams.ts';
 import { LOOP_HINT } from '../../upstream/address-guard.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
-import { type Access, type Client, clientOf } from '../access.ts';
-
-/** Passes a request on to an API such as `v2/provider-docs`. @throws NOT_ALLOWED, NOT_FOUND, UNAUTHENTICATED, FORBIDDEN */
-export type AskApi = (
-  client: Client,
-  hostname: string,
-  path: string,
-  request: { method: string; headers: Record<string, string> },
-) => ReturnType<UpstreamClient['forward']>;
+import { type Access, clientOf } from '../access.ts';
 
 /** Others could give a registry power over the mirror's own pages. */
 const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag', 'link', 'location', 'retry-after'];
@@ -24,7 +17,7 @@ type Params = { hostname: string };
  * Service discovery, and whatever else a registry offers, such as search and documentation, passed on unchanged.
  * @see https://opentofu.org/docs/internals/remote-service-discovery/
  */
-export function registryApis(ask: AskApi, access: Access): Router {
+export function registryApis(mirrors: Mirrors, client: UpstreamClient, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<Params>('/.well-known/terraform.json', (req, res) => {
@@ -37,7 +30,8 @@ export function registryApis(ask: AskApi, access: Access): Router {
     const { accept = '*/*', 'accept-encoding': encoding = 'identity' } = req.headers;
     const headers = { accept, 'accept-encoding': encoding };
     const hostname = parseHostname(req.params.hostname);
-    const answer = await ask(clientOf(res), hostname, req.url.slice(1), { method: req.method, headers });
+    const { upstream, url } = await mirrors.locateApi(clientOf(res), hostname, req.url.slice(1));
+    const answer = await client.forward(upstream, url, { method: req.method, headers });
     for (const name of PASSED_ON) if (answer.headers[name]) res.setHeader(name, answer.headers[name]);
     res.status(answer.statusCode).set('Content-Security-Policy', 'sandbox'); // a page there must not read the token here
     await pipeline(answer.body, res);

@@ -1,0 +1,105 @@
+import { LarderError } from '../errors.ts';
+import { parseHostname } from './address.ts';
+import { parseRange, satisfies, type Version } from './version.ts';
+
+/** A provider, a module or a git repository, or one version of it. */
+export interface Subject {
+  readonly kind: 'provider' | 'module' | 'repository';
+  /** With the hostname. */
+  readonly address: string;
+  readonly version?: Version | undefined;
+}
+
+/**
+ * An address with wildcards, and perhaps constraints: `registry.example.com/acme/aws-* >= 2.1, < 2.3`. A `*` stands for
+ * any text within one part. The end of the address may be left out. The case of letters does not matter.
+ */
+export class Pattern {
+  /** Empty for all versions. */
+  readonly constraints: string;
+  /** In lower case. The first is the hostname. */
+  readonly parts: readonly string[];
+  private readonly expression: RegExp;
+  private readonly isInRange: (version: Version) => boolean;
+
+  /**
+   * @param host the hostname that the text may leave out
+   * @throws INVALID_ADDRESS
+   */
+  constructor(
+    readonly text: string,
+    host?: string,
+  ) {
+    const [, address = '', constraints = ''] =
+      /^(\S*?)(?:(?:\s+|@(?=[\d<>=~!])|(?=[<>=!]|~>))(.*))?$/s.exec(text.trim()) ?? [];
+    const parts = address
+      .toLowerCase()
+      .replace(/(?:\/\*\*|\.git)?\/?$/, '')
+      .replace(/^\*\*$/, '*')
+      .split('/');
+    if (host !== undefined && (parts[0] !== host.toLowerCase() || !isHostname(host))) parts.unshift(host.toLowerCase());
+    const [hostname = '', ...path] = parts;
+    if (address.includes('://')) throw this.invalid('leave out the scheme');
+    if (parts.includes('')) throw this.invalid('one of its parts is empty');
+    if (parts.some((part) => part.includes('**'))) throw this.invalid('** can only be its last part');
+    if (path.some((part) => /[^\p{L}\p{N}_.:~+@%*-]/u.test(part))) throw this.invalid('its only wildcard is *');
+    this.parts = [hostname.includes('*') ? hostname : parseHostname(hostname), ...path];
+    this.expression = compile(this.parts);
+    this.constraints = constraints;
+    this.isInRange = parseRange(constraints);
+  }
+
+  /** Returns whether the address fits, whatever the constraints are. */
+  matches(address: string): boolean {
+    return this.expression.test(address);
+  }
+
+  /** Returns whether any address of the host can fit. */
+  matchesHost(hostname: string): boolean {
+    return compile(this.parts.slice(0, 1)).test(hostname);
+  }
+
+  /** Returns whether a rule with this pattern applies to the version, or to all versions if there is none. */
+  covers({ address, version }: Omit<Subject, 'kind'>): boolean {
+    return this.matches(address) && (this.constraints === '' || (version !== undefined && this.isInRange(version)));
+  }
+
+  /** Returns the error for a pattern that cannot be used. */
+  invalid(hint: string): LarderError {
+    return new LarderError('INVALID_ADDRESS', `${JSON.stringify(this.text.slice(0, 100))} is not a pattern`, { hint });
+  }
+}
+
+/**
+ * Reads patterns that select from the store, as for purge. They select less than they would cover as rules: three parts
+ * select no module, four no provider, and a range no prerelease.
+ * @throws INVALID_ADDRESS
+ */
+export function parsePatterns(texts: readonly string[]): (subject: Subject) => boolean {
+  const patterns = texts.map((text) => new Pattern(text));
+  for (const pattern of patterns) {
+    if (!isHostname(pattern.parts[0] ?? '')) throw pattern.invalid(HOSTNAME_HINT);
+  }
+  return (subject) => patterns.some((pattern) => selects(pattern, subject));
+}
+
+export const HOSTNAME_HINT = 'begin with the registry, as in registry.terraform.io/hashicorp/aws';
+
+/** Tells a hostname from a namespace. */
+export function isHostname(part: string): boolean {
+  return part === '*' || /[.:]/.test(part);
+}
+
+function selects(pattern: Pattern, { kind, address, version }: Subject): boolean {
+  const { parts, constraints } = pattern;
+  if (!pattern.matches(address)) return false;
+  if (kind === 'repository') return constraints === '';
+  if (parts.length > 2 && parts.length !== (kind === 'provider' ? 3 : 4)) return false;
+  return constraints === '' || (version !== undefined && satisfies(version, constraints));
+}
+
+function compile(parts: readonly string[]): RegExp {
+  const address = parts.join('/').replace(/(?:\/\*)+$/, ''); // these also stand for parts that are not there
+  const source = address.replace(/[.+?^${}()|[\]\\]/g, '\\$&').replaceAll('*', '[^/]*');
+  return new RegExp(`^${source}(?:/|$)`, 'iu');
+}

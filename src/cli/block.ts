@@ -1,0 +1,37 @@
+import type { Command } from 'commander';
+import { LarderError } from '../errors.ts';
+import type { Block } from '../policy/blocks.ts';
+import { serverCommand } from './command.ts';
+import type { Server } from './server.ts';
+
+interface Options {
+  readonly reason?: string;
+  readonly remove?: true;
+}
+
+export const blockCommand: Command = serverCommand<Options>(
+  'block [patterns...]',
+  'refuse releases to all clients, stored or not; without patterns, list the blocks',
+  "larder block 'registry.terraform.io/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
+  async (server, patterns, options) => {
+    const value = await send(server, patterns, options);
+    const rows = value.blocks.map(({ pattern, reason, source, by, at = '' }) => [
+      pattern,
+      source === 'settings' ? 'blocked in the settings' : `blocked by ${by} on ${at.slice(0, 10)}`,
+      reason,
+    ]);
+    return { value, rows: rows.length > 0 ? rows : [['nothing is blocked']] };
+  },
+)
+  .option('--reason <text>', 'what users are told')
+  .option('--remove', 'lift the blocks with these patterns');
+
+function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<{ blocks: Block[] }> {
+  if (patterns.length === 0 && (remove || reason))
+    throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
+  if (patterns.length === 0) return server.json('/admin/blocks');
+  if (remove) return server.json('/admin/blocks', 'DELETE', { patterns });
+  if (!reason)
+    throw new LarderError('INVALID_REQUEST', 'a block needs a reason for its users', { hint: 'add --reason' });
+  return server.json('/admin/blocks', 'PUT', { patterns, reason });
+}

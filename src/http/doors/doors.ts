@@ -1,0 +1,54 @@
+import { Router } from 'express';
+import { CLIS } from '../../address/address.ts';
+import type { Mirrors } from '../../mirror/mirror.ts';
+import type { Upstreams } from '../../mirror/upstreams.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { Files } from '../../storage/files.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
+import type { Access } from '../access.ts';
+import type { OpenModule, OpenProvider } from '../params.ts';
+import { cliReleases } from './cli-releases.ts';
+import { git } from './git.ts';
+import { moduleRegistry } from './module-registry.ts';
+import { networkMirror } from './network-mirror.ts';
+import { ociRegistry } from './oci-registry.ts';
+import { providerRegistry } from './provider-registry.ts';
+import { registryApis, registryAtRoot } from './registry-apis.ts';
+
+interface DoorParts {
+  readonly mirrors: Mirrors;
+  readonly policy: Policy;
+  readonly access: Access;
+  readonly files: Files;
+  readonly upstreams: Upstreams;
+  readonly upstreamClient: UpstreamClient;
+  readonly defaultRegistry: string;
+}
+
+/** Returns the protocols in which clients get what is mirrored, by the path that each is mounted at. */
+export function listDoors({ mirrors, policy, access, files, upstreamClient }: DoorParts): Record<string, Router> {
+  const openProvider: OpenProvider = (client, provider) => mirrors.for(client).openProvider(provider).confirmAccess();
+  const openModule: OpenModule = (client, module) => mirrors.for(client).openModule(module).confirmAccess();
+  return {
+    '/providers/:hostname/:namespace/:type': networkMirror(openProvider, access),
+    '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(openProvider, access),
+    '/registry/:hostname/v1/modules/:namespace/:name/:system': moduleRegistry(openModule, access),
+    '/registry/:hostname': registryApis(mirrors, upstreamClient, access),
+    '/terraform': cliReleases(CLIS.terraform, openProvider, access),
+    '/tofu': cliReleases(CLIS.tofu, openProvider, access),
+    '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, openProvider, access),
+    '/git/:hostname': git((client, url) => mirrors.for(client).openRepository(url)),
+    '/v2': ociRegistry(openProvider, files, policy),
+  };
+}
+
+/** Serves all doors: behind download links, at their own paths, and one registry at the root. */
+export function doors(parts: DoorParts): Router {
+  const { access, upstreams, defaultRegistry } = parts;
+  const all = Router();
+  for (const [path, door] of Object.entries(listDoors(parts))) all.use(path, door);
+  return Router()
+    .use('/get/:ticket', access.redeem, all)
+    .use(access.identify, all)
+    .use(registryAtRoot(upstreams, defaultRegistry), all);
+}

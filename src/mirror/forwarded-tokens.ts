@@ -1,0 +1,48 @@
+import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
+import type { Client } from '../policy/clients.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { Parts } from './mirrored.ts';
+
+/**
+ * Asks a registry with `credentials.forward` whether it shows something to the client. A client that the mirror would
+ * refuse passes only if the registry checks its token.
+ * @param name what the client wants
+ * @param request asks the registry for it
+ * @param startedAt when the client asked, by `performance.now()`
+ * @throws UNAUTHENTICATED, or what `request` throws
+ */
+export async function confirmToken(
+  { permissions, freshness }: Parts,
+  upstream: Upstream,
+  client: Client,
+  name: string,
+  request: (upstream: Upstream) => Promise<unknown>,
+  startedAt: number = performance.now(),
+): Promise<void> {
+  const isShown = async (token: string | undefined) => {
+    try {
+      await request({ ...upstream, token: async () => token });
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'UPSTREAM_REFUSED')) return false;
+      throw error;
+    }
+  };
+  const key = `access ${name} ${client.token ? client.id : ''}`;
+  const options = { startedAt, isComplete: Boolean };
+  if (!(await permissions.read(key, freshness.versions, () => isShown(client.token), options)).value) {
+    throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} refuses ${name} to this client`, {
+      hint: `it needs a token of ${upstream.hostname}`,
+    });
+  }
+  if (client.addresses.length > 0) return;
+
+  // First without a token, because registries lock out whoever sends many wrong ones.
+  const isPublic = async () => (await isShown(undefined)) && isShown('not-a-token');
+  const look = () => isPublic().catch(ignoreNotFound);
+  if ((await permissions.read(`public ${name}`, freshness.versions, look, { startedAt })).value) {
+    throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} does not check tokens for ${name}`, {
+      hint: 'it needs a token of this mirror',
+    });
+  }
+}

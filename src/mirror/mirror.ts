@@ -1,0 +1,62 @@
+import { isCli, type Module, type Provider } from '../address/address.ts';
+import type { MetadataCache } from '../cache/metadata-cache.ts';
+import type { Client } from '../policy/clients.ts';
+import type { Parts } from './mirrored.ts';
+import { MirroredModule } from './mirrored-module.ts';
+import { MirroredCli, MirroredProvider } from './mirrored-provider.ts';
+import { MirroredRepository } from './mirrored-repository.ts';
+import { type ApiTarget, locateApi } from './registry-api.ts';
+import type { Upstreams } from './upstreams.ts';
+
+/** What one client can have. These methods, and those of what they return, throw the refusals of the policy. */
+export interface Mirror {
+  openProvider(provider: Provider): MirroredProvider;
+  openModule(module: Module): MirroredModule;
+  openRepository(url: URL): MirroredRepository;
+}
+
+/** The only way to what is mirrored, so that nothing gets around the policy. */
+export class Mirrors {
+  /** @param sealedMetadata a cache of its own, so that no client shares a load that asks nobody */
+  constructor(
+    private readonly parts: Parts,
+    private readonly upstreams: Upstreams,
+    private readonly sealedMetadata: MetadataCache,
+  ) {}
+
+  for(client: Client): Mirror {
+    return this.create(this.parts, client);
+  }
+
+  /** Returns what the client could have if the mirror were sealed. */
+  sealedFor(client: Client): Mirror {
+    return this.create({ ...this.parts, metadata: this.sealedMetadata, isSealed: () => true }, client);
+  }
+
+  /** Returns a mirror without rules, for maintaining the store. It must serve no client. */
+  forMaintenance(): Mirror {
+    return this.create(this.parts, undefined);
+  }
+
+  /** Returns where a request for another API of a registry goes. @throws NOT_FOUND, or a refusal of the policy */
+  locateApi(client: Client, hostname: string, path: string): Promise<ApiTarget> {
+    return locateApi(this.parts, this.for(client), client, this.upstreams.get(hostname, client.token), path);
+  }
+
+  private create(parts: Parts, client: Client | undefined): Mirror {
+    const upstreamOf = ({ hostname }: Provider | Module) => this.upstreams.get(hostname, client?.token);
+    return {
+      openProvider: (provider) => {
+        const Kind = isCli(provider) ? MirroredCli : MirroredProvider;
+        return new Kind(parts, upstreamOf(provider), provider, client);
+      },
+      openModule: (module) => new MirroredModule(parts, upstreamOf(module), module, client),
+      openRepository: (url) => {
+        const repository = new MirroredRepository(parts, url);
+        const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: repository.address });
+        if (refusal) throw refusal;
+        return repository;
+      },
+    };
+  }
+}

@@ -1,0 +1,67 @@
+import { Module, Provider } from '../address/address.ts';
+import { canonicalVersion, type Version } from '../address/version.ts';
+import { hasCode } from '../errors.ts';
+import type { Client } from '../policy/clients.ts';
+import { apiUrl } from '../upstream/discovery.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { confirmToken } from './forwarded-tokens.ts';
+import type { Mirror } from './mirror.ts';
+import type { Parts } from './mirrored.ts';
+
+/** Where a request is passed on to, and with which credentials. */
+export interface ApiTarget {
+  readonly upstream: Upstream;
+  readonly url: URL;
+}
+
+/**
+ * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. A path that names no
+ * address may answer with any. It needs a client that may read the whole registry, and gets the mirror's credentials only
+ * if the whole registry is mirrored.
+ * @throws NOT_FOUND, or a refusal of the policy
+ */
+export async function locateApi(
+  parts: Parts,
+  mirror: Mirror,
+  client: Client,
+  upstream: Upstream,
+  path: string,
+): Promise<ApiTarget> {
+  const { hostname } = upstream;
+  const { address, version } = parsePath(hostname, path) ?? {};
+  if (address) {
+    const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
+    if (version) await mirrored.checkWithCooldown(version);
+  }
+  const isNamed = address !== undefined && path.startsWith('v1/'); // IDs in `v2` look like names
+  const refusal = !isNamed && parts.policy.refusal(client, { kind: 'provider', address: hostname });
+  if (refusal) throw refusal;
+
+  const url = apiUrl(await parts.discover(upstream), path, hostname);
+  if (client.addresses.length === 0)
+    await confirmToken(parts, upstream, client, url.host + url.pathname, (asked) => parts.client.call(asked, url));
+  if (isNamed || upstream.forwardsToken || parts.policy.mirrorsAll(hostname)) return { upstream, url };
+  const certificates = () => ({ ...upstream.certificates(), cert: undefined, key: undefined });
+  return { upstream: { ...upstream, token: async () => undefined, certificates }, url };
+}
+
+/** Returns what a path is about. Returns undefined when it names nothing, or when a registry might read it otherwise. */
+function parsePath(
+  hostname: string,
+  path: string,
+): { address: Provider | Module; version: Version | undefined } | undefined {
+  const segments = path
+    .replace(/\/?(?:\?.*)?$/s, '')
+    .split('/')
+    .map(decodeURIComponent);
+  if (!segments.every((segment) => /^[\p{L}\p{N}_][\p{L}\p{N}_.+-]*$/u.test(segment))) return undefined;
+  const [, kind, namespace = '', name = '', third = '', fourth = ''] = segments;
+  try {
+    if (kind === 'providers')
+      return { address: Provider.parse(hostname, namespace, name), version: canonicalVersion(third) };
+    if (kind === 'modules')
+      return { address: Module.parse(hostname, namespace, name, third), version: canonicalVersion(fourth) };
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
+  }
+}

@@ -1,0 +1,81 @@
+import { Pattern, type Subject } from '../address/pattern.ts';
+import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
+import type { State } from '../storage/state.ts';
+import { checkBlock } from './rules.ts';
+
+export interface Block {
+  readonly pattern: string;
+  /** Shown to users. */
+  readonly reason: string;
+  readonly source: 'settings' | 'api';
+  /** The name of the operator. */
+  readonly by?: string;
+  /** In ISO 8601. */
+  readonly at?: string;
+}
+
+/** What no client may have: the blocks of the settings, and those that operators have added to the store. */
+export class Blocks {
+  private stored: readonly Block[] | undefined;
+  private parsed: readonly (readonly [Pattern, Block])[] = [];
+
+  constructor(
+    private readonly config: Config,
+    private readonly state: State<readonly Block[]>,
+  ) {}
+
+  list(): Block[] {
+    return this.read().map(([, block]) => block);
+  }
+
+  find(subject: Subject): Block | undefined {
+    return this.read().find(([pattern]) => pattern.covers(subject))?.[1];
+  }
+
+  /** Returns a function that tells whether the blocks are still the same. */
+  watch(): () => boolean {
+    const { value } = this.state;
+    return () => this.state.value === value;
+  }
+
+  /** Adds blocks, or replaces their reason. @throws INVALID_ADDRESS, STORAGE */
+  async add(patterns: readonly string[], reason: string, by: string): Promise<void> {
+    for (const pattern of patterns) checkBlock(pattern, this.config);
+    const at = new Date().toISOString();
+    const added = Array.from(new Set(patterns), (pattern): Block => ({ pattern, reason, source: 'api', by, at }));
+    await this.state.update((blocks) => [...without(blocks, patterns), ...added]);
+  }
+
+  /** Lifts all of these blocks or none. @throws NOT_FOUND, INVALID_REQUEST, STORAGE */
+  async lift(patterns: readonly string[]): Promise<void> {
+    await this.state.read();
+    for (const pattern of patterns) {
+      const block = this.list().find((block) => isSame(block.pattern, pattern));
+      if (!block)
+        throw new LarderError('NOT_FOUND', `there is no block ${pattern}`, { hint: 'larder block lists them' });
+      if (block.source === 'settings') {
+        const hint = 'remove it from policy.block and restart';
+        throw new LarderError('INVALID_REQUEST', `${pattern} is blocked in the settings`, { hint });
+      }
+    }
+    await this.state.update((blocks) => without(blocks, patterns));
+  }
+
+  private read(): Blocks['parsed'] {
+    if (this.stored === this.state.value) return this.parsed;
+    const configured = this.config.policy.block.map((block): Block => ({ ...block, source: 'settings' }));
+    this.parsed = [...configured, ...this.state.value].map((block) => [new Pattern(block.pattern), block]);
+    this.stored = this.state.value;
+    return this.parsed;
+  }
+}
+
+function without(blocks: readonly Block[], patterns: readonly string[]): Block[] {
+  return blocks.filter((block) => !patterns.some((pattern) => isSame(block.pattern, pattern)));
+}
+
+function isSame(one: string, other: string): boolean {
+  const spell = ({ parts, constraints }: Pattern) => `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
+  return spell(new Pattern(one)) === spell(new Pattern(other));
+}

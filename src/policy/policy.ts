@@ -1,0 +1,110 @@
+import type { Pattern, Subject } from '../address/pattern.ts';
+import { LarderError } from '../errors.ts';
+import type { Blocks } from './blocks.ts';
+import type { Client } from './clients.ts';
+import type { Rules } from './rules.ts';
+
+/** Decides what clients may have, for every protocol and every operation. */
+export class Policy {
+  constructor(
+    private readonly rules: Rules,
+    readonly blocks: Blocks,
+  ) {}
+
+  /**
+   * Returns why the client may not have something: NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN or BLOCKED. Returns undefined
+   * when it may. A registry that gets the client's own token has to agree as well.
+   * @param firstSeen when its registry first listed a version that is not stored, in milliseconds since the epoch
+   */
+  refusal(client: Client, subject: Subject, firstSeen?: number): LarderError | undefined {
+    return (
+      this.notMirrored(subject) ??
+      this.notGranted(client, subject) ??
+      this.blocked(subject) ??
+      this.tooNew(subject, firstSeen)
+    );
+  }
+
+  /** Returns when the cooldown of a version ends, in milliseconds since the epoch. */
+  heldUntil(subject: Subject, firstSeen: number): number {
+    const age = this.rules.ages.find(({ pattern }) => pattern.covers(subject))?.age;
+    return age && firstSeen ? firstSeen + age : 0;
+  }
+
+  /** Returns whether any version of the address may have a cooldown. */
+  hasCooldown(address: string): boolean {
+    return this.rules.ages.some(({ pattern, age }) => age && pattern.matches(address));
+  }
+
+  /** Returns whether all addresses of a registry are mirrored. */
+  mirrorsAll(hostname: string): boolean {
+    const { include = [], exclude = [] } = this.rules.registries.get(hostname) ?? {};
+    const isIncluded = include.length === 0 || include.some((pattern) => pattern.covers({ address: hostname }));
+    return isIncluded && exclude.length === 0;
+  }
+
+  /** Returns whether the client may have anything at all. */
+  admits({ addresses, token }: Client): boolean {
+    if (addresses.length > 0) return true;
+    return token !== undefined && [...this.rules.registries.values()].some(({ forwardsToken }) => forwardsToken);
+  }
+
+  private notMirrored(subject: Subject): LarderError | undefined {
+    const { kind, address, version } = subject;
+    const host = hostOf(address);
+    const refuse = (name: string, hint: string) =>
+      new LarderError('NOT_ALLOWED', `${name} is not mirrored here`, { hint });
+    if (kind === 'repository') {
+      const served = this.rules.served.get(host);
+      if (served?.some((pattern) => pattern.matches(address))) return undefined;
+      return refuse(
+        address,
+        served ? `an operator can add it to git.${host}.serve` : `an operator can add ${host} to git`,
+      );
+    }
+    const registry = this.rules.registries.get(host);
+    if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
+    if (address === host) return undefined; // the registry itself, as for a search
+    const includes = (pattern: Pattern) => (version === undefined ? pattern.matches(address) : pattern.covers(subject));
+    const isIncluded = registry.include.length === 0 || registry.include.some(includes);
+    if (isIncluded && !registry.exclude.some((pattern) => pattern.covers(subject))) return undefined;
+    return refuse(nameOf(subject), 'see include and exclude of the registry');
+  }
+
+  private notGranted(
+    { name, addresses, token, isAnonymous }: Client,
+    { kind, address }: Subject,
+  ): LarderError | undefined {
+    if (addresses.some((pattern) => pattern.matches(address))) return undefined;
+    if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
+    if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
+    return new LarderError(
+      'UNAUTHENTICATED',
+      token ? 'this mirror does not know the token' : 'this mirror needs a token',
+      {
+        hint: "add a credentials block for the mirror's hostname to the CLI configuration",
+      },
+    );
+  }
+
+  private blocked(subject: Subject): LarderError | undefined {
+    const block = this.blocks.find(subject);
+    return block && new LarderError('BLOCKED', `${nameOf(subject)} is blocked: ${block.reason}`);
+  }
+
+  private tooNew(subject: Subject, firstSeen: number | undefined): LarderError | undefined {
+    const until = firstSeen && this.heldUntil(subject, firstSeen);
+    if (!until || until <= Date.now()) return undefined;
+    const day = new Date(until).toISOString().slice(0, 10);
+    return new LarderError('NOT_ALLOWED', `${nameOf(subject)} is new and held back until ${day}`);
+  }
+}
+
+function hostOf(address: string): string {
+  const end = address.indexOf('/');
+  return end < 0 ? address : address.slice(0, end);
+}
+
+function nameOf({ address, version }: Subject): string {
+  return version ? `${address} ${version}` : address;
+}

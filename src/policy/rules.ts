@@ -1,0 +1,104 @@
+import { HOSTNAME_HINT, isHostname, Pattern } from '../address/pattern.ts';
+import type { Config } from '../config.ts';
+import { explain, LarderError } from '../errors.ts';
+
+/** The rules of the settings, with their patterns read. */
+export interface Rules {
+  /** By hostname. The publishers of the CLIs count as registries. */
+  readonly registries: ReadonlyMap<string, { include: Pattern[]; exclude: Pattern[]; forwardsToken: boolean }>;
+  /** The repositories that clients may clone, by hostname. */
+  readonly served: ReadonlyMap<string, Pattern[]>;
+  /** In milliseconds. The first that covers a version counts. */
+  readonly ages: readonly { pattern: Pattern; age: number | null }[];
+}
+
+/** Reads settings in which `checkRules` finds no problem. */
+export function readRules(config: Config): Rules {
+  const parse = (texts: readonly string[], host: string) => texts.map((text) => new Pattern(text, host));
+  const registries = Object.entries({ ...config.clis, ...config.upstreams.hosts }).flatMap(([host, settings]) => {
+    if (!settings) return [];
+    const { include, exclude, credentials } = settings;
+    const forwardsToken = credentials.forward === true;
+    return [[host, { include: parse(include, host), exclude: parse(exclude, host), forwardsToken }] as const];
+  });
+  const { allow, patterns, default: age } = config.cooldown;
+  const ages = [...allow.map((address) => ({ address, age: null })), ...patterns, { address: '*', age }];
+  return {
+    registries: new Map(registries),
+    served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
+    ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),
+  };
+}
+
+/** Finds the patterns in the settings that cannot be read or can never apply. */
+export function checkRules(config: Config): { path: PropertyKey[]; message: string }[] {
+  const problems: ReturnType<typeof checkRules> = [];
+  const each = (path: PropertyKey[], texts: readonly string[], check: (text: string) => void) => {
+    for (const [index, text] of texts.entries()) {
+      try {
+        check(text);
+      } catch (error) {
+        problems.push({ path: [...path, index], message: explain(error) });
+      }
+    }
+  };
+  const withHost = (text: string) => {
+    const pattern = new Pattern(text);
+    const hosts = [...registriesOf(config), ...Object.keys(config.git)];
+    if (isHostname(pattern.parts[0] ?? '') || hosts.some((host) => pattern.matchesHost(host))) return pattern;
+    throw pattern.invalid(HOSTNAME_HINT);
+  };
+
+  for (const [section, hosts] of [
+    [['clis'], config.clis],
+    [['upstreams', 'hosts'], config.upstreams.hosts],
+  ] as const) {
+    for (const [host, settings] of Object.entries(hosts)) {
+      for (const key of ['include', 'exclude'] as const)
+        each([...section, host, key], settings?.[key] ?? [], (text) => checkRegistryPath(new Pattern(text, host)));
+    }
+  }
+  for (const [host, { serve }] of Object.entries(config.git))
+    each(['git', host, 'serve'], serve, (text) => checkNoVersions(new Pattern(text, host)));
+  for (const [index, { addresses = [] }] of config.access.tokens.entries())
+    each(['access', 'tokens', index, 'addresses'], addresses, (text) => checkNoVersions(withHost(text)));
+  const { patterns, allow } = config.cooldown;
+  each(
+    ['cooldown', 'patterns'],
+    patterns.map(({ address }) => address),
+    (text) => checkRegistryPath(withHost(text)),
+  );
+  each(['cooldown', 'allow'], allow, (text) => checkRegistryPath(withHost(text)));
+  each(
+    ['policy', 'block'],
+    config.policy.block.map(({ pattern }) => pattern),
+    (text) => checkBlock(text, config),
+  );
+  return problems;
+}
+
+/** Refuses a block that could never apply. @throws INVALID_ADDRESS */
+export function checkBlock(text: string, config: Config): void {
+  const pattern = new Pattern(text);
+  const isOnRegistry = registriesOf(config).some((host) => pattern.matchesHost(host));
+  const isOnGitHost = Object.keys(config.git).some((host) => pattern.matchesHost(host));
+  if (!isOnRegistry && !isOnGitHost)
+    throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, { hint: HOSTNAME_HINT });
+  if (!isOnGitHost) checkRegistryPath(pattern);
+  if (!isOnRegistry) checkNoVersions(pattern);
+}
+
+function registriesOf({ clis, upstreams }: Config): string[] {
+  return Object.keys({ ...clis, ...upstreams.hosts });
+}
+
+function checkRegistryPath(pattern: Pattern): void {
+  const [host, ...path] = pattern.parts;
+  const wrong = path.find((part, index) => /[^\p{L}\p{N}_*-]/u.test(part) || (index > 2 && part !== '*'));
+  if (wrong === undefined) return;
+  throw pattern.invalid(`no address of ${host} can have the part ${wrong}; write it like ${host}/acme/widget >= 1.2`);
+}
+
+function checkNoVersions(pattern: Pattern): void {
+  if (pattern.constraints !== '') throw pattern.invalid('it cannot name versions here');
+}
