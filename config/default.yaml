@@ -1,16 +1,18 @@
 # Every setting with its default. Write what differs into a file of your own and pass it with --config or LARDER_CONFIG.
 # Maps are merged, everything else is replaced. ${NAME} is taken from the environment. Durations: 30s, 5m, 1h, 90d.
-# Relative paths count from the working directory.
+# Sizes: 500GB, 2TiB. A relative path counts from the working directory or, if it is only found there, from your file's.
 
 listen:
   host: 0.0.0.0
   port: 8443                       # also PORT
+  drainDelay: 5s                   # after SIGTERM, how long /readyz answers 503 while requests are still served
 
 tls:
   mode: selfsigned                 # selfsigned: a certificate authority is created under data/tls
                                    # files: cert and key name PEM files;  off: plain HTTP behind a proxy that terminates TLS
 publicUrl: null                    # how clients reach the mirror, such as https://larder.corp.example
 data: ./data                       # also LARDER_DATA
+sealed: false                      # true: no upstream is asked, and `larder seal --off` is refused
 
 redis:
   url: null                        # redis:// or rediss://; replicas share it, and the data directory or a bucket. Also REDIS_URL
@@ -23,6 +25,8 @@ s3:
 
 upstreams:
   default: registry.opentofu.org   # the registry that the mirror's own hostname stands for
+  cliConfig: null                  # a .terraformrc or credentials.tfrc.json, whose credentials and credentials_helper are used
+                                   # for registries with neither credentials here nor a TF_TOKEN_ variable
   hosts:                           # the registries that may be asked, and no others; null removes one
     registry.opentofu.org: {}
     registry.terraform.io: {}
@@ -71,6 +75,11 @@ policy:
 limits:
   downloads: 16                    # at the same time from one host
   disk: null                       # such as 500GB, for what is stored: what was not used for longest goes first
+  metadataDeadline: 8s             # for JSON answers, whatever an upstream does; 9s at most
+
+warm:
+  concurrency: null                # downloads of all jobs together; by default half of limits.downloads, and never all
+  schedules: []                    # { file, cron: "30 2 * * 1-5", platforms }: a warm list, lock file or configuration file
 
 git: {}                            # for module repositories, by host: { username, token or tokenFile, sshKey, knownHosts, ca, serve }
                                    # serve: [OWNER/*] names those that clients may clone at /git/HOST/. Without it, these are

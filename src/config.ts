@@ -1,19 +1,22 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { Cron } from 'croner';
 import * as z from 'zod';
-import { parseHostname } from './address/address.ts';
+import { parseHostname, parsePlatform } from './address/address.ts';
 import { LarderError } from './errors.ts';
+import { decodeText } from './text.ts';
 
 /** Holds the default settings and the publishers' keys. */
 export const CONFIG_DIRECTORY = resolve(import.meta.dirname, '../config');
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-const DURATION = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/;
+const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
+const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kKMGT])(i)?)?B$/;
 
 /** In milliseconds. */
 const duration = z
-  .string()
+  .string('write it like 30s, 5m or 7d')
   .regex(DURATION, 'write it like 30s, 5m or 7d')
   .transform((text) => {
     const [, number, unit] = DURATION.exec(text) ?? [];
@@ -21,24 +24,40 @@ const duration = z
   });
 /** In bytes. */
 const size = z
-  .string()
-  .regex(/^\d+(?:\.\d+)?[MGT]B$/, 'write it like 500GB')
-  .transform((text) => Number.parseFloat(text) * { M: 1e6, G: 1e9, T: 1e12 }[text.at(-2) as 'M' | 'G' | 'T']);
-const hostname = z.string().transform((text, context) => {
-  try {
-    return parseHostname(text);
-  } catch (error) {
-    context.addIssue((error as Error).message);
-    return z.NEVER;
-  }
+  .string('write it like 500GB or 2TiB')
+  .regex(SIZE, 'write it like 500GB or 2TiB')
+  .transform((text) => {
+    const [, number, prefix = ' ', binary] = SIZE.exec(text) ?? [];
+    return Math.round(Number(number) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix.toUpperCase()));
+  });
+/** Returns the schema for what a function reads, or throws an error for. */
+const parsed = (parse: (text: string) => string) =>
+  z.string().transform((text, context) => {
+    try {
+      return parse(text);
+    } catch (error) {
+      context.addIssue((error as Error).message);
+      return z.NEVER;
+    }
+  });
+const hostname = parsed(parseHostname).meta({ format: 'hostname' });
+const platforms = z.array(parsed(parsePlatform)).min(1, 'name a platform, such as linux_amd64');
+const cron = parsed((text) => {
+  if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
+  return text;
 });
-const file = z.string().refine(existsSync, 'there is no such file');
+/** The loader resolves what has this format. */
+const path = z.string().meta({ format: 'path' });
+const file = path.refine(existsSync, 'there is no such file');
 const secret = { token: z.string().min(1).optional(), tokenFile: file.optional() };
 
 const upstream = z.strictObject({
   credentials: z
-    .strictObject({ ...secret, forward: z.literal(true).optional() })
-    .refine((options) => Object.keys(options).length <= 1, 'set one of token, tokenFile and forward')
+    .strictObject({ ...secret, forward: z.boolean().optional() })
+    .refine(
+      ({ token, tokenFile, forward }) => [token, tokenFile, forward].filter(Boolean).length <= 1,
+      'set one of token, tokenFile and forward',
+    )
     .default({}),
   ca: file.optional(),
   clientCertificate: z.strictObject({ cert: file, key: file }).optional(),
@@ -69,8 +88,12 @@ const cooldown = z.strictObject({
   allow: z.array(z.string()).default([]),
 });
 
-const settings = z.strictObject({
-  listen: z.strictObject({ host: z.string(), port: z.number('must be a number').int().min(0).max(65_535) }),
+export const schema = z.strictObject({
+  listen: z.strictObject({
+    host: z.string(),
+    port: z.number('must be a number').int().min(0).max(65_535),
+    drainDelay: duration.nullable(),
+  }),
   tls: z.discriminatedUnion('mode', [
     z.strictObject({ mode: z.literal('selfsigned') }),
     z.strictObject({ mode: z.literal('files'), cert: file, key: file }),
@@ -80,7 +103,8 @@ const settings = z.strictObject({
     .url({ protocol: /^https?$/ })
     .transform((url) => url.replace(/\/+$/, ''))
     .nullable(),
-  data: z.string(),
+  data: path,
+  sealed: z.boolean(),
   redis: z.strictObject({ url: z.url({ protocol: /^rediss?$/ }).nullable() }),
   s3: z.strictObject({
     bucket: z.string().min(1).nullable(),
@@ -90,6 +114,7 @@ const settings = z.strictObject({
   }),
   upstreams: z.strictObject({
     default: hostname,
+    cliConfig: file.nullable(),
     hosts: z.record(hostname, upstream),
   }),
   clis: z.strictObject({
@@ -127,7 +152,18 @@ const settings = z.strictObject({
   }),
   cooldown: z.preprocess((value) => (typeof value === 'object' && value ? value : { default: value }), cooldown),
   policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
-  limits: z.strictObject({ downloads: z.number().int().min(1), disk: size.nullable() }),
+  limits: z.strictObject({
+    downloads: z.number().int().min(1),
+    disk: size.nullable(),
+    metadataDeadline: duration.refine(
+      (ms) => ms > 0 && ms <= 9_000,
+      'must be above 0s and at most 9s: clients give up after 10s',
+    ),
+  }),
+  warm: z.strictObject({
+    concurrency: z.number().int().min(1).nullable(),
+    schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
+  }),
   git: z.record(
     z.string(),
     z
@@ -148,13 +184,8 @@ const settings = z.strictObject({
   log: z.strictObject({
     level: z.enum(['debug', 'info', 'warn', 'error']),
     format: z.enum(['auto', 'text', 'json']),
-    audit: z.string().nullable(),
+    audit: path.nullable(),
   }),
-});
-
-export const schema = settings.refine(({ tls, publicUrl }) => tls.mode !== 'off' || publicUrl !== null, {
-  path: ['publicUrl'],
-  message: 'clients need the https address of the proxy that terminates TLS',
 });
 
 export type Config = z.infer<typeof schema>;
@@ -169,8 +200,8 @@ export async function readToken(
   owner: string,
 ): Promise<string | undefined> {
   if (!tokenFile) return token;
-  const text = await readFile(tokenFile, 'utf8').catch((cause) => {
+  const bytes = await readFile(tokenFile).catch((cause) => {
     throw new LarderError('UPSTREAM_UNREACHABLE', `the token for ${owner} cannot be read`, { cause });
   });
-  return text.trim();
+  return decodeText(bytes).trim();
 }

@@ -20,7 +20,7 @@ test('a file changes what it names, and the environment has the last word', () =
       LARDER_ADMIN_TOKEN: 'secret',
     },
   );
-  expect(config.listen).toEqual({ host: '0.0.0.0', port: 7443 });
+  expect(config.listen).toMatchObject({ host: '0.0.0.0', port: 7443 });
   expect(config.freshness).toMatchObject({ versions: 90_000, packages: 86_400_000 });
   expect(Object.keys(config.upstreams.hosts)).toEqual(['registry.opentofu.org']);
   expect(config.access.tokens.map(({ name }) => name)).toEqual(['ci', 'admin']);
@@ -47,7 +47,7 @@ test.for([
   ['listen: [', 1, ''],
   [`redis:\n  url: \${NOT_SET}`, 2, 'the environment variable NOT_SET is not set'],
   ['redis:\n  url: secret', 2, 'redis.url'],
-  ['access:\n  tokens:\n    - name: ci', 3, 'set one of token and tokenFile'],
+  ['access:\n  tokens:\n    - name: ci', 3, 'set one of token, tokenFile and sha256'],
   [
     'upstreams:\n  hosts:\n    a.example:\n      credentials: { token: secret, forward: true }',
     4,
@@ -67,6 +67,9 @@ test.for([
   expect((error as Error).message).not.toContain('secret');
 });
 
-test('plain HTTP needs the address that clients use', () => {
-  expect(() => load('tls: { mode: "off" }')).toThrow('publicUrl');
+test('plain HTTP without the address that clients use gets a warning', () => {
+  writeFileSync(file, 'tls: { mode: "off" }');
+  const warnings: string[] = [];
+  loadConfig(file, {}, (message) => warnings.push(message));
+  expect(warnings).toEqual([expect.stringContaining('publicUrl')]);
 });

@@ -1,100 +1,108 @@
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { type Document, LineCounter, parseDocument, visit } from 'yaml';
+import { dirname, join } from 'node:path';
+import type * as z from 'zod';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
+import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
 import { LarderError } from '../errors.ts';
 import { checkRules } from '../policy/rules.ts';
+import { decodeText } from '../text.ts';
+import { upgradeSettings } from '../upgrade/settings.ts';
+import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
+import { normalize, type Report } from './normalize.ts';
+
+const TYPES: Record<string, string> = {
+  string: 'text; put a number in quotes',
+  boolean: 'true or false',
+  array: 'a list, such as [a, b]',
+  object: 'a map of settings',
+  record: 'a map',
+  int: 'a whole number',
+  number: 'a number',
+};
 
 /**
  * Merges the defaults, the user's file and the environment, in this order.
+ * @param onWarning is told what is accepted, but may not do what the user expects
  * @throws INVALID_REQUEST, which lists every problem with its file, line and key, and never a value
  */
-export function loadConfig(file: string | undefined, env: NodeJS.ProcessEnv): Config {
-  const defaults = read(join(CONFIG_DIRECTORY, 'default.yaml'), {});
-  const user = file === undefined ? undefined : read(file, env);
-  const merged = merge(merge(defaults.document.toJS(), user?.document.toJS() ?? {}), shortcuts(env));
-  const withRules = schema.transform((config, context) => {
-    for (const problem of checkRules(config)) context.addIssue({ code: 'custom', ...problem });
-    return config;
+export function loadConfig(
+  file: string | undefined,
+  env: NodeJS.ProcessEnv,
+  onWarning: (message: string) => void = () => {},
+): Config {
+  const defaults = read(join(CONFIG_DIRECTORY, 'default.yaml')).value as Tree;
+  const user = file ? read(file) : undefined;
+  const describe = (path: readonly PropertyKey[], message: string): string => {
+    const key = path.join('.');
+    const variable = SHORTCUTS[key];
+    const line = user?.findLine(path);
+    const inFile = line ? `${file}:${line}` : file;
+    return [variable && env[variable] ? variable : inFile, key, message].filter(Boolean).join(': ');
+  };
+  const problems: string[] = [];
+  const fail: Report = (path, message) => problems.push(describe(path, message));
+  const warn: Report = (path, message) => onWarning(describe(path, message));
+
+  const written = user?.value ?? {};
+  if (!isTree(written)) throw unusable([`${file}: it holds no settings; write lines like "data: /var/lib/larder"`]);
+  const context = { directory: dirname(file ?? '.'), env, fail, warn };
+  const settings = normalize(upgradeSettings(written, context), context);
+  if (problems.length > 0) throw unusable(problems);
+
+  const { data: config, error } = schema.safeParse(merge(merge(defaults, settings), readShortcuts(env)), {
+    error: explainType,
   });
-  const parsed = withRules.safeParse(merged);
-  if (parsed.success) {
-    const { LARDER_ADMIN_TOKEN: token } = env;
-    if (token) parsed.data.access.tokens.push({ name: 'admin', token, roles: ['read', 'admin'] });
-    return parsed.data;
+  for (const issue of error?.issues ?? []) report(issue, fail);
+  for (const { path, message } of config ? checkRules(config) : []) fail(path, message);
+  if (!config || problems.length > 0) throw unusable(problems);
+
+  if (config.tls.mode === 'off' && config.publicUrl === null) {
+    warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
   }
-  const problems = parsed.error.issues.flatMap((issue) => {
-    if (issue.code === 'unrecognized_keys')
-      return issue.keys.map((key) => describe(user, [...issue.path, key], 'unknown setting'));
-    const message = issue.code === 'invalid_key' ? issue.issues[0]?.message : issue.message;
-    return describe(user, issue.path, message ?? '');
-  });
-  throw new LarderError('INVALID_REQUEST', `the configuration cannot be used:\n${problems.join('\n')}`);
+  addTokens(config, env, onWarning);
+  return config;
 }
 
-interface Source {
-  readonly document: Document;
-  /** Returns `FILE:LINE` of a position in the text. */
-  place(offset: number): string;
-}
-
-function read(file: string, env: NodeJS.ProcessEnv): Source {
-  const lineCounter = new LineCounter();
-  const document = parseDocument(readText(file), { lineCounter, prettyErrors: false });
-  const place = (offset: number) => `${file}:${lineCounter.linePos(offset).line}`;
-  for (const { pos, message } of document.errors)
-    throw new LarderError('INVALID_REQUEST', `${place(pos[0])}: ${message}`);
-  visit(document, {
-    Scalar: (_, node) => {
-      if (typeof node.value !== 'string') return;
-      node.value = node.value.replace(/\$\{(\w+)\}/g, (_, name) => {
-        const value = env[name];
-        if (value !== undefined) return value;
-        throw new LarderError(
-          'INVALID_REQUEST',
-          `${place(node.range?.[0] ?? 0)}: the environment variable ${name} is not set`,
-        );
-      });
-    },
-  });
-  return { document, place };
+function read(path: string): YamlFile {
+  const yaml = new YamlFile({ path, text: readText(path) });
+  if (yaml.problems.length > 0) throw unusable(yaml.problems.map(({ line, message }) => `${path}:${line}: ${message}`));
+  return yaml;
 }
 
 function readText(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    throw new LarderError('INVALID_REQUEST', `${file} cannot be read`);
+    return decodeText(readFileSync(file));
+  } catch (error) {
+    throw unusable([`${file} cannot be read: ${(error as NodeJS.ErrnoException).code}`]);
   }
 }
 
-/** Names the line of a setting, or of the nearest one above it that the file has. */
-function describe(source: Source | undefined, path: readonly PropertyKey[], message: string): string {
-  for (let length = path.length; source && length > 0; length -= 1) {
-    const node = source.document.getIn(path.slice(0, length), true) as { range?: [number] } | undefined;
-    if (node?.range) return `  ${source.place(node.range[0])}: ${path.join('.')}: ${message}`;
+function unusable(problems: readonly string[]): LarderError {
+  return new LarderError('INVALID_REQUEST', ['the configuration cannot be used:', ...problems].join('\n  '));
+}
+
+function explainType(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code !== 'invalid_type') return undefined;
+  if (issue.input === undefined) return 'is missing';
+  if (issue.input === null) return 'has no value; give it one, or remove the line';
+  return `must be ${TYPES[issue.expected] ?? issue.expected}`;
+}
+
+function report(issue: z.core.$ZodIssue, fail: Report): void {
+  if (issue.code === 'unrecognized_keys') {
+    for (const key of issue.keys) fail([...issue.path, key], 'unknown setting; config/default.yaml lists them all');
+  } else {
+    fail(issue.path, (issue.code === 'invalid_key' && issue.issues[0]?.message) || issue.message);
   }
-  return `  ${path.join('.')}: ${message}`;
 }
-
-function shortcuts({ PORT, LARDER_DATA, REDIS_URL }: NodeJS.ProcessEnv) {
-  return {
-    ...(PORT && { listen: { port: Number(PORT) } }),
-    ...(LARDER_DATA && { data: LARDER_DATA }),
-    ...(REDIS_URL && { redis: { url: REDIS_URL } }),
-  };
-}
-
-type Tree = Record<string, unknown>;
 
 /** Maps are merged, and null removes an entry of a map; everything else is replaced. */
 function merge(base: Tree, over: Tree): Tree {
-  const isMap = (value: unknown): value is Tree => typeof value === 'object' && value !== null && !Array.isArray(value);
   const merged = { ...base };
   for (const [key, value] of Object.entries(over)) {
     const below = merged[key];
-    if (value === null && isMap(below)) delete merged[key];
-    else merged[key] = isMap(below) && isMap(value) ? merge(below, value) : value;
+    if (value === null && isTree(below)) delete merged[key];
+    else merged[key] = isTree(below) && isTree(value) ? merge(below, value) : value;
   }
   return merged;
 }

@@ -1,0 +1,67 @@
+import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from 'yaml';
+import type { ConfigFile, Problem } from './configuration.ts';
+
+export type Tree = Record<string, unknown>;
+
+export function isTree(value: unknown): value is Tree {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/** A YAML or JSON file that knows the line of each value. */
+export class YamlFile {
+  /** A key without a value has `undefined`, so that it differs from a written `null`. */
+  readonly value: unknown;
+  /** With any of these, there is no value. */
+  readonly problems: Problem[] = [];
+  private readonly lines = new LineCounter();
+  private readonly document: Document;
+
+  /** @param schema with `failsafe`, every scalar is text: the version 1.10 does not become the number 1.1 */
+  constructor({ path: file, text }: ConfigFile, schema: 'core' | 'failsafe' = 'core') {
+    const report = (offset: number, message: string): void => {
+      this.problems.push({ file, line: this.lines.linePos(offset).line, message });
+    };
+    const options = { lineCounter: this.lines, prettyErrors: false, merge: true, schema };
+    this.document = parseDocument(text.replace(/\r\n?/g, '\n'), options);
+
+    const [error] = [...this.document.errors, ...this.document.warnings]; // later ones mostly follow from it
+    if (error) report(error.pos[0], MESSAGES[error.code] ?? error.message.replace(/: .*/s, '')); // without the value
+    visit(this.document, {
+      Alias: (_, node) => {
+        if (!error && !node.resolve(this.document)) report(node.range?.[0] ?? 0, NEEDS_QUOTES);
+      },
+      Pair: (_, pair) => {
+        const { value } = pair;
+        const isBare = value === null || (isScalar(value) && value.type === 'PLAIN' && value.source === '');
+        if (isBare) pair.value = new Scalar(undefined);
+      },
+    });
+    try {
+      if (this.problems.length === 0) this.value = this.document.toJS();
+    } catch (cause) {
+      report(0, (cause as Error).message); // such as aliases that expand without end
+    }
+  }
+
+  /** Returns the line of a key or an item, or of the nearest one above it that the file has. */
+  findLine(path: readonly PropertyKey[]): number | undefined {
+    if (path.length === 0) return undefined;
+    const parent = this.document.getIn(path.slice(0, -1), true);
+    const name = String(path.at(-1));
+    let node: unknown;
+    if (isMap(parent)) node = parent.items.find(({ key }) => String(key) === name)?.key;
+    if (isSeq(parent)) node = parent.items[Number(name)];
+    return isNode(node) && node.range ? this.lines.linePos(node.range[0]).line : this.findLine(path.slice(0, -1));
+  }
+}
+
+const NEEDS_QUOTES = 'this value begins with a character that has a meaning in YAML; put it in quotes';
+
+/** By the parser's error code. */
+const MESSAGES: Record<string, string> = {
+  BAD_ALIAS: NEEDS_QUOTES,
+  BAD_SCALAR_START: NEEDS_QUOTES,
+  TAG_RESOLVE_FAILED: NEEDS_QUOTES,
+  DUPLICATE_KEY: 'this key occurs twice; keep one',
+  MULTIPLE_DOCS: 'a second document begins here; remove the ---',
+};

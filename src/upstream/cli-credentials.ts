@@ -1,0 +1,119 @@
+import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
+import { LRUCache } from 'lru-cache';
+import * as z from 'zod';
+import { parseHostname } from '../address/address.ts';
+import type { ConfigFile } from '../configuration/configuration.ts';
+import { LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import { decodeText } from '../text.ts';
+
+const HELPER_TIMEOUT_MS = 10_000;
+const HELPER_TOKEN_MS = 60_000;
+
+/** Blocks by their label. The native syntax has a list for each. */
+function blocks<Block extends z.ZodType>(block: Block) {
+  return z
+    .record(
+      z.string(),
+      z.preprocess((value) => [value].flat().at(-1), block),
+    )
+    .default({});
+}
+
+const credentials = z.object({
+  token: z
+    .string()
+    .regex(/^(?!.*\$\{)[!-~]+$/)
+    .optional(),
+});
+const cliConfig = z.object({
+  credentials: blocks(credentials),
+  credentials_helper: blocks(z.object({ args: z.array(z.string()).default([]) })),
+});
+
+interface Sources {
+  readonly tokens: ReadonlyMap<string, string | undefined>;
+  readonly helper: readonly [name: string, { args: string[] }] | undefined;
+}
+
+/** The tokens of registries in a configuration file of OpenTofu or Terraform, and from its credentials helper. */
+export class CliCredentials {
+  private text: string | undefined;
+  private sources: Promise<Sources> = Promise.resolve({ tokens: new Map(), helper: undefined });
+  private readonly fromHelper = new LRUCache<string, z.infer<typeof credentials>, NonNullable<Sources['helper']>>({
+    max: 1_000,
+    ttl: HELPER_TOKEN_MS,
+    ignoreFetchAbort: true,
+    fetchMethod: (hostname, _old, { context: [name, { args }] }) => askHelper(name, args, hostname),
+  });
+
+  constructor(
+    private readonly file: string,
+    private readonly toJson: (file: ConfigFile) => Promise<unknown>,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Reads the file if it has changed. What it said before stays in use after an error. @throws INVALID_REQUEST */
+  async read(): Promise<void> {
+    const text = decodeText(await readFile(this.file));
+    if (text === this.text) return;
+    const [previous, parsed] = [this.sources, this.parse(text)];
+    this.text = text;
+    this.sources = parsed.catch(() => previous);
+    await parsed;
+    this.fromHelper.clear();
+  }
+
+  /** @throws UPSTREAM_UNREACHABLE when the helper fails, which is not the same as having no token */
+  async findToken(hostname: string): Promise<string | undefined> {
+    await this.read().catch((error) =>
+      this.logger.warn('upstreams.cliConfig cannot be used; its old tokens stay', { error }),
+    );
+    const { tokens, helper } = await this.sources;
+    if (tokens.has(hostname) || !helper) return tokens.get(hostname);
+    return (await this.fromHelper.fetch(hostname, { context: helper }))?.token;
+  }
+
+  private async parse(text: string): Promise<Sources> {
+    try {
+      const path = /^\s*\{/.test(text) ? 'cli.tfrc.json' : 'cli.tfrc';
+      const parsed = cliConfig.parse(await this.toJson({ path, text }));
+      const tokens = Object.entries(parsed.credentials).map(
+        ([host, { token }]) => [parseHostname(host), token] as const,
+      );
+      return { tokens: new Map(tokens), helper: Object.entries(parsed.credentials_helper)[0] };
+    } catch (error) {
+      const [line] = /^\d+/.exec((error as Error).message) ?? []; // the rest may quote a token
+      throw new LarderError(
+        'INVALID_REQUEST',
+        `${this.file}${line ? `:${line}` : ''}: this is no valid CLI configuration`,
+        {
+          hint: 'write blocks like credentials "HOST" { token = "TOKEN" }, without variables',
+        },
+      );
+    }
+  }
+}
+
+/** Runs a helper from where the CLIs look for it, or from PATH. It sees none of the mirror's secrets. */
+async function askHelper(name: string, args: string[], hostname: string): Promise<z.infer<typeof credentials>> {
+  const program = `terraform-credentials-${name}`;
+  const plugins = join(homedir(), '.terraform.d/plugins');
+  const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
+  const env = { HOME: homedir(), PATH: [plugins, join(plugins, platform), process.env['PATH']].join(delimiter) };
+  try {
+    const options = { env, timeout: HELPER_TIMEOUT_MS, killSignal: 'SIGKILL', maxBuffer: 65_536 } as const;
+    const { stdout } = await promisify(execFile)(program, [...args, 'get', hostname], options);
+    return credentials.parse(JSON.parse(stdout));
+  } catch (error) {
+    const { code, killed } = error as { code?: string | number; killed?: boolean };
+    const failure = code ? `failed (${code})` : 'gave no valid answer';
+    throw new LarderError('UPSTREAM_UNREACHABLE', `${program} ${killed ? 'took too long' : failure} for ${hostname}`, {
+      hint: 'check the credentials_helper of upstreams.cliConfig',
+    });
+  }
+}
