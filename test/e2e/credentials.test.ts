@@ -150,10 +150,11 @@ test('private addresses are not asked unless the registry may be there', async (
 
 test('a registry that decides by the tokens of clients is asked once for each of them', async () => {
   const own = registry.provider('forward.example.test/person/own');
+  registry.on('own/versions', (req, res, next) => (req.headers.authorization ? next() : res.writeHead(401).end()));
   for (const path of ['index.json', '1.0.0.json', own.archive().name]) {
     expect((await get(`/providers/${own}/${path}`, SECRETS.person)).status).toBe(200);
   }
-  expect(registry.count('own/versions')).toBe(1);
+  expect(registry.count('own/versions')).toBe(2); // once more, to see that it needs a token
   expect(receivers(SECRETS.person)).toEqual(['forward.example.test']);
 });
 

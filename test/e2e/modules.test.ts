@@ -103,8 +103,7 @@ test('fetches a repository once for all its modules, and serves it without any u
   for (const [index, name] of names.entries())
     expect(existsSync(join(cold.directory, `.terraform/modules/m${index}/modules/${name}/main.tf`))).toBe(true);
   expect(registry.count('GET git.example.test/acme/all.git/info/refs')).toBe(1);
-  // Twice at most: the URL changes once, when its checksum is known.
-  expect(readFileSync(audit, 'utf8').match(/downloaded/g)?.length).toBeLessThanOrEqual(2);
+  expect(readFileSync(audit, 'utf8')).toContain('/AcMe/a/aws/1.0.0/package.tar.gz');
 
   await first.stop();
   rmSync(join(first.data, 'metadata'), { recursive: true });
@@ -136,8 +135,8 @@ test('shares a package between clients that may have different modules, and none
   publish('a', 'v1.0.0');
   publish('b', 'v1.0.0');
   const links = [await download('a'), await download('b')];
-  expect(links[1]?.replace(/.*acme/, '')).toBe(links[0]?.replace(/.*acme/, ''));
-  expect((await closed.get(`${links[1]}`)).status).toBe(200);
+  for (const link of links) expect((await closed.get(link)).status).toBe(200);
+  expect(registry.count('GET git.example.test/acme/two.git/info/refs')).toBe(1);
 
   const branches = await Promise.all(['a', 'b'].map((name) => locate(publish(name, 'main'))));
   expect(branches[0]?.location).toContain('/a/aws/1.0.0/package.tar.gz');

@@ -182,7 +182,9 @@ testWithTofu('OpenTofu logs in with a token that is forwarded to the registry', 
   );
   expect(await tofuInit(larder, provider, 'personal')).toMatchObject({ exitCode: 0 });
   expect((await tofuInit(larder, provider, 'wrong')).output).toContain('registry.example.test refuses');
-  expect((await tofuInit(larder, registry.provider('acme/closed'), 'personal')).output).toContain('needs a token');
+  expect((await tofuInit(larder, registry.provider('acme/closed'), 'personal')).output).toContain(
+    'does not know the token',
+  );
 });
 
 test('clients are served while manifests cannot be written', async () => {
