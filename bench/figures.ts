@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
+import { afterAll, afterEach } from 'vitest';
 
 const QUICK_ROUNDS = Number(process.env['BENCH_ROUNDS']);
 const README = join(import.meta.dirname, 'README.md');
@@ -21,13 +22,11 @@ export async function repeat<Side extends string>(rounds: number, round: () => P
 /**
  * Adds a row to the table.
  * @param work what was measured, and in which unit
- * @param goal for the ratio, or for the value where there is no other side
+ * @param others the values of the other side, if there is one
  */
-export function report(work: string, goal: `${'≥' | '≤'} ${number}` | '', values: number[], others: number[] = []) {
+export function report(work: string, values: number[], others: number[] = []): void {
   const ratios = others.map((other, round) => (values[round] ?? 0) / other);
-  const excess = median(others.length > 0 ? ratios : values) - Number(goal.slice(2));
-  const isMissed = goal !== '' && (goal.startsWith('≥') ? excess < 0 : excess > 0);
-  const cells = [work, isMissed ? `${goal}, **missed**` : goal, ...[ratios, values, others].map(show)];
+  const cells = [work, ...[ratios, values, others].map(show)];
   rows.push(`| ${cells.join(' | ')} |`);
   console.log(rows.at(-1));
 }
@@ -43,11 +42,19 @@ function show(values: number[]): string {
   return `${text(median(values))} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
 }
 
-/** Replaces the table at the end of the README, unless this was a quick look. */
-export function writeReadme(): void {
-  if (QUICK_ROUNDS) return;
-  const machine = `${cpus().length} cores, ${cpus()[0]?.model}, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`;
-  const table = ['| work | goal | ratio | Larder | other |', '|---|---|---|---|---|', ...rows];
-  const [text = ''] = readFileSync(README, 'utf8').split('## Results\n');
-  writeFileSync(README, `${text}## Results\n\n${machine}\n\n${table.join('\n')}\n`);
+/** Replaces the table under a heading of the README when all tests of this file have passed, unless it was a quick look. */
+export function recordUnder(heading: string): void {
+  let isComplete = false;
+  afterEach(({ task }) => {
+    isComplete = task.file.tasks.every(({ result }) => result?.state === 'pass');
+  });
+  afterAll(() => {
+    if (!isComplete || QUICK_ROUNDS) return;
+    const machine = `${cpus().length} cores, ${cpus()[0]?.model}, Node.js ${process.version}`;
+    const table = ['| work | ratio | Larder | other |', '|---|---|---|---|', ...rows].join('\n');
+    const sections = readFileSync(README, 'utf8').split('\n### ');
+    const index = sections.findIndex((section) => section.startsWith(`${heading}\n`));
+    sections[index < 0 ? sections.length : index] = `${heading}\n\n${machine}\n\n${table}\n`;
+    writeFileSync(README, sections.join('\n### '));
+  });
 }

@@ -1,26 +1,20 @@
 import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { create } from 'tar';
-import { afterAll, afterEach, expect, inject, test } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { hashZip } from '../src/mirror/hash-zip.ts';
 import { startLarder } from '../test/support/larder.ts';
-import { serveCopyOf, serveDirectory } from '../test/support/nginx.ts';
+import { serveCopyOf } from '../test/support/nginx.ts';
 import { type Handler, type Registry, startRegistry } from '../test/support/registry.ts';
 import { start, temporaryDirectory } from '../test/support/resources.ts';
 import { init } from '../test/support/terraform.ts';
-import { repeat, report, writeReadme } from './figures.ts';
+import { recordUnder, repeat, report } from './figures.ts';
+import { publishModule } from './publish.ts';
 
-const SECONDS = 2;
 const ca = join(inject('identity'), 'ca.pem');
 
-let isComplete = false;
-afterEach(({ task }) => {
-  isComplete = task.file.tasks.every(({ result }) => result?.state === 'pass');
-});
-afterAll(() => isComplete && writeReadme());
+recordUnder('Downloads, init and start');
 
 /** Returns how long a function takes, in milliseconds. */
 async function time(work: () => unknown): Promise<number> {
@@ -28,64 +22,6 @@ async function time(work: () => unknown): Promise<number> {
   await work();
   return performance.now() - startedAt;
 }
-
-/** Each server has the first core, and the client the second. */
-function pin(pid: number | undefined): void {
-  execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`], { stdio: 'ignore' });
-}
-
-/** Requests a URL again and again. Returns the answers per second, or for archives the megabytes. */
-async function load(url: string, connections: number): Promise<number> {
-  const args = ['-c', '1', 'wrk', '-t', '1', '-c', `${connections}`, '-d', `${SECONDS}`, '--timeout', '60', url];
-  const { exited, output } = start('taskset', args);
-  expect(await exited, output()).toBe(0);
-  expect(output()).not.toMatch(/Non-2xx|Socket errors/);
-  const [, rate = '', unit = ''] = /Transfer\/sec: +([\d.]+)([MG])B/.exec(output()) ?? [];
-  if (url.endsWith('.zip')) return Number(rate) * (unit === 'G' ? 1024 : 1);
-  return Number(/Requests\/sec: +([\d.]+)/.exec(output())?.[1]);
-}
-
-test('warm', async () => {
-  const registry = await startRegistry();
-  const larder = await startLarder({ registry });
-  const versions = Array.from({ length: 470 }, (_, index) => `1.${index}.0`);
-  const many = registry.provider('acme/many', { versions, platforms: ['linux_amd64', 'darwin_arm64'] });
-  const large = registry.provider('acme/large', { platforms: ['linux_amd64'], size: 150_000_000 });
-  const files = { 'module.bin': randomBytes(58_000) };
-  const module = await publishModule(registry, 'acme/small/aws', files);
-  const located = await larder.get(`/registry/${module.replace('/', '/v1/modules/')}/1.0.0/download`);
-  const modulePath = new URL(`${located.headers['x-terraform-get']}`.replace(/\?.*/, ''), larder.url).pathname;
-
-  const root = temporaryDirectory();
-  const paths = {
-    'VERSION.json': `/providers/${many}/1.0.0.json`,
-    'index.json of 470 versions': `/providers/${many}/index.json`,
-    'module package of 58 kB': modulePath,
-    'archive of 150 MB': `/providers/${large}/${large.archive().name}`,
-  };
-  for (const path of Object.values(paths)) {
-    mkdirSync(join(root, path, '..'), { recursive: true });
-    writeFileSync(join(root, path), (await larder.get(path)).body);
-  }
-  await larder.stored(2);
-  const nginx = await serveDirectory(root);
-  pin(larder.pid);
-  pin(nginx.pid);
-  for (const [name, connections, goal] of [
-    ['VERSION.json', 32, '≥ 0.55'],
-    ['index.json of 470 versions', 32, '≥ 0.55'],
-    ['module package of 58 kB', 32, '≥ 0.5'],
-    ['archive of 150 MB', 1, '≥ 0.95'],
-    ['archive of 150 MB', 50, '≥ 0.85'],
-  ] as const) {
-    const rates = await repeat(11, async () => ({
-      larder: await load(larder.url + paths[name], connections),
-      nginx: await load(nginx.url + paths[name], connections),
-    }));
-    const unit = name.startsWith('archive') ? 'MiB/s' : 'answers/s';
-    report(`warm ${name}, ${connections} at once, against nginx, ${unit}`, goal, rates.larder, rates.nginx);
-  }
-});
 
 /** 40 ms away, and 25 MiB/s for each connection. */
 async function startDistantRegistry(): Promise<Registry> {
@@ -123,10 +59,10 @@ test('cold archives', async () => {
   const registry = await startDistantRegistry();
   const larder = await startLarder({ registry });
   await larder.get(`/providers/${registry.provider('acme/first')}/1.0.0.json`);
-  for (const [megabytes, handshakeMs, firstGoal, lastGoal] of [
-    [5, 0, '', '≤ 1.05'],
-    [150, 0, '≤ 1', '≤ 0.5'],
-    [150, 80, '', ''], // TCP and TLS take a round trip each
+  for (const [megabytes, handshakeMs] of [
+    [5, 0],
+    [150, 0],
+    [150, 80], // TCP and TLS take a round trip each
   ] as const) {
     registry.handshakeMs = handshakeMs;
     const provider = registry.provider(`acme/p${megabytes}`, { platforms: ['linux_amd64'], size: megabytes * 1e6 });
@@ -140,18 +76,10 @@ test('cold archives', async () => {
       return { ...cold, directFirst: direct.first, directLast: direct.last };
     });
     const work = `cold archive of ${megabytes} MB${handshakeMs ? ` with handshakes of ${handshakeMs} ms` : ''}`;
-    report(`${work}, first byte, against its host, ms`, firstGoal, ms.first, ms.directFirst);
-    report('the same, last byte', lastGoal, ms.last, ms.directLast);
+    report(`${work}, first byte, against its host, ms`, ms.first, ms.directFirst);
+    report('the same, last byte', ms.last, ms.directLast);
   }
 });
-
-/** Publishes version 1.0.0 of a module as an archive of these files. */
-async function publishModule(registry: Registry, address: string, files: Record<string, Buffer>): Promise<string> {
-  const directory = temporaryDirectory();
-  for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
-  const packed = await create({ gzip: true, cwd: directory }, Object.keys(files)).concat();
-  return registry.module(address, { '1.0.0': registry.serve(`https://files.example.test/${address}.tar.gz`, packed) });
-}
 
 test('init', async () => {
   const registry = await startDistantRegistry();
@@ -191,10 +119,10 @@ test('init', async () => {
       nginx: await run({ door: 'host', larder: nginx }),
     };
   });
-  report('cold init, 10 providers of 10 MB and 5 modules, against the registry, ms', '≤ 0.9', ms.cold, ms.direct);
-  report('the same as the first work of a new process', '', ms.first, ms.direct);
-  report('warm init, against the registry, ms', '≤ 0.09', ms.warm, ms.direct);
-  report('warm init, against nginx with the same answers, ms', '', ms.warm, ms.nginx);
+  report('cold init, 10 providers of 10 MB and 5 modules, against the registry, ms', ms.cold, ms.direct);
+  report('the same as the first work of a new process', ms.first, ms.direct);
+  report('warm init, against the registry, ms', ms.warm, ms.direct);
+  report('warm init, against nginx with the same answers, ms', ms.warm, ms.nginx);
 });
 
 test('80 providers at once', async () => {
@@ -207,7 +135,7 @@ test('80 providers at once', async () => {
     const times = providers.map(async (one) => [await ask(`${one}/index.json`), await ask(`${one}/1.0.0.json`)]);
     return { slowest: Math.max(...(await Promise.all(times)).flat()) };
   });
-  report('80 providers at once, 800 ms for each upstream answer: the slowest answer, ms', '≤ 8000', slowest);
+  report('80 providers at once, 800 ms for each upstream answer: the slowest answer, ms', slowest);
 });
 
 test('50 cold clients', async () => {
@@ -223,8 +151,8 @@ test('50 cold clients', async () => {
     await larder.stored(1);
     return { requests: registry.count(name) - asked, growth: (larder.memory().peak - memory) / 1e6 };
   });
-  report('50 cold clients of one archive of 50 MB: requests to its host', '≤ 1', requests);
-  report('the same: growth of memory, MB', '≤ 60', growth);
+  report('50 cold clients of one archive of 50 MB: requests to its host', requests);
+  report('the same: growth of memory, MB', growth);
 });
 
 test('start with 50,000 archives', async () => {
@@ -244,8 +172,8 @@ test('start with 50,000 archives', async () => {
     while ((await larder.get('/metrics')).body.includes('larder_stored_bytes 0')) await delay(500);
     return { ms, memory: larder.memory().peak / 1e6 };
   });
-  report('start to the first list with 50,000 archives, ms', '≤ 700', ms);
-  report('the most memory until it has counted them, MB', '≤ 110', memory);
+  report('start to the first list with 50,000 archives, ms', ms);
+  report('the most memory until it has counted them, MB', memory);
 });
 
 /** Writes a hundred stored archives of a provider. */
@@ -267,5 +195,5 @@ test('hashing', async () => {
     larder: await time(() => hashZip(file)),
     unzip: await time(() => execFileSync('sh', ['-c', `unzip -p ${file} | sha256sum`])),
   }));
-  report('h1 hash of a large archive, against unzip and sha256sum, ms', '', ms.larder, ms.unzip);
+  report('h1 hash of a large archive, against unzip and sha256sum, ms', ms.larder, ms.unzip);
 });

@@ -1,0 +1,34 @@
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { start, temporaryDirectory } from '../test/support/resources.ts';
+
+const SECONDS = 2;
+
+export interface Request {
+  readonly path: string;
+  readonly headers?: Record<string, string>;
+}
+
+/** Each server has the first core, and the client the second. */
+export function pin(pid: number | undefined): void {
+  execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`], { stdio: 'ignore' });
+}
+
+/** Sends the requests in turn, again and again. Returns the answers per second, or for archives the mebibytes. */
+export async function load(url: string, requests: readonly Request[], connections = 32): Promise<number> {
+  const texts = requests.map(({ path, headers }) => {
+    const lines = Object.entries({ host: new URL(url).host, ...headers }).map((header) => header.join(': '));
+    return JSON.stringify([`GET ${path} HTTP/1.1`, ...lines, '', ''].join('\r\n'));
+  });
+  const script = join(temporaryDirectory(), 'requests.lua');
+  writeFileSync(script, `all = {${texts}}\nn = 0\nfunction request() n = n % #all + 1 return all[n] end\n`);
+  const options = ['-t', '1', '-c', `${connections}`, '-d', `${SECONDS}`, '--timeout', '60', '-s', script];
+  const { exited, output } = start('taskset', ['-c', '1', 'wrk', ...options, url]);
+  expect(await exited, output()).toBe(0);
+  expect(output()).not.toMatch(/Non-2xx|Socket errors/);
+  const [, rate = '', unit = ''] = /Transfer\/sec: +([\d.]+)([MG])B/.exec(output()) ?? [];
+  if (requests[0]?.path.endsWith('.zip')) return Number(rate) * (unit === 'G' ? 1024 : 1);
+  return Number(/Requests\/sec: +([\d.]+)/.exec(output())?.[1]);
+}
