@@ -12,6 +12,8 @@ export interface Report {
   readonly rows: readonly (readonly string[])[];
   /** Whether the answer is bad news; the exit code says so. */
   readonly isBad?: boolean;
+  /** For a command that has written a file to standard output. */
+  readonly toStderr?: boolean;
 }
 
 /** Creates a command that asks a server. @param usage its name and its arguments, such as `ls [patterns...]` */
@@ -30,18 +32,24 @@ export function serverCommand<Options>(
       new Option('--server <url>', 'ask this mirror; without it, the command works by itself').env('LARDER_SERVER'),
     )
     .addOption(new Option('--token <token>', 'a token with the roles read and admin').env('LARDER_TOKEN'))
-    .addOption(new Option('--config <file>', 'the configuration, without --server').env('LARDER_CONFIG'))
+    .addOption(
+      new Option('--ca <file>', "a certificate authority to trust, such as the mirror's ca.pem").env('LARDER_CA'),
+    )
+    .addOption(new Option('-c, --config <file>', 'the configuration, without --server').env('LARDER_CONFIG'))
     .option('--json', 'print JSON')
     .addHelpText('after', `\nExample:\n  ${example}\n\nExit codes: 0 yes or done, 1 bad news, 2 the command failed`)
     .action(async (...parameters) => {
       const command: Command = parameters.at(-1);
+      // The command line wins over the environment: --config must not reach the mirror in LARDER_SERVER.
+      const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
+      if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
       const options = command.opts<ServerOptions & { json?: true } & Options>();
       const version = command.parent?.version() ?? '';
       const mayCreate = name === 'warm' || name === 'import';
       const asked = withServer(options, version, mayCreate, (server) => ask(server, command.args, options));
       const report = await asked.finally(() => showProgress(''));
       const text = options.json ? JSON.stringify(report.value, null, 2) : table(report.rows);
-      if (text) console.log(text);
+      if (text) console[report.toStderr ? 'error' : 'log'](text);
       if (report.isBad) process.exitCode = 1;
     });
 }

@@ -2,9 +2,10 @@ import type { Command } from 'commander';
 import { blockCommand } from './block.ts';
 import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
+import { hashCommand } from './hash.ts';
 import { importCommand } from './import.ts';
 import { lockCommand } from './lock.ts';
-import { pinCommand } from './pins.ts';
+import { pinCommand, unpinCommand } from './pins.ts';
 import { sealCommand } from './seal.ts';
 import { statusCommand } from './status.ts';
 import { listCommand, purgeCommand, verifyCommand } from './store.ts';
@@ -15,12 +16,14 @@ export const commands: readonly Command[] = [
   warmCommand,
   gapsCommand,
   lockCommand,
+  hashCommand,
   sealCommand,
   exportCommand,
   importCommand,
   listCommand,
   blockCommand,
   pinCommand,
+  unpinCommand,
   purgeCommand,
   verifyCommand,
   statusCommand,

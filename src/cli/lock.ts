@@ -1,22 +1,61 @@
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
+import { text as readStream } from 'node:stream/consumers';
 import type { Problem } from '../configuration/configuration.ts';
+import { LarderError } from '../errors.ts';
+import type { CompletedLockFile, LockedProvider } from '../operations/lock.ts';
 import { describeProblems, serverCommand } from './command.ts';
-import { readConfigFile, withPlatforms } from './needs.ts';
+import { withPlatforms } from './needs.ts';
+
+interface LockOptions {
+  readonly platform?: string[];
+  readonly check?: true;
+  readonly fetch?: true;
+}
 
 export const lockCommand = withPlatforms(
-  serverCommand<{ platform?: string[] }>(
-    'lock [file]',
-    'add the hashes of all platforms to a lock file, .terraform.lock.hcl by default',
-    'larder lock --platform linux_amd64 --platform darwin_arm64',
-    async (server, [path = '.terraform.lock.hcl'], { platform: platforms }) => {
-      const file = await readConfigFile(path);
-      const request = { files: [file], platforms };
-      const answer = await server.json<{ text: string; problems: Problem[] }>('/admin/lock', 'POST', request);
-      const { text, problems } = answer;
-      if (text !== file.text) await writeFile(path, text);
-      const summary = text === file.text ? `${path} was complete` : `${path} has been completed`;
-      const isBad = problems.length > 0;
-      return { value: { problems }, rows: isBad ? describeProblems(problems) : [[summary]], isBad };
+  serverCommand<LockOptions>(
+    'lock [files...]',
+    'add the hashes of all platforms to lock files: .terraform.lock.hcl by default, - for standard input and output',
+    'larder lock --platform linux_amd64 --platform darwin_arm64 --fetch',
+    async (server, paths, { platform: platforms, check, fetch }) => {
+      const problems: Problem[] = [];
+      const providers: (LockedProvider & { file: string })[] = [];
+      const rows: string[][] = [];
+      for (const path of paths.length > 0 ? paths : ['.terraform.lock.hcl']) {
+        const text = await readLockFile(path);
+        const request = { files: [{ path, text }], platforms, fetch };
+        const answer = await server.json<CompletedLockFile>('/admin/lock', 'POST', request);
+        const isChanged = answer.text !== text;
+        if (!check && path === '-') process.stdout.write(answer.text);
+        else if (!check && isChanged) await writeFile(path, answer.text);
+
+        const found = [...answer.problems, ...(check ? answer.providers.flatMap((one) => findLacks(path, one)) : [])];
+        problems.push(...found);
+        providers.push(...answer.providers.map((one) => ({ file: path, ...one })));
+        rows.push(...describeProblems(found));
+        if (found.length === 0) rows.push([isChanged ? `${path} has been completed` : `${path} was complete`]);
+      }
+      return {
+        value: { problems, providers },
+        rows,
+        isBad: problems.length > 0,
+        toStderr: !check && paths.includes('-'),
+      };
     },
   ),
-);
+)
+  .option('--check', 'change nothing; exit with 1 when hashes are missing')
+  .option('--fetch', 'fetch the archives of the platforms, so that their h1: hashes are known');
+
+async function readLockFile(path: string): Promise<string> {
+  if (path === '-') return readStream(process.stdin);
+  return readFile(path, 'utf8').catch(({ code }) => {
+    throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${code}`, { hint: 'name a lock file' });
+  });
+}
+
+function findLacks(file: string, { address, version, added, missing }: LockedProvider): Problem[] {
+  const lacks = missing.map(({ platform }) => `the h1: hash for ${platform} was not checked; use --fetch`);
+  if (added.length > 0) lacks.unshift(`missing hashes: ${added.length}`);
+  return lacks.map((lack) => ({ file, message: `${address} ${version}: ${lack}` }));
+}

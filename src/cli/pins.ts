@@ -1,12 +1,27 @@
 import { serverCommand } from './command.ts';
 
-export const pinCommand = serverCommand<{ remove?: true }>(
+export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   'pin [patterns...]',
   'keep what fits, whatever limits.disk says; without patterns, list those in use',
   "larder pin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
-  async (server, patterns, { remove }) => {
-    const method = patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
+  async (server, patterns, { remove, list }) => {
+    const method = list || patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
     const value = await server.json<{ patterns: string[] }>('/admin/pins', method, method && { patterns });
     return { value, rows: value.patterns.map((pattern) => [pattern]) };
   },
-).option('--remove', 'pin it no longer');
+)
+  .option('--remove', 'pin it no longer')
+  .option('--list', 'only list the pins');
+
+export const unpinCommand = serverCommand(
+  'unpin <patterns...>',
+  'remove pins',
+  "larder unpin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
+  async (server, patterns) => {
+    const value = await server.json<{ removed: string[] }>('/admin/pins', 'DELETE', { patterns });
+    const rows = value.removed.map((pattern) => [pattern, 'unpinned']);
+    const isBad = rows.length < new Set(patterns).size;
+    if (isBad) rows.push(['not every pattern was a pin; `larder pin` lists them']);
+    return { value, rows, isBad };
+  },
+);

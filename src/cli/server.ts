@@ -1,19 +1,20 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import type { Readable } from 'node:stream';
-import { rootCertificates } from 'node:tls';
 import { Agent, request } from 'undici';
 import { createApp } from '../app.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
 import { loadConfig } from '../settings/load.ts';
+import { createTrust, readAuthorities } from '../upstream/trust.ts';
 
 export interface ServerOptions {
   readonly server?: string;
   readonly token?: string;
+  readonly ca?: string;
   readonly config?: string;
 }
 
@@ -32,9 +33,11 @@ export class Server {
   constructor(
     private readonly url: string,
     private readonly token: string | undefined,
+    caFile?: string,
   ) {
-    const { SSL_CERT_FILE: file } = process.env; // which the CLIs need for the mirror, too
-    this.agent = new Agent({ connect: file ? { ca: [...rootCertificates, readFileSync(file, 'utf8')] } : {} });
+    const ca = caFile ? readAuthorities(caFile).join('\n') : undefined;
+    if (ca === '') throw new LarderError('INVALID_REQUEST', `${caFile} cannot be read as a certificate in PEM format`);
+    this.agent = new Agent({ connect: /^https:/i.test(url) ? { secureContext: createTrust({ ca }) } : {} });
   }
 
   /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
@@ -45,7 +48,9 @@ export class Server {
       body,
       dispatcher: this.agent,
     }).catch(({ code, message }) => {
-      const hint = /^UNABLE_TO|SELF_SIGNED/.test(code) ? "name the mirror's ca.pem in SSL_CERT_FILE" : undefined;
+      const hint = /^UNABLE_TO|SELF_SIGNED/.test(code)
+        ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE"
+        : undefined;
       throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} does not answer: ${code ?? message}`, { hint });
     });
     if (response.statusCode < 400) return response;
@@ -73,12 +78,12 @@ export class Server {
  * @param mayCreate whether it may begin a new store
  */
 export async function withServer<T>(
-  { server: url, token, config: file }: ServerOptions,
+  { server: url, token, ca, config: file }: ServerOptions,
   version: string,
   mayCreate: boolean,
   use: (server: Server) => Promise<T>,
 ): Promise<T> {
-  if (url) return use(new Server(url.replace(/\/+$/, ''), token));
+  if (url) return use(new Server(url.replace(/\/+$/, ''), token, ca));
   const config = loadConfig(file, process.env);
   if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
     const hint = 'use --server, --config or LARDER_DATA';

@@ -1,10 +1,14 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { Server } from 'node:https';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
+import { createSecureContext } from 'node:tls';
 import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
+import { decodeText } from '../text.ts';
 
 interface Certificate {
   /** PEM. */
@@ -37,9 +41,27 @@ export async function certificateFor(
   );
 }
 
-/** Reads a certificate and its key from PEM files. */
+/** Reads a certificate and its key from PEM files. @throws INVALID_REQUEST when clients could not connect with them */
 export async function readCertificate(files: Certificate): Promise<Certificate> {
-  const [cert, key] = await Promise.all([readFile(files.cert, 'utf8'), readFile(files.key, 'utf8')]);
+  const unusable = (name: keyof Certificate, problem: string): LarderError =>
+    new LarderError('INVALID_REQUEST', `tls.${name}: ${files[name]} ${problem}`);
+  const read = (name: keyof Certificate): Promise<string> =>
+    readFile(files[name]).then(decodeText, ({ code }) => Promise.reject(unusable(name, `cannot be read: ${code}`)));
+  const attempt = <T>(name: keyof Certificate, problem: string, parse: () => T): T => {
+    try {
+      return parse();
+    } catch {
+      throw unusable(name, problem);
+    }
+  };
+
+  const [cert, key] = await Promise.all([read('cert'), read('key')]);
+  const leaf = attempt('cert', 'holds no certificate in PEM format', () => new X509Certificate(cert));
+  const privateKey = attempt('key', 'holds no key in PEM format without a passphrase', () => createPrivateKey(key));
+  if (!leaf.checkPrivateKey(privateKey))
+    throw unusable('key', `is not the key of the first certificate in ${files.cert}`);
+  if (Date.parse(leaf.validTo) < Date.now()) throw unusable('cert', `expired on ${leaf.validTo}; renew it`);
+  attempt('cert', 'has a damaged or too weak certificate', () => createSecureContext({ cert, key }));
   return { cert, key };
 }
 

@@ -1,42 +1,95 @@
 import type { Platform } from '../address/address.ts';
 import type { ConfigFile, Problem } from '../configuration/configuration.ts';
 import { type LockEntry, readLockFile } from '../configuration/lock-file.ts';
-import { explain } from '../errors.ts';
+import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 
-/**
- * Adds the hashes that a lock file lacks: `zh:` for all platforms that are wanted, `h1:` where it is known. Changes
- * nothing else.
- * @param platforms all, unless some are given
- */
+export interface LockOptions {
+  /** All, unless some are given. */
+  readonly platforms?: readonly Platform[] | undefined;
+  /** Stores the archives of the platforms, so that their `h1:` is known. */
+  readonly fetch?: boolean | undefined;
+  /** Adds the `zh:` of the other platforms too. */
+  readonly allChecksums?: boolean | undefined;
+}
+
+export interface CompletedLockFile {
+  readonly text: string;
+  readonly problems: Problem[];
+  readonly providers: LockedProvider[];
+}
+
+export interface LockedProvider {
+  readonly address: string;
+  readonly version: string;
+  readonly outcome: 'completed' | 'unchanged' | 'failed';
+  readonly added: string[];
+  /** The named platforms whose `h1:` is not known. */
+  readonly missing: { platform: Platform; reason: string }[];
+  /** The named platforms for which the version does not exist. */
+  readonly unsupported: Platform[];
+  readonly reason?: string;
+}
+
+/** Adds the hashes that a lock file lacks: `zh:` for the platforms, `h1:` where it is known. Changes nothing else. */
 export async function completeLockFile(
   { path, text }: ConfigFile,
-  platforms: readonly Platform[] | undefined,
+  options: LockOptions,
   mirror: Mirror,
-): Promise<{ text: string; problems: Problem[] }> {
+): Promise<CompletedLockFile> {
   const { entries, problems } = readLockFile(text);
   const found: Problem[] = problems.map((problem) => ({ file: path, ...problem }));
+  const providers: LockedProvider[] = [];
   let completed = text;
   for (const entry of entries.sort((a, b) => b.start - a.start)) {
     const { provider, version, start } = entry;
+    const name = { address: `${provider}`, version };
     const report = (message: string) =>
       found.push({ file: path, line: text.slice(0, start).split('\n').length, message });
     try {
-      const mirrored = mirror.openProvider(provider);
-      const { packages } = (await mirrored.release(version)).value;
-      const known = (await mirrored.hashes(version)).value;
-      const hashes = new Set<string>();
-      for (const platform of platforms ?? Object.keys(packages)) {
-        const sha256 = packages[platform]?.sha256;
-        if (!sha256) report(`${provider} ${version} does not exist for ${platform}`);
-        else for (const hash of [...(known[platform] ?? []), `zh:${sha256}`]) hashes.add(hash);
-      }
-      completed = addHashes(completed, entry, [...hashes].filter((hash) => !entry.hashes.includes(hash)).sort());
+      const hashes = await findHashes(entry, options, mirror);
+      for (const platform of hashes.unsupported) report(`${provider} ${version} does not exist for ${platform}`);
+      completed = addHashes(completed, entry, hashes.added);
+      providers.unshift({ ...name, outcome: hashes.added.length > 0 ? 'completed' : 'unchanged', ...hashes });
     } catch (error) {
-      report(explain(error));
+      const reason = explain(error);
+      report(reason);
+      providers.unshift({ ...name, outcome: 'failed', reason, added: [], missing: [], unsupported: [] });
     }
   }
-  return { text: completed, problems: found };
+  return { text: completed, problems: found, providers };
+}
+
+/** @throws INTEGRITY when the entry locks other archives than the registry has */
+async function findHashes(
+  { provider, version, hashes }: LockEntry,
+  { platforms, fetch, allChecksums }: LockOptions,
+  mirror: Mirror,
+): Promise<Pick<LockedProvider, 'added' | 'missing' | 'unsupported'>> {
+  const mirrored = mirror.openProvider(provider);
+  const { packages } = (await mirrored.release(version)).value;
+  const checksumOf = (platform: Platform): string => `zh:${packages[platform]?.sha256}`;
+  const published = Object.keys(packages);
+  const locked = hashes.filter((hash) => /^zh:[0-9a-f]{64}$/.test(hash));
+  if (locked.length > 0 && !published.some((platform) => locked.includes(checksumOf(platform)))) {
+    throw new LarderError('INTEGRITY', `${provider} ${version} has none of the zh: hashes that are locked`, {
+      hint: 'find out why it has changed; to accept it, remove its hashes from the lock file',
+    });
+  }
+
+  const wanted = published.filter((platform) => platforms?.includes(platform) ?? true);
+  if (fetch) await Promise.all(wanted.map(async (platform) => (await mirrored.findArchive(version, platform)).store()));
+  const known = (await mirrored.hashes(version)).value;
+  const all = new Set([
+    ...wanted.flatMap((platform) => known[platform] ?? []),
+    ...(allChecksums ? published : wanted).map(checksumOf),
+  ]);
+  const withoutH1 = wanted.filter((platform) => !known[platform]?.some((hash) => hash.startsWith('h1:')));
+  return {
+    added: [...all].filter((hash) => !hashes.includes(hash)).sort(),
+    missing: platforms ? withoutH1.map((platform) => ({ platform, reason: 'its archive is not stored' })) : [],
+    unsupported: platforms?.filter((platform) => !published.includes(platform)) ?? [],
+  };
 }
 
 /** Puts each hash before the next one in the list, as the CLIs sort them. */

@@ -30,7 +30,7 @@ test('a lock file of one platform is completed for three, and the client accepts
   }
   const request = { files: [{ path, text }], platforms: [...platforms, 'plan9_mips'] };
   const message = `${providers[0]} 1.0.0 does not exist for plan9_mips`;
-  expect(await larder.admin('POST', '/lock', request)).toEqual({
+  expect(await larder.admin('POST', '/lock', request)).toMatchObject({
     text,
     problems: expect.arrayContaining([{ file: path, line: expect.any(Number), message }]),
   });

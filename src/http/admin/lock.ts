@@ -4,6 +4,22 @@ import { completeLockFile } from '../../operations/lock.ts';
 import { type Route, route } from './route.ts';
 import { file, platforms, problems } from './schemas.ts';
 
+const request = z.strictObject({
+  files: z.tuple([file]),
+  platforms: platforms.optional(),
+  fetch: z.boolean().optional().describe('Store the archives of the platforms, so that their h1: is known'),
+  allChecksums: z.boolean().optional().describe('Add the zh: of the other platforms too'),
+});
+const provider = z.object({
+  address: z.string(),
+  version: z.string(),
+  outcome: z.enum(['completed', 'unchanged', 'failed']),
+  added: z.array(z.string()),
+  missing: z.array(z.object({ platform: z.string(), reason: z.string() })).describe('Platforms without a known h1:'),
+  unsupported: z.array(z.string()),
+  reason: z.string().optional(),
+});
+
 export function lockRoutes(mirror: Mirror): Route[] {
   return [
     route({
@@ -11,9 +27,9 @@ export function lockRoutes(mirror: Mirror): Route[] {
       path: '/lock',
       summary: 'Add the missing hashes to a lock file',
       role: 'admin',
-      body: z.strictObject({ files: z.tuple([file]), platforms: platforms.optional() }),
-      answer: z.object({ text: z.string(), problems }),
-      handle: ({ body }) => completeLockFile(body.files[0], body.platforms, mirror),
+      body: request,
+      answer: z.object({ text: z.string(), problems, providers: z.array(provider) }),
+      handle: ({ body }) => completeLockFile(body.files[0], body, mirror),
     }),
   ];
 }

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { parsePatterns } from '../../address/pattern.ts';
+import { Pattern, parsePatterns } from '../../address/pattern.ts';
 import type { State } from '../../storage/state.ts';
 import { type Route, route } from './route.ts';
 import { patterns } from './schemas.ts';
@@ -26,8 +26,10 @@ export function pinRoutes(pins: State<readonly string[]>): Route[] {
       answer: pinList,
       handle: async ({ body }) => {
         parsePatterns(body.patterns); // throws when one cannot be read
-        await pins.set([...new Set([...(await pins.read()), ...body.patterns])]);
-        return { patterns: pins.value };
+        const add = (old: readonly string[]): string[] => [
+          ...new Map([...old, ...body.patterns].map((text) => [keyOf(text), text])).values(),
+        ];
+        return { patterns: await pins.update(add) };
       },
     }),
     route({
@@ -37,11 +39,26 @@ export function pinRoutes(pins: State<readonly string[]>): Route[] {
       role: 'admin',
       isChange: true,
       body: pinList,
-      answer: pinList,
+      answer: pinList.extend({ removed: patterns }),
       handle: async ({ body }) => {
-        await pins.set((await pins.read()).filter((pattern) => !body.patterns.includes(pattern)));
-        return { patterns: pins.value };
+        const keys = new Set(body.patterns.map(keyOf));
+        let removed: string[] = [];
+        const left = await pins.update((old) => {
+          removed = old.filter((text) => keys.has(keyOf(text)));
+          return old.filter((text) => !keys.has(keyOf(text)));
+        });
+        return { patterns: left, removed };
       },
     }),
   ];
+}
+
+/** Returns the same text for all spellings of a pattern. */
+function keyOf(text: string): string {
+  try {
+    const { parts, constraints } = new Pattern(text);
+    return `${parts.join('/')} ${constraints.replaceAll(' ', '')}`;
+  } catch {
+    return text; // so that it can still be removed
+  }
 }

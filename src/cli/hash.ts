@@ -1,0 +1,39 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import { Command } from 'commander';
+import { explain, LarderError } from '../errors.ts';
+
+export const hashCommand = new Command('hash')
+  .description('print the h1: and zh: hashes of provider archives')
+  .argument('<files...>')
+  .option('--json', 'print one line of JSON for each file')
+  .addHelpText('after', '\nExample:\n  larder hash terraform-provider-random_3.7.2_linux_amd64.zip')
+  .action(async (files: string[], { json }: { json?: true }) => {
+    for (const file of files) {
+      const zh = await computeZh(file);
+      const contents = await computeH1(file).catch((error) => {
+        console.error(`larder: ${file} has no h1: hash: ${explain(error)}`);
+        process.exitCode = 1;
+      });
+      const hashes = { ...contents, zh };
+      console.log(json ? JSON.stringify({ file, ...hashes }) : Object.values(hashes).join('\n'));
+    }
+  });
+
+/** The hash of the unpacked files differs when the zip has entries for directories. */
+async function computeH1(file: string): Promise<{ h1: string; unpacked?: string }> {
+  const { hashZip } = await import('../mirror/hash-zip.ts');
+  const h1 = await hashZip(file);
+  if (!h1) throw new Error('it is no zip file');
+  const unpacked = await hashZip(file, { directories: false });
+  return unpacked === h1 ? { h1 } : { h1, unpacked };
+}
+
+async function computeZh(file: string): Promise<string> {
+  const hash = createHash('sha256');
+  await pipeline(createReadStream(file), hash).catch(({ code }) => {
+    throw new LarderError('INVALID_REQUEST', `${file} cannot be read: ${code}`);
+  });
+  return `zh:${hash.digest('hex')}`;
+}

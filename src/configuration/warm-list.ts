@@ -1,0 +1,103 @@
+import * as z from 'zod';
+import { type Platform, parsePlatform } from '../address/address.ts';
+import { explain } from '../errors.ts';
+import type { ConfigFile, Problem } from './configuration.ts';
+import { isTree, YamlFile } from './yaml.ts';
+
+export interface WarmList {
+  readonly entries: ListEntry[];
+  readonly platforms: Platform[];
+  readonly problems: Problem[];
+}
+
+export interface ListEntry {
+  readonly kind: 'providers' | 'modules' | 'clis';
+  /** `SOURCE` or `SOURCE CONSTRAINTS`. */
+  readonly text: string;
+  readonly file: string;
+  readonly line: number | undefined;
+}
+
+const MAX_LENGTH = 2 ** 20;
+/** No address is followed by a colon and a space. */
+const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
+
+const entry = z.union([
+  z.string(),
+  z
+    .strictObject({ source: z.string(), version: z.string().default('') })
+    .transform(({ source, version }) => `${source} ${version}`),
+]);
+
+export function isWarmList(path: string): boolean {
+  return /(?:\.ya?ml|\.txt|(?<!\.(?:tf|tofu|tftest|tofutest|tfvars|hcl))\.json)$/i.test(path);
+}
+
+/** Returns a file name for a text that has none, by what it holds. */
+export function guessName(text: string): string {
+  if (/^\s*\{/.test(text))
+    return /^\s*\{\s*"(?:providers|modules|clis|platforms)"/.test(text) ? 'list.json' : 'main.tf.json';
+  if (/^provider +"[^"/\n]+\//m.test(text)) return '.terraform.lock.hcl';
+  return /^[ \t]*\w[\w \t"-]*\{/m.test(text) ? 'main.tf' : 'list.txt';
+}
+
+/** Reads a list in YAML or JSON, or with one address on each line. What cannot be read is a problem; the rest counts. */
+export function readWarmList(file: ConfigFile): WarmList {
+  const list: WarmList = { entries: [], platforms: [], problems: [] };
+  if (file.text.length > MAX_LENGTH) list.problems.push({ file: file.path, message: 'the file is larger than 1 MiB' });
+  else if (STRUCTURE.test(file.text)) readSections(file, list);
+  else readLines(file, list);
+  if (list.entries.length + list.platforms.length + list.problems.length === 0) {
+    list.problems.push({ file: file.path, message: 'the list is empty' });
+  }
+  return list;
+}
+
+/** Turns `SOURCE@CONSTRAINTS` into `SOURCE CONSTRAINTS`. */
+export function normalizeEntry(text: string): string {
+  return text.trim().replace(/^([^\s@]+)\s*@(?=\s*(?:v?\d|[<>=~!])[^/:]*$)/, '$1 ');
+}
+
+function readSections({ path: file, text }: ConfigFile, { entries, platforms, problems }: WarmList): void {
+  const yaml = new YamlFile({ path: file, text }, 'failsafe');
+  problems.push(...yaml.problems);
+  for (const [kind, items = []] of Object.entries(isTree(yaml.value) ? yaml.value : {})) {
+    if (kind !== 'providers' && kind !== 'modules' && kind !== 'clis' && kind !== 'platforms') {
+      const message = `${JSON.stringify(kind)} is unknown; a list has providers, modules, clis and platforms`;
+      problems.push({ file, line: yaml.findLine([kind]), message });
+      continue;
+    }
+    for (const [index, item] of [items].flat().entries()) {
+      const line = yaml.findLine([kind, index]);
+      const { data } = entry.safeParse(item);
+      try {
+        if (data === undefined) throw new Error('write an item as text, or with source and version');
+        if (kind === 'platforms') platforms.push(parsePlatform(data));
+        else entries.push({ kind, text: normalizeEntry(data), file, line });
+      } catch (error) {
+        problems.push({ file, line, message: explain(error) });
+      }
+    }
+  }
+}
+
+function readLines({ path: file, text: lines }: ConfigFile, { entries, problems }: WarmList): void {
+  for (const [index, written] of lines.split(/\r\n?|\n/).entries()) {
+    const line = index + 1;
+    const text = normalizeEntry(written.replace(/#.*/, ''));
+    if (text === '') continue;
+    const kind = guessKind(text);
+    if (kind) entries.push({ kind, text, file, line });
+    else
+      problems.push({ file, line, message: 'write NAMESPACE/TYPE or NAMESPACE/NAME/SYSTEM, then perhaps a version' });
+  }
+}
+
+function guessKind(text: string): ListEntry['kind'] | undefined {
+  const [address = ''] = text.split(/\s|\/\//, 1);
+  const [first = '', ...rest] = address.split('/');
+  const parts = /[.:]/.test(first) ? rest.length : rest.length + 1; // without the hostname
+  if (parts === 2) return 'providers';
+  if (parts === 3) return 'modules';
+  return address === 'terraform' || address === 'tofu' ? 'clis' : undefined;
+}
