@@ -3,23 +3,48 @@ import { LarderError } from '../errors.ts';
 
 /**
  * A version in canonical form: `MAJOR.MINOR.PATCH[-PRERELEASE][+BUILD]`, with the case of its letters kept. Clients put
- * this form into paths and lock files, however the registry spells the version.
+ * this form into paths and lock files, however the registry spells the version. That of a module may have more numbers.
  */
 export type Version = string;
 
-const PUBLISHED = /^v?(\d+)(?:\.(\d+))?(?:\.(\d+))?(-[0-9a-z.-]+)?(\+[0-9a-z.-]+)?$/i;
+const PUBLISHED =
+  /^v?(\d+(?:\.\d+)*)(?:(?:-|(?=[a-z]))([0-9a-z-]+(?:\.[0-9a-z-]+)*))?(\+[0-9a-z-]+(?:\.[0-9a-z-]+)*)?$/i;
+const THREE_NUMBERS = /^v?\d+(?:\.\d+){0,2}(?:[-+]|$)/i;
 
-/** Reads what registries publish, such as `v1.2`; undefined for what is no version, which clients skip as well. */
+/** Reads what registries publish for a provider, such as `v1.2`; undefined for what clients cannot read either. */
 export function canonicalVersion(published: string): Version | undefined {
-  const [, major, minor = '0', patch = '0', prerelease = '', build = ''] = PUBLISHED.exec(published) ?? [];
-  if (major === undefined || published.length > 128) return undefined;
-  const version = `${[major, minor, patch].map((digits) => digits.replace(/^0+(?=\d)/, '')).join('.')}${prerelease}${build}`;
-  return semver.valid(version, { loose: true }) === null ? undefined : version;
+  return THREE_NUMBERS.test(published) ? canonicalModuleVersion(published) : undefined;
+}
+
+/** Does the same for a module, for which clients also read `1.2.3.4` and `1.2.3beta`. */
+export function canonicalModuleVersion(published: string): Version | undefined {
+  const [, written, prerelease, build = ''] = (published.length <= 128 && PUBLISHED.exec(published)) || [];
+  const numbers = written?.split('.').map(Number);
+  if (!numbers?.every(Number.isSafeInteger)) return undefined;
+  const [major, minor = 0, patch = 0, ...more] = numbers;
+  return `${[major, minor, patch, ...more].join('.')}${prerelease ? `-${prerelease}` : ''}${build}`;
+}
+
+/** Orders versions, the oldest first. Build metadata decides only between otherwise equal ones. */
+export function compareVersions(a: Version, b: Version): number {
+  const [left, right] = [numbersOf(a), numbersOf(b)];
+  for (let index = 0; index < Math.max(left.length, right.length); index += 1) {
+    const difference = (left[index] ?? 0) - (right[index] ?? 0);
+    if (difference !== 0) return difference;
+  }
+  return semver.compareBuild(a.replace(/^[\d.]+/, '0.0.0'), b.replace(/^[\d.]+/, '0.0.0'), true);
+}
+
+function numbersOf(version: string): number[] {
+  return version
+    .replace(/[^\d.].*/, '')
+    .split('.')
+    .map(Number);
 }
 
 /** Whether the text is in canonical form. */
 export function isVersion(text: string): boolean {
-  return canonicalVersion(text) === text;
+  return canonicalModuleVersion(text) === text;
 }
 
 /** @throws INVALID_ADDRESS unless `text` is in canonical form */
@@ -28,7 +53,7 @@ export function parseVersion(text: string): Version {
   throw new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} is not a version like 1.2.3`);
 }
 
-const CONSTRAINT = /^(=|!=|>=?|<=?|~>)? *(\d+(?:\.\d+){0,2}(?:[-+][0-9a-z.+-]+)?)$/i;
+const CONSTRAINT = /^(=|!=|>=?|<=?|~>)? *(\d+(?:\.\d+)*(?:[-+][0-9a-z.+-]+)?)$/i;
 
 /** One part of constraints: `=`, `!=`, `>`, `>=`, `<` or `<=` and a version. */
 type Constraint = readonly [operator: string, version: Version];
@@ -41,15 +66,20 @@ function parseConstraints(text: string): Constraint[] {
   if (text.trim() === '') return [];
   return text.split(',').flatMap((part): Constraint[] => {
     const [, operator = '=', written = ''] = CONSTRAINT.exec(part.trim()) ?? [];
-    const version = canonicalVersion(written);
+    const version = canonicalModuleVersion(written);
     if (version === undefined) {
       const message = `${JSON.stringify(part.trim().slice(0, 100))} is not a version constraint`;
       throw new LarderError('INVALID_ADDRESS', message, { hint: 'write it like ~> 5.0 or >= 1.2, < 2.0' });
     }
     if (operator !== '~>') return [[operator, version]];
     // Only the last number that is written may grow, but that of `~> 1` is the second.
-    const end = semver.inc(version.replace(/[-+].*/, ''), /^\d+\.\d+\.\d/.test(written) ? 'minor' : 'major');
-    return [['>=', version], ...(end ? [['<', end] as const] : [])];
+    const numbers = numbersOf(written);
+    const fixed = numbers.slice(0, Math.max(1, numbers.length - 1));
+    const end = fixed.map((number, index) => (index === fixed.length - 1 ? number + 1 : number));
+    return [
+      ['>=', version],
+      ['<', end.join('.')],
+    ];
   });
 }
 
@@ -57,7 +87,9 @@ function meets(version: Version, [operator, boundary]: Constraint): boolean {
   // Build metadata counts only where a version is named exactly.
   if (operator === '=') return version === boundary;
   if (operator === '!=') return version !== boundary;
-  return semver.cmp(version, operator as semver.Operator, boundary, { loose: true });
+  const order = compareVersions(version.replace(/\+.*/, ''), boundary.replace(/\+.*/, ''));
+  if (order === 0) return operator.endsWith('=');
+  return operator.startsWith(order > 0 ? '>' : '<');
 }
 
 function meetsAll(version: Version, constraints: readonly Constraint[]): boolean {
@@ -91,5 +123,5 @@ export function parseRange(text: string): (version: Version) => boolean {
 export function newestOf(versions: Iterable<Version>, constraints: readonly string[]): Version | undefined {
   const all = constraints.flatMap(parseConstraints);
   const allowed = Array.from(versions).filter((version) => meetsAll(version, all));
-  return allowed.sort((a, b) => semver.compareBuild(b, a, true))[0];
+  return allowed.sort(compareVersions).at(-1);
 }

@@ -1,7 +1,14 @@
 import { expect, test } from 'vitest';
 import { archiveName, Module, Provider, parseArchiveName, parseHostname } from '../../src/address/address.ts';
 import { Pattern } from '../../src/address/pattern.ts';
-import { canonicalVersion, newestOf, parseVersion, satisfies } from '../../src/address/version.ts';
+import {
+  canonicalModuleVersion,
+  canonicalVersion,
+  compareVersions,
+  newestOf,
+  parseVersion,
+  satisfies,
+} from '../../src/address/version.ts';
 
 const invalid = expect.objectContaining({ code: 'INVALID_ADDRESS' });
 
@@ -43,7 +50,7 @@ test.for([
   ['01.2.3', '1.2.3'],
   ['2.3.1-RC1', '2.3.1-RC1'],
   ['1.0.0+Build.5', '1.0.0+Build.5'],
-  ['1.2.3.4', undefined],
+  ['1.2.3beta', undefined],
   ['latest', undefined],
   ['1.0.0/../2', undefined],
   ['', undefined],
@@ -82,6 +89,16 @@ test.for([
   if (newest) expect(satisfies(newest, constraints)).toBe(true);
 });
 
-test.for(['^1.2', '1.x', '>= 1 < 2', '1.0,', '=> 1', 'v1.0', '1.0.0.0', 'latest'])('%s is no constraint', (text) => {
+test.for(['^1.2', '1.x', '>= 1 < 2', '1.0,', '=> 1', 'v1.0', '1.0.', 'latest'])('%s is no constraint', (text) => {
   expect(() => satisfies('1.0.0', text)).toThrow(expect.objectContaining({ code: 'INVALID_ADDRESS' }));
+});
+
+test('only the version of a module may have four numbers, or no dash before its prerelease', () => {
+  const published = ['v1.2.3.04', '1.2beta1'];
+  expect(published.map(canonicalVersion)).toEqual([undefined, undefined]);
+  expect(published.map(canonicalModuleVersion)).toEqual(['1.2.3.4', '1.2.0-beta1']);
+  const ordered = ['1.2.3-rc1', '1.2.3', '1.2.3.2-rc1', '1.2.3.2', '1.2.3.10', '1.2.4', '1.10.0'];
+  expect([...ordered].reverse().sort(compareVersions)).toEqual(ordered);
+  expect(newestOf(ordered, ['~> 1.2.3.1'])).toBe('1.2.3.10');
+  expect(newestOf(ordered, ['<= 1.2.3'])).toBe('1.2.3');
 });

@@ -1,7 +1,6 @@
 import { type Request, type Response, Router } from 'express';
-import semver from 'semver';
 import { archiveName, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
-import { parseVersion, type Version } from '../../address/version.ts';
+import { compareVersions, parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import { type Access, clientOf } from '../access.ts';
 import type { OpenProvider, WithFile, WithVersion } from '../params.ts';
@@ -18,7 +17,7 @@ export function cliReleases(cli: Provider, open: OpenProvider, access: Access): 
   /** Lists the newest version first. */
   const list = async (res: Response) => {
     const { value, stale } = await (await open(clientOf(res), cli)).versions();
-    return { versions: [...value.versions].sort((a, b) => semver.rcompare(a.version, b.version, true)), stale };
+    return { versions: [...value.versions].sort((a, b) => compareVersions(b.version, a.version)), stale };
   };
   const describe = (req: Request, version: Version, platforms: readonly Platform[]) => {
     const release = { name: cli.type, version };
