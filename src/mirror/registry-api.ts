@@ -1,5 +1,5 @@
 import { Module, Provider } from '../address/address.ts';
-import { canonicalVersion, type Version } from '../address/version.ts';
+import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { hasCode } from '../errors.ts';
 import type { Client } from '../policy/clients.ts';
 import { apiUrl } from '../upstream/discovery.ts';
@@ -58,9 +58,9 @@ function parsePath(
   const [, kind, namespace = '', name = '', third = '', fourth = ''] = segments;
   try {
     if (kind === 'providers')
-      return { address: Provider.parse(hostname, namespace, name), version: canonicalVersion(third) };
+      return { address: Provider.parse(hostname, namespace, name), version: canonicalModuleVersion(third) };
     if (kind === 'modules')
-      return { address: Module.parse(hostname, namespace, name, third), version: canonicalVersion(fourth) };
+      return { address: Module.parse(hostname, namespace, name, third), version: canonicalModuleVersion(fourth) };
   } catch (error) {
     if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
   }

@@ -1,29 +1,24 @@
-import { lookup } from 'node:dns';
-import { isIP, type LookupFunction } from 'node:net';
+import type { LookupAddress } from 'node:dns';
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { LarderError } from '../errors.ts';
+import { hostOf } from './proxy.ts';
+import { LOOP_HINT } from './via.ts';
 
-/** What to do when the name of a registry leads to the mirror itself. */
-export const LOOP_HINT =
-  'give it an egress proxy (HTTPS_PROXY) or another resolver, so that it reaches the real registry';
-
-/** Refuses a URL with a private address in it. Names are checked by `lookupPublic`, unless a proxy looks them up. */
-export function checkAddress({ hostname }: URL): void {
-  const address = hostname.replace(/^\[|\]$/g, '');
-  if (isIP(address) && !isPublic(address)) throw refusal(hostname, address);
+/** Refuses a URL with a private address in it. Names are checked by `lookUp`, unless a proxy looks them up. */
+export function checkAddress(url: URL): void {
+  const address = hostOf(url);
+  if (isIP(address) && !isPublic(address)) throw refusal(url.hostname, address);
 }
 
-/** Looks a name up and refuses it when it has a private address. */
-export const lookupPublic: LookupFunction = (hostname, options, callback) => {
-  lookup(hostname, { ...options, all: true }, (error, addresses) => {
-    if (error) return callback(error, []);
-    const hidden = addresses.find(({ address }) => !isPublic(address));
-    if (hidden) return callback(refusal(hostname, hidden.address), []);
-    const [first] = addresses;
-    if (options.all) callback(null, addresses);
-    else callback(null, first?.address ?? '', first?.family);
-  });
-};
+/** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID when one is private and may not be */
+export async function lookUp(url: URL, mayBePrivate: boolean): Promise<LookupAddress[]> {
+  const addresses = await lookup(hostOf(url), { all: true });
+  const hidden = addresses.find(({ address }) => !isPublic(address));
+  if (hidden && !mayBePrivate) throw refusal(url.hostname, hidden.address);
+  return addresses;
+}
 
 function isPublic(address: string): boolean {
   // `::/96` holds the deprecated form of IPv4 addresses, which the library takes for public ones.

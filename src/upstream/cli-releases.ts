@@ -3,9 +3,10 @@ import { archiveName, type Platform, type Provider, parseArchiveName } from '../
 import { canonicalVersion, type Version } from '../address/version.ts';
 import { ignoreNotFound, LarderError } from '../errors.ts';
 import type { UpstreamClient } from './client.ts';
+import { listOf } from './json.ts';
 import { digestsIn, type ProviderSource, type Release, verifyRelease } from './provider-registry.ts';
 import type { Upstream } from './upstream.ts';
-import { type ListedVersion, listOf } from './version-list.ts';
+import type { ListedVersion } from './version-list.ts';
 
 /** Where the list and the files of each CLI are, and what follows SHA256SUMS in the names of its signatures. */
 const LAYOUTS = {
@@ -60,8 +61,10 @@ export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: 
         if (archive?.version === version) packages[archive.platform] = { filename, sha256 };
       }
       const release = { packages, shasums, signature, signatures, protocols: [], signingKeys: { gpg_public_keys: [] } };
-      await verifyRelease(upstream, `${provider} ${version}`, release);
-      checkNames(provider, version, release);
+      await client.watchTrouble(upstream, async () => {
+        await verifyRelease(upstream, `${provider} ${version}`, release);
+        checkNames(provider, version, release);
+      });
       return release;
     },
 

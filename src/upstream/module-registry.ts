@@ -1,11 +1,12 @@
 import * as z from 'zod';
 import type { Module } from '../address/address.ts';
-import { canonicalVersion } from '../address/version.ts';
+import { canonicalModuleVersion } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
+import { anyCase, listOf } from './json.ts';
 import { type ModuleLocation, parseLocation } from './module-source.ts';
 import type { Upstream } from './upstream.ts';
-import { type ListedVersion, listOf, type VersionList } from './version-list.ts';
+import type { ListedVersion, VersionList } from './version-list.ts';
 
 /**
  * The module registry protocol, as a client of one registry.
@@ -25,7 +26,7 @@ export class ModuleRegistry {
     const parsed = versionsDocument.safeParse(json);
     if (!parsed.success) throw this.invalid(`a list of versions for ${module.path}`);
     const versions = parsed.data.modules[0].versions.flatMap(({ version: published }) => {
-      const version = canonicalVersion(published);
+      const version = canonicalModuleVersion(published);
       return version === undefined ? [] : [{ version, published, protocols: [], platforms: [] }];
     });
     return { versions, warnings: [] };
@@ -44,15 +45,18 @@ export class ModuleRegistry {
     if (!location || typeof credentials !== 'boolean') return parseLocation(text, document);
     // With this property, the location is a plain URL of an archive.
     const url = resolveUrl(text, document);
-    const isOwn = [this.upstream.hostname, document.host].includes(url.host);
+    const isOwn = [new URL(this.upstream.url ?? `https://${this.upstream.hostname}`).host, document.host].includes(
+      url.host,
+    );
     return { ...parseLocation(url.href, document), needsToken: credentials && isOwn };
   }
 
   private invalid(what: string): LarderError {
-    return new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
+    const error = new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
+    this.client.noteTrouble(this.upstream, error);
+    return error;
   }
 }
 
-const versionsDocument = z.object({
-  modules: z.tuple([z.object({ versions: listOf(z.object({ version: z.string() })) })], z.unknown()),
-});
+const listedModule = anyCase(z.object({ versions: listOf(z.object({ version: z.string() })) }));
+const versionsDocument = anyCase(z.object({ modules: z.tuple([listedModule], z.unknown()) }));

@@ -4,9 +4,21 @@ import type { Platform, Provider } from '../address/address.ts';
 import { canonicalVersion } from '../address/version.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
+import { isHostDown } from './failures.ts';
+import { anyCase, listOf } from './json.ts';
 import { verifySignature } from './signature.ts';
 import type { Upstream } from './upstream.ts';
-import { type ListedVersion, listOf, type VersionList } from './version-list.ts';
+import type { ListedVersion, VersionList } from './version-list.ts';
+
+const checksumsSchema = z.object({
+  /** The registry's own bytes, which are what the signature covers; empty when it publishes none. */
+  shasums: z.string(),
+  /** Base64; missing when the release is not signed. */
+  signature: z.string().optional(),
+  /** `signing_keys` of the registry's answer, passed on unchanged. */
+  signingKeys: z.object({ gpg_public_keys: z.array(z.looseObject({ ascii_armor: z.string() })) }),
+});
+export type Checksums = z.infer<typeof checksumsSchema>;
 
 /** What a registry says about one version of a provider. Cached, stored and exported as JSON. */
 export const releaseSchema = z.object({
@@ -21,17 +33,17 @@ export const releaseSchema = z.object({
       h1: z.string().optional(),
       /** In bytes, when the registry publishes it. */
       size: z.number().optional(),
+      /** When the platform has a SHA256SUMS of its own. */
+      checksums: checksumsSchema.optional(),
     }),
   ),
-  /** The registry's own bytes, which are what the signature covers; empty when it publishes none. */
-  shasums: z.string(),
-  /** Base64; missing when the release is not signed. */
-  signature: z.string().optional(),
+  ...checksumsSchema.shape,
   /** Of a CLI: everything that signs SHA256SUMS, in base64, by what follows this in the name. */
   signatures: z.record(z.string(), z.string()).optional(),
   protocols: z.array(z.string()),
-  /** `signing_keys` and `packages` of the registry's answer, passed on unchanged. */
-  signingKeys: z.object({ gpg_public_keys: z.array(z.looseObject({ ascii_armor: z.string() })) }),
+  /** Why the registry could not tell about some platforms, by platform. */
+  unanswered: z.record(z.string(), z.string()).optional(),
+  /** `packages` of the registry's answer, passed on unchanged. */
   registryHashes: z.unknown().optional(),
 });
 export type Release = z.infer<typeof releaseSchema>;
@@ -54,7 +66,7 @@ export class ProviderRegistry {
   /** @throws NOT_FOUND when the registry has no such provider */
   async versions({ path }: Provider): Promise<VersionList> {
     const { json } = await this.client.getJson(this.upstream, new URL(`${path}/versions`, this.base));
-    const parsed = versionsDocument.safeParse(json);
+    const parsed = anyCase(versionsDocument).safeParse(json);
     if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
     const versions = parsed.data.versions.flatMap((entry) => {
       const version = canonicalVersion(entry.version);
@@ -73,33 +85,46 @@ export class ProviderRegistry {
   async release(provider: Provider, listed: ListedVersion): Promise<Release> {
     const name = `${provider} ${listed.version}`;
     const document = await this.anyPackage(provider, listed);
-    const keys = document.signing_keys?.gpg_public_keys ?? [];
-    const [shasums, signature] = await Promise.all([
-      this.optionalFile(document, document.shasums_url),
-      this.optionalFile(document, document.shasums_signature_url),
-    ]);
-    await verifyShasums(this.upstream, name, keys, shasums, signature);
-    const text = shasums?.toString() ?? '';
-    const packages = packagesOf(document, text);
-    if (!packages[document.platform]) {
-      const { filename } = document;
-      throw new LarderError(
-        'INTEGRITY',
-        `SHA256SUMS of ${name} does not list ${filename} with the SHA-256 that its registry gives`,
-      );
-    }
-    const others = listed.platforms
-      .filter((platform) => !packages[platform])
-      .map((platform) => this.package(provider, listed, platform).catch(unlessUnreachable));
-    for (const other of await Promise.all(others)) if (other) Object.assign(packages, packagesOf(other, text));
-    return {
+    const checksums = await this.checksums(name, document);
+    const packages = packagesOf(document, checksums.shasums);
+    const release: Release = {
       packages,
-      shasums: text,
-      signature: signature?.toString('base64'),
+      ...checksums,
       protocols: document.protocols,
-      signingKeys: { gpg_public_keys: keys },
       registryHashes: document.packages,
     };
+    const findPackages = async (platform: Platform): Promise<Release['packages']> => {
+      const other = await this.package(provider, listed, platform);
+      const found = packagesOf(other, checksums.shasums);
+      if (found[platform]) return found;
+      const own = await this.checksums(name, other);
+      return { [platform]: { filename: other.filename, sha256: other.shasum, checksums: own } };
+    };
+    const missing = listed.platforms.filter((platform) => !packages[platform]);
+    const results = await Promise.allSettled(missing.map(findPackages));
+    for (const [index, result] of results.entries()) {
+      if (result.status === 'fulfilled') Object.assign(packages, result.value);
+      else if (!hasCode(result.reason, 'NOT_FOUND'))
+        release.unanswered = { ...release.unanswered, [`${missing[index]}`]: result.reason.message };
+    }
+    return release;
+  }
+
+  /** Fetches and verifies the SHA256SUMS of a package document. @throws INTEGRITY */
+  private checksums(name: string, document: PackageDocument): Promise<Checksums> {
+    return this.client.watchTrouble(this.upstream, async () => {
+      const keys = document.signing_keys?.gpg_public_keys ?? [];
+      const [shasums, signature] = await Promise.all([
+        this.optionalFile(document, document.shasums_url),
+        this.optionalFile(document, document.shasums_signature_url),
+      ]);
+      await verifyShasums(this.upstream, name, keys, shasums, signature);
+      const text = shasums?.toString() ?? '';
+      if (packagesOf(document, text)[document.platform])
+        return { shasums: text, signature: signature?.toString('base64'), signingKeys: { gpg_public_keys: keys } };
+      const said = `SHA256SUMS of ${name} does not list ${document.filename} with the SHA-256 that its registry gives`;
+      throw new LarderError('INTEGRITY', said);
+    });
   }
 
   /** Starts the download of an archive. Asks the registry for its URL again if that has expired. */
@@ -126,7 +151,7 @@ export class ProviderRegistry {
     return this.client.getSize(this.upstream, resolveUrl(download_url, url));
   }
 
-  /** Returns the package document of any platform, because some may have none. */
+  /** Returns the package document of any platform, because some may have none or fail. */
   private async anyPackage(provider: Provider, listed: ListedVersion): Promise<PackageDocument> {
     const { platforms } = listed;
     const likely = LIKELY_PLATFORMS.filter((platform) => platforms.length === 0 || platforms.includes(platform));
@@ -134,11 +159,14 @@ export class ProviderRegistry {
       'NOT_FOUND',
       `${this.upstream.hostname} has no package of ${provider} ${listed.version}`,
     );
+    let failures = 0;
     for (const platform of new Set([...likely, ...platforms])) {
       try {
         return await this.package(provider, listed, platform);
       } catch (error) {
-        if (!hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
+        if (!hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'UPSTREAM_UNREACHABLE')) throw error;
+        if (error.code === 'UPSTREAM_UNREACHABLE') failures += 1;
+        if (isHostDown(error) || failures === MAX_FAILED_PLATFORMS) throw error;
         if (error.code !== 'NOT_FOUND') problem = error;
       }
     }
@@ -153,9 +181,12 @@ export class ProviderRegistry {
   ): Promise<PackageDocument> {
     const document = new URL(`${path}/${published}/download/${platform.replace('_', '/')}`, this.base);
     const { json, url } = await this.client.getJson(this.upstream, document, maxAgeMs);
-    const parsed = packageDocument.safeParse(json);
-    if (parsed.success) return { ...parsed.data, platform, url };
-    throw this.invalid(`a complete package document for ${path} ${published} ${platform}`);
+    const parsed = anyCase(packageDocument).safeParse(json);
+    if (!parsed.success) throw this.invalid(`a complete package document for ${path} ${published} ${platform}`);
+    const { os, arch } = parsed.data;
+    if (os && arch && `${os}_${arch}` !== platform)
+      throw this.invalid(`the package of ${path} ${published} for ${platform}, but with that of another platform`);
+    return { ...parsed.data, platform, url };
   }
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {
@@ -164,7 +195,9 @@ export class ProviderRegistry {
   }
 
   private invalid(what: string): LarderError {
-    return new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
+    const error = new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
+    this.client.noteTrouble(this.upstream, error);
+    return error;
   }
 }
 
@@ -173,13 +206,24 @@ export class ProviderRegistry {
  * @throws INTEGRITY when its digests are not those of SHA256SUMS, or the signature is not valid
  */
 export async function verifyRelease(upstream: Upstream, name: string, release: Release): Promise<void> {
-  const { shasums, signature, signingKeys, packages } = release;
+  const packages = Object.values(release.packages);
+  const sharing = packages.filter(({ checksums }) => !checksums);
+  await verifyPackages(upstream, name, release, sharing);
+  for (const each of packages) if (each.checksums) await verifyPackages(upstream, name, each.checksums, [each]);
+}
+
+async function verifyPackages(
+  upstream: Upstream,
+  name: string,
+  { shasums, signature, signingKeys }: Checksums,
+  packages: readonly Release['packages'][Platform][],
+): Promise<void> {
   const known = upstream.key && (await readFile(upstream.key, 'utf8')); // an import must not bring another one
   const keys = known ? [{ ascii_armor: known }] : signingKeys.gpg_public_keys;
   const signed = signature === undefined ? undefined : Buffer.from(signature, 'base64');
   await verifyShasums(upstream, name, keys, Buffer.from(shasums), signed);
   const digests = digestsIn(shasums);
-  const wrong = Object.values(packages).find(({ filename, sha256 }) => digests.get(filename) !== sha256);
+  const wrong = packages.find(({ filename, sha256 }) => digests.get(filename) !== sha256);
   if (wrong && shasums !== '')
     throw new LarderError('INTEGRITY', `SHA256SUMS of ${name} does not list ${wrong.filename} with its SHA-256`);
 }
@@ -205,16 +249,16 @@ async function verifyShasums(
   await verifySignature(name, shasums, signature, armored);
 }
 
-/** Reads SHA256SUMS: the digests by file name. */
+/** Reads SHA256SUMS: the digests by file name. The first line for a name counts, as for the CLIs. */
 export function digestsIn(shasums: string): Map<string, string> {
-  const lines = shasums.matchAll(/^([0-9a-f]{64})\s+\*?(\S+)/gim);
-  return new Map(Array.from(lines, ([, sha256 = '', name = '']) => [name, sha256.toLowerCase()]));
+  const digests = new Map<string, string>();
+  for (const [, sha256 = '', name = ''] of shasums.matchAll(/^[ \t]*([0-9a-f]{64})[ \t]+\*?(\S+)/gim))
+    if (!digests.has(name)) digests.set(name, sha256.toLowerCase());
+  return digests;
 }
 
-/** Ignores lasting errors, such as a missing package. Throws those that may pass. */
-function unlessUnreachable(error: unknown): undefined {
-  if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
-}
+/** When so many platforms answer 5xx, the registry is in trouble and is spared the others. */
+const MAX_FAILED_PLATFORMS = 3;
 
 /** How old a package document may be when a download begins: clients have usually just asked for the release. */
 const RECENT_MS = 30_000;
@@ -233,6 +277,8 @@ const versionsDocument = z.object({
 });
 
 const packageDocument = z.object({
+  os: z.string().nullish(),
+  arch: z.string().nullish(),
   filename: z.string(),
   download_url: z.string().min(1),
   shasum: z

@@ -1,8 +1,9 @@
+import type { Key, Subkey } from 'openpgp';
 import { LarderError } from '../errors.ts';
 
 /**
- * Verifies the OpenPGP signature of a release's SHA256SUMS, binary or armored. A key may have expired, as it may for
- * the CLIs: publishers rarely sign old releases again.
+ * Verifies the OpenPGP signature of a release's SHA256SUMS, binary or armored. As for the CLIs, the key may have
+ * expired and the digest may be SHA-1: publishers rarely sign old releases again.
  * @param release for the error
  * @throws INTEGRITY
  */
@@ -12,7 +13,8 @@ export async function verifySignature(
   signature: Buffer,
   armoredKeys: readonly string[],
 ): Promise<void> {
-  const { createMessage, readKeys, readSignature } = await import('openpgp'); // loaded late, for a faster start
+  const { config, createMessage, enums, readKeys, readSignature } = await import('openpgp'); // loaded late, for a faster start
+  const withSha1 = { ...config, rejectMessageHashAlgorithms: new Set([enums.hash.md5, enums.hash.ripemd]) };
   try {
     const text = signature.toString('latin1').trimStart();
     const isArmored = text.startsWith('-----BEGIN');
@@ -25,9 +27,16 @@ export async function verifySignature(
     // The library's own `verify` refuses expired keys, and those that were prolonged after the release.
     const attempts = packets.flatMap((packet) =>
       keys.flatMap((key) =>
-        key.getKeys(packet.issuerKeyID).map(async ({ keyPacket }) => {
-          if (await key.isRevoked()) throw new Error('its key has been revoked');
-          await packet.verify(keyPacket, packet.signatureType ?? 0, signed, packet.created ?? undefined, true);
+        key.getKeys(packet.issuerKeyID).map(async (signer) => {
+          await checkSigner(key, signer);
+          await packet.verify(
+            signer.keyPacket,
+            packet.signatureType ?? 0,
+            signed,
+            packet.created ?? undefined,
+            true,
+            withSha1,
+          );
         }),
       ),
     );
@@ -38,4 +47,19 @@ export async function verifySignature(
     const { message } = cause as Error;
     throw new LarderError('INTEGRITY', `the signature of ${release} is not valid: ${message}`, { cause });
   }
+}
+
+/** Throws when a key, or the subkey that has signed, is revoked, or when the subkey does not belong to the key. */
+async function checkSigner(key: Key, signer: Key | Subkey): Promise<void> {
+  if (await key.isRevoked()) throw new Error('its key has been revoked');
+  if (!('bindingSignatures' in signer)) return;
+  const bound = { key: key.keyPacket, bind: signer.keyPacket };
+  const hasValid = async (signatures: Subkey['bindingSignatures']): Promise<boolean> => {
+    const checks = signatures.map((each) =>
+      each.verify(key.keyPacket, each.signatureType ?? 0, bound, each.created ?? undefined),
+    );
+    return (await Promise.allSettled(checks)).some(({ status }) => status === 'fulfilled');
+  };
+  if (await hasValid(signer.revocationSignatures)) throw new Error('its subkey has been revoked');
+  if (!(await hasValid(signer.bindingSignatures))) throw new Error('its subkey does not belong to the key');
 }

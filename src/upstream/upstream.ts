@@ -1,11 +1,11 @@
-import { rootCertificates } from 'node:tls';
-
 /** A registry that may be asked, as configured. */
 export interface Upstream {
   /** With the port unless it is 443. */
   readonly hostname: string;
   /** The bearer token for this host and port alone. */
   readonly token: () => Promise<string | undefined>;
+  /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */
+  readonly archiveLogin?: (host: string) => Promise<string | undefined>;
   /** Whether the token is the client's own, so that the registry decides what the client may have. */
   readonly forwardsToken: boolean;
   /** @throws UPSTREAM_UNREACHABLE */
@@ -14,8 +14,11 @@ export interface Upstream {
   readonly privateNetwork: boolean;
   /** `require` refuses releases without a signature, `ignore` checks none. */
   readonly signatures: 'require' | 'verify' | 'ignore';
-  /** Of a CLI's publisher: the URL that stands for its hosts, and the file with its public key. */
+  /** Who is asked instead, without a slash at the end. */
   readonly url?: string | undefined;
+  /** Stands for the discovery document, as a `host` block does for the CLIs. */
+  readonly services?: Readonly<Record<string, unknown>> | undefined;
+  /** Of a CLI's publisher: the file with its public key. */
   readonly key?: string | undefined;
 }
 
@@ -26,9 +29,4 @@ export interface Certificates {
   /** The client's own. */
   readonly cert: string | undefined;
   readonly key: string | undefined;
-}
-
-/** Returns options for TLS connections. */
-export function tlsOptions({ ca, cert, key }: Certificates) {
-  return { ...(ca && { ca: [...rootCertificates, ca] }), ...(cert && key && { cert, key }) };
 }

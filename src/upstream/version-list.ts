@@ -1,4 +1,3 @@
-import * as z from 'zod';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 
@@ -18,14 +17,4 @@ export interface ListedVersion {
   readonly platforms: readonly Platform[];
   /** Since when the registry has listed it, in milliseconds since the epoch; only noted with a cooldown. */
   readonly firstSeen?: number | undefined;
-}
-
-/** Reads a list and drops what does not fit the schema: one odd entry shall not take the others with it. */
-export function listOf<T extends z.ZodType>(schema: T) {
-  return z.array(z.unknown()).transform((items) =>
-    items.flatMap((item): z.infer<T>[] => {
-      const parsed = schema.safeParse(item);
-      return parsed.success ? [parsed.data] : [];
-    }),
-  );
 }

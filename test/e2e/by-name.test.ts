@@ -76,14 +76,6 @@ test('each registry has service discovery', async () => {
   expect(atRoot).toEqual({ modules: [{ versions }] });
 });
 
-test('a registry whose name leads back to the mirror is an error that says so', async () => {
-  const lost = await startLarder({ registry, env: { HTTPS_PROXY: proxy } });
-  await larder.get('/.well-known/terraform.json', { headers: { host: 'registry.example.test' } }); // as clients do
-  const { status, body } = await lost.get('/providers/registry.example.test/acme/widget/index.json');
-  expect(status).toBe(502);
-  expect(`${body}`).toMatch(/registry.example.test leads to this mirror instead of the registry.*egress proxy/);
-});
-
 test('other APIs of a registry are passed on unchanged', async () => {
   const base = '/registry/registry.example.test';
   const paths = [
@@ -142,7 +134,7 @@ test('what the mirror has a say in cannot be had from the registry by another sp
     'v1/providers/acme/hidden/versions%2F',
     'v1/providers/acme/hidden/1.0.0/%64ownload/linux/amd64',
     'v1/modules/acme/hidden/aws/%76ersions',
-    'v1/modules/acme/hidden/aws/download',
+    'v1/modules/acme/hidden/aws/%64ownload',
   ));
 
 test('a registry that fails is an error in JSON, and half an answer is a broken one', async () => {

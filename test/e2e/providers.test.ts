@@ -306,7 +306,7 @@ test.for<[path: string, status: number, message: RegExp]>([
 
 test.for<[what: string, answer: Handler, file: string, status: number, message: RegExp]>([
   ['versions', status(410), 'index.json', 404, /answered 410/],
-  ['versions', status(401), 'index.json', 502, /answered 401.*check the credentials configured for registry/],
+  ['versions', status(401), 'index.json', 502, /answered 401.*no credentials were sent: set credentials of registry/],
   ['download', amended((text) => text.replace('name":"', 'name":"https://')), '1.0.0.json', 502, /not list https:/],
   ['SHA256SUMS', status(404), '1.0.0.json', 502, /did not answer with SHA256SUMS/],
   ['sig', wrongBit, '1.0.0.json', 502, /the signature of registry.terraform.io.* is not valid/],

@@ -5,6 +5,7 @@ import type { Upstreams } from '../../mirror/upstreams.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
+import { handleVia } from '../../upstream/via.ts';
 import type { Access } from '../access.ts';
 import type { OpenModule, OpenProvider } from '../params.ts';
 import { cliReleases } from './cli-releases.ts';
@@ -48,6 +49,7 @@ export function doors(parts: DoorParts): Router {
   const all = Router();
   for (const [path, door] of Object.entries(listDoors(parts))) all.use(path, door);
   return Router()
+    .use((req, _res, next) => handleVia(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
     .use(access.identify, all)
     .use(registryAtRoot(upstreams, defaultRegistry), all);

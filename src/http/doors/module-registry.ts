@@ -1,5 +1,7 @@
 import { Router } from 'express';
-import { isVersion, parseVersion } from '../../address/version.ts';
+import { isVersion, newestOf, parseVersion, type Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import type { MirroredModule } from '../../mirror/mirrored-module.ts';
 import { type Access, clientOf } from '../access.ts';
 import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
 import { sendArtifact, sendJson } from '../send.ts';
@@ -17,10 +19,11 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     sendJson(req, res, { modules: [{ versions: value.versions.map(({ version }) => ({ version })) }] }, stale);
   });
 
-  router.get<ModuleParams & WithVersion>('/:version/download', async (req, res) => {
+  // Trivy asks without a version, for the newest one.
+  router.get<ModuleParams & Partial<WithVersion>>('{/:version}/download', async (req, res) => {
     const client = clientOf(res);
     const module = await open(client, moduleIn(req.params));
-    const version = parseVersion(req.params.version);
+    const version = req.params.version ? parseVersion(req.params.version) : await newestVersion(module);
     const found = await module.locate(version);
     if ('elsewhere' in found) return void res.status(204).set('X-Terraform-Get', found.elsewhere).end();
     // By address and version even when the package is shared, so that the rules for these apply to the link.
@@ -40,4 +43,12 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   });
 
   return router;
+}
+
+/** Returns the version that the CLIs install without a constraint. @throws NOT_FOUND */
+async function newestVersion(module: MirroredModule): Promise<Version> {
+  const versions = (await module.versions()).value.versions.map(({ version }) => version);
+  const newest = newestOf(versions, []);
+  if (newest) return newest;
+  throw new LarderError('NOT_FOUND', `${module.address} has no version, or only prereleases`);
 }

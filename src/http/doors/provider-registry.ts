@@ -1,6 +1,7 @@
-import { Router } from 'express';
+import { type Response, Router } from 'express';
 import { archiveName, parsePlatform } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
+import type { Checksums } from '../../upstream/provider-registry.ts';
 import { type Access, clientOf } from '../access.ts';
 import {
   archiveIn,
@@ -11,6 +12,9 @@ import {
   type WithVersion,
 } from '../params.ts';
 import { sendArtifact, sendJson } from '../send.ts';
+
+/** With the platform when that has a SHA256SUMS of its own. */
+type ChecksumsParams = ProviderParams & WithVersion & { platform?: string };
 
 /**
  * The provider registry protocol, for clients that a `host` block leads here. SHA256SUMS, signature and keys are the
@@ -41,31 +45,37 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
       const urlOf = async (file: string) =>
         access.origin(req) +
         (await access.link(client, `/registry/${hostname}/v1/providers/${path}/${version}/${file}`));
+      const own = release.packages[platform]?.checksums;
+      const shasums = own ? `${platform}/SHA256SUMS` : 'SHA256SUMS';
       const document = {
         protocols: release.protocols,
         ...split(platform),
         filename: release.packages[platform]?.filename,
         download_url: await urlOf(archiveName({ provider: provider.address, version, platform })),
-        shasums_url: await urlOf('SHA256SUMS'),
-        shasums_signature_url: await urlOf('SHA256SUMS.sig'),
+        shasums_url: await urlOf(shasums),
+        shasums_signature_url: await urlOf(`${shasums}.sig`),
         shasum: release.packages[platform]?.sha256,
-        signing_keys: release.signingKeys,
+        signing_keys: (own ?? release).signingKeys,
         packages: release.registryHashes,
       };
       sendJson(req, res, document, stale);
     },
   );
 
-  router.get<ProviderParams & WithVersion>('/:version/SHA256SUMS', async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
-    const { value } = await provider.release(parseVersion(req.params.version));
-    res.type('text/plain').send(value.shasums);
+  const readChecksums = async (params: ChecksumsParams, res: Response): Promise<Checksums> => {
+    const provider = await open(clientOf(res), providerIn(params));
+    const platform = params.platform && parsePlatform(params.platform);
+    const { value: release } = await provider.release(parseVersion(params.version), platform);
+    return (platform && release.packages[platform]?.checksums) || release;
+  };
+
+  router.get<ChecksumsParams>('/:version{/:platform}/SHA256SUMS', async (req, res) => {
+    res.type('text/plain').send((await readChecksums(req.params, res)).shasums);
   });
 
-  router.get<ProviderParams & WithVersion>('/:version/SHA256SUMS.sig', async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
-    const { value } = await provider.release(parseVersion(req.params.version));
-    res.type('application/octet-stream').send(Buffer.from(value.signature ?? '', 'base64'));
+  router.get<ChecksumsParams>('/:version{/:platform}/SHA256SUMS.sig', async (req, res) => {
+    const { signature = '' } = await readChecksums(req.params, res);
+    res.type('application/octet-stream').send(Buffer.from(signature, 'base64'));
   });
 
   router.get<ProviderParams & WithVersion & WithFile>('/:version/:file', async (req, res) => {

@@ -1,0 +1,109 @@
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { type ConnectionOptions, connect as connectTls, type SecureContext, type TLSSocket } from 'node:tls';
+import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
+import { lookUp } from './address-guard.ts';
+import { dial } from './dial.ts';
+import { unreachable } from './failures.ts';
+import { hostOf, portOf, proxyFor } from './proxy.ts';
+import { createTrust } from './trust.ts';
+import { openTunnel } from './tunnel.ts';
+import type { Certificates } from './upstream.ts';
+
+/** Shorter than the 5 s after which many servers close an idle connection. */
+const IDLE_MS = 4_000;
+
+interface ConnectionsOptions {
+  readonly certificates?: Partial<Certificates>;
+  /** Whether hosts may be at private addresses. A proxy always may. */
+  readonly privateNetwork: boolean;
+  /** For each step: connecting, the proxy's answer, the TLS handshake. */
+  readonly timeoutMs: number;
+}
+
+/** Makes and keeps outgoing connections, directly or through the egress proxy, for undici and for `node:http`. */
+export class Connections {
+  readonly dispatcher: Dispatcher;
+  private readonly secureContext: SecureContext;
+  private readonly handshake: buildConnector.connector;
+  private readonly agents = new Map<string, HttpAgent>();
+
+  constructor(private readonly options: ConnectionsOptions) {
+    this.secureContext = createTrust(options.certificates);
+    this.handshake = buildConnector({ secureContext: this.secureContext, timeout: options.timeoutMs });
+    this.dispatcher = new Agent({ factory: (origin) => this.createPool(new URL(origin)) });
+  }
+
+  /** Returns an agent of `node:http` for the origin of a URL. */
+  agentFor(url: URL): HttpAgent {
+    const agent = this.agents.get(url.origin) ?? this.createAgent(url);
+    this.agents.set(url.origin, agent);
+    return agent;
+  }
+
+  /** Opens a TCP connection to the host of a URL. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
+  async open(url: URL): Promise<Socket> {
+    const { privateNetwork, timeoutMs } = this.options;
+    const proxy = proxyFor(url);
+    const signal = AbortSignal.timeout(timeoutMs);
+    let socket: Socket | undefined;
+    try {
+      if (!proxy) return await dial(await lookUp(url, privateNetwork), portOf(url), signal);
+      socket = await dial(await lookUp(proxy, true), portOf(proxy), signal);
+      if (proxy.protocol === 'https:') socket = await this.secure(proxy, socket);
+      await openTunnel(socket, proxy, url, timeoutMs);
+      return socket;
+    } catch (error) {
+      socket?.destroy();
+      throw unreachable(url, error, proxy);
+    }
+  }
+
+  /** Begins TLS on a connection to the host of a URL, and verifies its certificate. */
+  secure(url: URL, socket: Socket): Promise<TLSSocket> {
+    const target = { protocol: 'https:', host: url.host, hostname: hostOf(url), port: url.port, httpSocket: socket };
+    return new Promise((resolve, reject) => {
+      this.handshake(target, (error, secured) => (error ? reject(error) : resolve(secured as TLSSocket)));
+    });
+  }
+
+  async close(): Promise<void> {
+    for (const agent of this.agents.values()) agent.destroy();
+    await this.dispatcher.destroy();
+  }
+
+  private createPool(url: URL): Dispatcher {
+    const proxy = proxyFor(url);
+    // Most proxies open tunnels to port 443 only. Go sends them plain HTTP requests as they are.
+    if (url.protocol === 'http:' && proxy?.protocol === 'http:')
+      return new ProxyAgent({ uri: proxy.href, proxyTunnel: false });
+    const connect: buildConnector.connector = (_options, done) => {
+      this.open(url)
+        .then<Socket>((socket) => (url.protocol === 'https:' ? this.secure(url, socket) : socket))
+        .then(
+          (socket) => done(null, socket),
+          (error) => done(unreachable(url, error), null),
+        );
+    };
+    return new Pool(url.origin, { connect });
+  }
+
+  private createAgent(url: URL): HttpAgent {
+    const isSecure = url.protocol === 'https:';
+    const agent = new (isSecure ? HttpsAgent : HttpAgent)({ keepAlive: true, timeout: IDLE_MS });
+    const connect = async ({ servername = '' }: RequestOptions): Promise<Duplex> => {
+      const raw = await this.open(url);
+      if (!isSecure) return raw;
+      // Node.js 26 drops a new socket that has unread bytes, even those of the handshake. A stream hides them.
+      const socket = Duplex.from({ readable: raw, writable: raw });
+      const options: ConnectionOptions = { socket, host: hostOf(url), servername, secureContext: this.secureContext };
+      return connectTls(options).once('close', () => raw.destroy());
+    };
+    const createConnection = (options: RequestOptions, done: (error: Error | null, socket?: Duplex) => void): void => {
+      connect(options).then((socket) => done(null, socket), done);
+    };
+    return Object.assign(agent, { createConnection });
+  }
+}

@@ -1,0 +1,122 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { hasCode, LarderError } from '../errors.ts';
+import { parseObject } from './json.ts';
+import { LOOP_HINT } from './via.ts';
+
+/** The answer of a mirror to a request that has already passed it. */
+const LOOP_DETECTED = 508;
+const MAX_QUOTE_CHARACTERS = 300;
+
+const HOST_HINTS = [
+  [/ALTNAME/, 'its certificate is for other names; check the name, and what DNS or the proxy makes of it'],
+  [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, 'have its certificate renewed, or check the clock of this machine'],
+  [/ALERT_(?:CERTIFICATE|BAD_CERTIFICATE|UNKNOWN_CA)/, 'set clientCertificate for its registry to one that it accepts'],
+  [/CERT|SIGNATURE/, 'set ca for its registry to the authority that it, or your proxy, uses'],
+  [/ENOTFOUND|EAI_AGAIN|TIMEOUT|UNREACH/i, 'if this machine needs an egress proxy, set HTTPS_PROXY'],
+  [/ECONNREFUSED/, 'check the port, and that the server runs'],
+] as const;
+
+const PROXY_HINTS = [
+  [/answered 407|authentication/i, 'check the user and password in HTTPS_PROXY'],
+  [/answered|rejected/, 'have the proxy allow this host, or name the host in NO_PROXY'],
+  [/CERT|SIGNATURE/, 'name the authority of the proxy in SSL_CERT_FILE'],
+  [/./, 'check the address in HTTPS_PROXY'],
+] as const;
+
+/** An answer that is not the one asked for. */
+export interface WrongAnswer {
+  readonly url: URL;
+  readonly statusCode: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Its body, or the start of it. */
+  readonly text: string;
+  /** Of the request. */
+  readonly authorization: string | undefined;
+}
+
+/**
+ * Says why a host gave no answer.
+ * @param proxy when the connection ended there
+ */
+export function unreachable(url: URL, error: unknown, proxy?: URL): LarderError {
+  if (error instanceof LarderError) return error;
+  const { code, message, cause } = error as NodeJS.ErrnoException;
+  if (code === 'ABORT_ERR' && cause) return unreachable(url, cause, proxy);
+  const reason = typeof code === 'string' ? code : message; // a timeout has the code 23
+  const [, hint] = (proxy ? PROXY_HINTS : HOST_HINTS).find(([pattern]) => pattern.test(reason)) ?? [];
+  const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
+  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, hint });
+}
+
+/** Whether a host gave no answer or asked for a pause. An answer such as 500 may concern a single provider. */
+export function isHostDown(error: unknown): boolean {
+  return hasCode(error, 'UPSTREAM_UNREACHABLE') && (error.cause !== undefined || error.retryAfter !== undefined);
+}
+
+/**
+ * Returns what the status of a failed request means.
+ * @param setting would give the host credentials
+ */
+export function errorOf(answer: WrongAnswer, setting: string): LarderError {
+  const { statusCode: status, url, headers, text, authorization } = answer;
+  const said = `${url.host} answered ${status} for ${safePath(url)}${quote(answer)}`;
+  if (status === 404 || status === 410) {
+    // Registries on static hosts answer with pages, too, but theirs say that something is missing.
+    const isMissing = /\b(?:404|410|not (?:be )?found|no such|not exist|gone|cannot get)\b/i.test(text);
+    if (isMissing || !titleOf(text)) return new LarderError('NOT_FOUND', said);
+    return new LarderError('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
+  }
+  if (status === 401 || status === 403) {
+    const hint = authorization
+      ? `check the credentials configured for ${url.host}`
+      : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
+    return new LarderError('UPSTREAM_REFUSED', said, { hint });
+  }
+  if (status === LOOP_DETECTED) {
+    const hint = `check the url of the upstream, or ${LOOP_HINT}`;
+    return new LarderError('UPSTREAM_INVALID', `${url.host} leads to this mirror instead of the registry`, { hint });
+  }
+  if (status === 429 || status >= 500) {
+    const asked = `${headers['retry-after']}`; // seconds or a date
+    const retryAfter = Number(asked) || (Date.parse(asked) - Date.now()) / 1_000;
+    return new LarderError('UPSTREAM_UNREACHABLE', said, { retryAfter: retryAfter > 0 ? retryAfter : undefined });
+  }
+  return new LarderError('UPSTREAM_INVALID', said);
+}
+
+/** Returns the path of a URL for messages. Leaves out long parts, which are the tickets of download links. */
+export function safePath({ pathname }: URL): string {
+  return pathname.replace(/[^/]{100,}/g, '...');
+}
+
+/** Returns the reason that an answer gives and the server that wrote it, to end a message; empty without either. */
+export function quote({ url, headers, text, authorization = '' }: WrongAnswer): string {
+  const [scheme, credentials = ''] = authorization.split(' ');
+  const password = scheme === 'Basic' ? `${Buffer.from(credentials, 'base64')}`.replace(/^[^:]*:/, '') : '';
+  const parameters = [...url.searchParams.values()].filter((value) => value.length >= 8);
+  // Servers repeat parts of a request in their errors.
+  const secrets = [credentials, password, url.search, ...parameters].filter(Boolean);
+  const clean = (raw: string): string =>
+    secrets
+      .reduce((rest, secret) => rest.replaceAll(secret, '...'), raw)
+      .replace(/\?\S+|[^\s/]{100,}/g, '...')
+      .replace(/[\s\p{C}]+/gu, ' ')
+      .trim()
+      .slice(0, MAX_QUOTE_CHARACTERS);
+  const reason = reasonIn(text);
+  const { server } = headers;
+  return `${reason ? `: "${clean(reason)}"` : ''}${server ? ` (server: ${clean(`${server}`)})` : ''}`;
+}
+
+/** Finds the reason in the JSON of a registry, the XML of a bucket, a web page, or a line of text. */
+function reasonIn(text: string): string | undefined {
+  const { errors, message, error } = parseObject(text) ?? {};
+  const [first] = Array.isArray(errors) ? errors : [];
+  const inJson = [first, first?.detail, first?.title, first?.message, message, error];
+  const inText = [/<Code>(\w+)</.exec(text)?.[1], titleOf(text), /^\w.{0,200}$/.exec(text.trim())?.[0]];
+  return [...inJson, ...inText].find((reason) => typeof reason === 'string');
+}
+
+function titleOf(page: string): string | undefined {
+  return /<(?:title|h1|h2|body|html)\b[^<>]*>\s*([^<\s][^<]{0,500})</i.exec(page)?.[1];
+}

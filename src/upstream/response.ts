@@ -1,0 +1,87 @@
+import { pipeline } from 'node:stream';
+import { createGunzip } from 'node:zlib';
+import type { Dispatcher } from 'undici';
+import { LarderError } from '../errors.ts';
+import { unreachable } from './failures.ts';
+import { receivedBytes } from './metrics.ts';
+
+const MAX_METADATA_BYTES = 16 * 1024 * 1024;
+const MIN_BYTES_PER_SECOND = 1_000;
+/** How long a host may send nothing, or less than the minimum rate. */
+export const STALL_MS = 30_000;
+const EXCERPT_CHARACTERS = 64 * 1024;
+const EXCERPT_MS = 500;
+
+export interface Response extends Dispatcher.ResponseData {
+  /** The configured one that the request was made for. */
+  readonly registry: string;
+  /** Of the last redirect. */
+  readonly url: URL;
+  /** What the request had in this header. */
+  readonly authorization: string | undefined;
+}
+
+/** Yields a body, decompressed. @throws UPSTREAM_UNREACHABLE when it breaks off or stalls */
+export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGenerator<Buffer> {
+  const { body, url } = response;
+  try {
+    const chunks = atMinimumRate(response, stallMs);
+    yield* isPacked(response) ? pipeline(chunks, createGunzip(), () => {}) : chunks;
+  } catch (error) {
+    throw unreachable(url, error);
+  } finally {
+    body.on('error', () => {}).destroy();
+  }
+}
+
+/** Counts only the time spent waiting for the host, so that a slow disk is not held against it. */
+async function* atMinimumRate({ body, registry }: Response, stallMs: number): AsyncGenerator<Buffer> {
+  let period = { waitedMs: 0, bytes: 0 };
+  let askedAt = performance.now();
+  for await (const chunk of body) {
+    period.waitedMs += performance.now() - askedAt;
+    receivedBytes.inc({ host: registry }, chunk.length);
+    period.bytes += chunk.length;
+    if (period.waitedMs >= stallMs) {
+      if (period.bytes < (MIN_BYTES_PER_SECOND * period.waitedMs) / 1_000)
+        throw new Error(`it sends less than ${MIN_BYTES_PER_SECOND} bytes a second`);
+      period = { waitedMs: 0, bytes: 0 };
+    }
+    yield chunk;
+    askedAt = performance.now();
+  }
+}
+
+/** Some hosts send a file compressed, whatever the request accepts. */
+export function isPacked({ headers }: Response): boolean {
+  return /^(?:x-)?gzip$/i.test(`${headers['content-encoding']}`);
+}
+
+/** Reads a document. @throws UPSTREAM_INVALID when it is too large for one */
+export async function readAll(response: Response): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of chunksOf(response)) {
+    size += chunk.length;
+    if (size > MAX_METADATA_BYTES)
+      throw new LarderError('UPSTREAM_INVALID', `${response.url.host} sent more than ${MAX_METADATA_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Reads as much of an error's body as comes quickly. */
+export async function readExcerpt(response: Response): Promise<string> {
+  const timer = setTimeout(() => response.body.destroy(), EXCERPT_MS);
+  let text = '';
+  try {
+    for await (const chunk of chunksOf(response)) {
+      text += chunk;
+      if (text.length >= EXCERPT_CHARACTERS) break;
+    }
+  } catch {
+    // The status still says what happened.
+  }
+  clearTimeout(timer);
+  return text;
+}
