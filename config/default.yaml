@@ -5,6 +5,7 @@
 listen:
   host: 0.0.0.0
   port: 8443                       # also PORT
+  keepAlive: 120s                  # how long idle connections stay open: longer than at the load balancer (Google: 620s)
   drainDelay: 5s                   # after SIGTERM, how long /readyz answers 503 while requests are still served
 
 tls:
@@ -16,12 +17,25 @@ sealed: false                      # true: no upstream is asked, and `larder sea
 
 redis:
   url: null                        # redis:// or rediss://; replicas share it, and the data directory or a bucket. Also REDIS_URL
+                                   # redis+sentinel://HOST:PORT,HOST:PORT/MASTER;  redis+cluster://HOST:PORT,HOST:PORT
+  ca: null                         # a PEM file with the only authorities to trust for rediss://
+  passwordFile: null               # replaces the password in the URL; read for each connection
+  sentinel:                        # the login for the Sentinels; that in the URL is for the servers
+    username: null
+    password: null
+    passwordFile: null
 
 s3:
   bucket: null                     # keeps what is stored instead of the data directory, which only holds caches then
   prefix: ""                       # such as larder, when the bucket has other things in it
   endpoint: null                   # such as https://minio.corp.example:9000, for others than Amazon
-  region: null                     # else AWS_REGION. Credentials come from AWS_ACCESS_KEY_ID, a profile or the machine's role
+  region: null                     # else AWS_REGION
+  pathStyle: null                  # true: ENDPOINT/BUCKET;  false: BUCKET.ENDPOINT;  null: true if endpoint is set
+  accessKeyId: null                # else AWS_ACCESS_KEY_ID, a profile or the machine's role. With one of:
+  secretAccessKey: null
+  secretAccessKeyFile: null        # a change needs no restart
+  redirect: false                  # true: clients download stored archives from the bucket, by presigned links
+  cache: 5GB                       # for local copies of the archives that were used last; 0MB keeps none
 
 upstreams:
   default: registry.opentofu.org   # the registry that the mirror's own hostname stands for

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { Cron } from 'croner';
 import * as z from 'zod';
 import { parseHostname, parsePlatform } from './address/address.ts';
+import { parseRedisUrl } from './address/redis-url.ts';
 import { LarderError } from './errors.ts';
 import { decodeText } from './text.ts';
 
@@ -51,6 +52,44 @@ const path = z.string().meta({ format: 'path' });
 const file = path.refine(existsSync, 'there is no such file');
 const secret = { token: z.string().min(1).optional(), tokenFile: file.optional() };
 
+const redis = z
+  .strictObject({
+    url: z
+      .string()
+      .refine(
+        parseRedisUrl,
+        'write it like redis://HOST:PORT, redis+sentinel://HOST,HOST/MASTER or redis+cluster://HOST,HOST',
+      )
+      .nullable(),
+    ca: file.nullable(),
+    passwordFile: file.nullable(),
+    sentinel: z
+      .strictObject({ username: z.string().nullable(), password: z.string().nullable(), passwordFile: file.nullable() })
+      .refine(({ password, passwordFile }) => !(password && passwordFile), 'set one of password and passwordFile'),
+  })
+  .refine(({ url, ca }) => !ca || !url || /^rediss/i.test(url), {
+    path: ['ca'],
+    message: 'it needs a url with TLS: rediss://',
+  });
+
+const s3 = z
+  .strictObject({
+    bucket: z.string().min(1).nullable(),
+    prefix: z.string(),
+    endpoint: z.url({ protocol: /^https?$/ }).nullable(),
+    region: z.string().nullable(),
+    pathStyle: z.boolean().nullable(),
+    accessKeyId: z.string().min(1).nullable(),
+    secretAccessKey: z.string().min(1).nullable(),
+    secretAccessKeyFile: file.nullable(),
+    redirect: z.boolean(),
+    cache: size,
+  })
+  .refine(
+    (keys) => [keys.secretAccessKey, keys.secretAccessKeyFile].filter(Boolean).length === (keys.accessKeyId ? 1 : 0),
+    'set accessKeyId with one of secretAccessKey and secretAccessKeyFile, or none of them',
+  );
+
 const upstream = z.strictObject({
   credentials: z
     .strictObject({ ...secret, forward: z.boolean().optional() })
@@ -93,6 +132,7 @@ export const schema = z.strictObject({
     host: z.string(),
     port: z.number('must be a number').int().min(0).max(65_535),
     drainDelay: duration.nullable(),
+    keepAlive: duration,
   }),
   tls: z.discriminatedUnion('mode', [
     z.strictObject({ mode: z.literal('selfsigned') }),
@@ -105,13 +145,8 @@ export const schema = z.strictObject({
     .nullable(),
   data: path,
   sealed: z.boolean(),
-  redis: z.strictObject({ url: z.url({ protocol: /^rediss?$/ }).nullable() }),
-  s3: z.strictObject({
-    bucket: z.string().min(1).nullable(),
-    prefix: z.string(),
-    endpoint: z.url({ protocol: /^https?$/ }).nullable(),
-    region: z.string().nullable(),
-  }),
+  redis,
+  s3,
   upstreams: z.strictObject({
     default: hostname,
     cliConfig: file.nullable(),

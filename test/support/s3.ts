@@ -16,6 +16,18 @@ const ENV = {
   AWS_EC2_METADATA_DISABLED: 'true',
 };
 
+export const S3_DEFAULTS: Omit<Config['s3'], 'endpoint'> = {
+  bucket: BUCKET,
+  prefix: '',
+  region: null,
+  pathStyle: null,
+  accessKeyId: null,
+  secretAccessKey: null,
+  secretAccessKeyFile: null,
+  redirect: false,
+  cache: 0,
+};
+
 /** Answers in place of the server, or calls `next`. */
 export type Fault = (req: IncomingMessage, res: ServerResponse, next: () => void) => void;
 
@@ -76,14 +88,7 @@ export async function startS3(): Promise<TestS3> {
       return end;
     },
     breakConnections: () => proxy.closeAllConnections(),
-    open: (settings) =>
-      new BucketFiles(settings?.bucket ?? BUCKET, {
-        bucket: BUCKET,
-        prefix: '',
-        region: null,
-        endpoint: direct,
-        ...settings,
-      }),
+    open: (settings) => new BucketFiles(settings?.bucket ?? BUCKET, { ...S3_DEFAULTS, endpoint: direct, ...settings }),
   };
 }
 
