@@ -78,8 +78,16 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const local = new DiskFiles(config.data, scratch);
   const { s3 } = config;
   // These two are loaded only where they are used, because their packages are large.
-  const files = s3.bucket ? new (await import('./storage/bucket.ts')).BucketFiles(s3.bucket, s3) : local;
-  const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis.url, logger) : undefined;
+  const files = s3.bucket
+    ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
+        s3.bucket,
+        s3,
+        join(config.data, 'cache'),
+        scratch,
+        logger,
+      )
+    : local;
+  const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis, logger) : undefined;
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
@@ -163,7 +171,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const app = express().disable('x-powered-by').disable('etag');
   app.locals.recentAnswers = new RecentAnswers();
   if (config.log.audit) app.locals.audit = createAudit(config.log.audit, logger);
-  const { router: healthRoutes, leave } = health(files, config.data, isSealed);
+  const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(healthRoutes);
   const readTraffic = shareTraffic(files);
   const getStatus = () => readStatus(files, seal.value.sealed, config, upstreamClient, readTraffic);
@@ -198,6 +206,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await upstreamClient.close();
     await workers.destroy();
     await documents.close();
+    redis?.close();
   };
   return { server, jobs, adminToken, close };
 }

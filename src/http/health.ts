@@ -2,9 +2,12 @@ import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Router } from 'express';
 import { register } from 'prom-client';
+import type { Config } from '../config.ts';
 import { explain } from '../errors.ts';
+import type { Logger } from '../logger.ts';
 import { freeDisk, sealed } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
+import { storeUp } from '../storage/metrics.ts';
 
 const CHECK_EVERY_MS = 2_000;
 /** A disk may be this slow while large archives are written. */
@@ -12,17 +15,21 @@ const LONGEST_CHECK_MS = 30_000;
 /** How long load balancers get to find another replica. */
 const LEAVE_MS = 5_000;
 
-/**
- * What machines ask: whether the mirror is alive, whether it should get requests, and its metrics.
- * @param data the local directory whose disk is measured
- */
-export function health(files: Files, data: string, isSealed: () => boolean) {
+/** What machines ask: whether the mirror is alive, whether it should get requests, and its metrics. */
+export function health(files: Files, { data, s3 }: Config, isSealed: () => boolean, logger: Logger) {
   let checked: { at: number; problem?: string | undefined } = { at: performance.now() };
   let askedAt = Number.NEGATIVE_INFINITY;
   let isClosing = false;
   const check = async () => {
     // Only reads, because a mirror that cannot write still serves what is stored.
-    const problem = await files.size('state').then(() => undefined, explain);
+    const problem = await files.readText('state/probe').then(
+      () => undefined,
+      (error) => {
+        if (!checked.problem) logger.error('the store cannot be read', { error });
+        return explain(error);
+      },
+    );
+    if (checked.problem && !problem) logger.info('the store can be read again');
     await statfs(data).then(
       ({ bavail, bsize }) => freeDisk.set(bavail * bsize),
       () => {},
@@ -31,16 +38,20 @@ export function health(files: Files, data: string, isSealed: () => boolean) {
     setTimeout(check, CHECK_EVERY_MS).unref();
   };
   check();
+  const findProblem = (): string | undefined =>
+    performance.now() - checked.at > LONGEST_CHECK_MS ? 'the store does not answer' : checked.problem;
 
   const router = Router();
   router.get('/healthz', (_req, res) => void res.json({ status: 'ok' }));
   router.get('/readyz', (_req, res) => {
     askedAt = performance.now();
-    const isLate = askedAt - checked.at > LONGEST_CHECK_MS;
-    const problem = isClosing ? 'the mirror is shutting down' : isLate ? 'the store does not answer' : checked.problem;
+    const problem = isClosing ? 'the mirror is shutting down' : findProblem();
+    // A bucket is down for all replicas at once, and each of them still serves without it.
+    if (problem && s3.bucket && !isClosing) return void res.json({ status: 'ready', warnings: [problem] });
     res.status(problem ? 503 : 200).json(problem ? { status: 'unavailable', reasons: [problem] } : { status: 'ready' });
   });
   router.get('/metrics', async (_req, res) => {
+    storeUp.set(Number(!findProblem()));
     sealed.set(Number(isSealed()));
     res.type(register.contentType).send(await register.metrics());
   });

@@ -9,8 +9,6 @@ import { countRequest } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
 import { certificateFor, followCertificate } from './certificates.ts';
 
-/** Longer than the idle limits of load balancers, which would otherwise use connections that are being closed. */
-const KEEP_ALIVE_MS = 120_000;
 /** How long an operator may take to upload an archive. */
 const UPLOAD_MS = 3_600_000;
 /** How long clients may take to finish their downloads after SIGTERM. */
@@ -54,7 +52,7 @@ export async function createServer(config: Config, files: Files, local: Files, l
       ? createHttpServer(classes, listener)
       : createHttpsServer({ ...classes, ...(await certificateFor(config, files, local)) }, listener);
   if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, logger);
-  server.keepAliveTimeout = KEEP_ALIVE_MS;
+  server.keepAliveTimeout = config.listen.keepAlive;
   server.requestTimeout = UPLOAD_MS;
 
   const close = async () => {

@@ -1,4 +1,5 @@
 import type { Logger } from '../logger.ts';
+import { metadataFailures, metadataSeconds, metadataUp } from './metrics.ts';
 
 /** Errors are logged this often at most: a store that fails does so at every request. */
 const LOG_EVERY_MS = 5_000;
@@ -11,26 +12,44 @@ export class Guard {
 
   constructor(
     private readonly name: string,
-    private readonly options: { readonly timeoutMs: number; readonly pauseMs: number },
+    private readonly options: {
+      readonly kind: 'redis' | 'embedded';
+      readonly timeoutMs: number;
+      readonly pauseMs: number;
+    },
     private readonly logger: Logger,
   ) {
     this.late = new Error(`no answer within ${options.timeoutMs} ms`);
   }
 
   /** Resolves to undefined when the store fails or is skipped. */
-  async attempt<T>(operation: () => Promise<T>): Promise<T | undefined> {
+  async attempt<T>(operation: 'read' | 'write', call: () => Promise<T>): Promise<T | undefined> {
     if (performance.now() < this.pausedUntil) return undefined;
+    const endTimer = metadataSeconds.startTimer({ operation });
     try {
-      return await within(this.options.timeoutMs, operation(), () => this.late);
+      const answer = await within(this.options.timeoutMs, call(), () => this.late);
+      this.reportSuccess();
+      return answer;
     } catch (error) {
       if (error instanceof SyntaxError) return undefined; // a damaged document, which the next write replaces
-      const now = performance.now();
-      if (error === this.late) this.pausedUntil = now + this.options.pauseMs;
-      if (now < this.silentUntil) return undefined;
-      this.silentUntil = now + LOG_EVERY_MS;
-      this.logger.warn(`${this.name} failed`, { error });
+      if (error === this.late) this.pausedUntil = performance.now() + this.options.pauseMs;
+      metadataFailures.inc({ operation });
+      this.reportFailure(error);
       return undefined;
+    } finally {
+      endTimer();
     }
+  }
+
+  reportSuccess(): void {
+    metadataUp.set({ kind: this.options.kind }, 1);
+  }
+
+  reportFailure(error: unknown): void {
+    metadataUp.set({ kind: this.options.kind }, 0);
+    if (performance.now() < this.silentUntil) return;
+    this.silentUntil = performance.now() + LOG_EVERY_MS;
+    this.logger.warn(`${this.name} failed`, { error });
   }
 }
 

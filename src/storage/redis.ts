@@ -1,8 +1,16 @@
 import { randomUUID } from 'node:crypto';
-import KeyvRedis, { createClient } from '@keyv/redis';
+import { once } from 'node:events';
+import { setTimeout as delay } from 'node:timers/promises';
+import KeyvRedis, { type RedisClientType } from '@keyv/redis';
+import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import { Guard } from './guard.ts';
+import { Guard, within } from './guard.ts';
+import { unsharedLeases } from './metrics.ts';
+import { connect, reasonOf } from './redis-connection.ts';
 
+const CONNECT_MS = 10_000;
+const RECONNECT_AFTER_MS = 500;
 /** How long the others wait when a process with a lease is killed. */
 const LEASE_MS = 10_000;
 
@@ -11,28 +19,32 @@ const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(
 
 /** The Redis of all replicas. Nothing depends on it except speed. */
 export class Redis {
-  readonly client;
   readonly guard: Guard;
+  /** Resolves when the first attempt to connect has succeeded or failed. */
+  readonly ready: Promise<void>;
+  /** The client, or why there is none. */
+  private connection: RedisClientType | LarderError = new LarderError('STORAGE', 'Redis has not answered yet');
+  private life = new AbortController();
+  private isClosed = false;
+  /** Of the current connection, by namespace. */
+  private readonly stores = new Map<string, KeyvRedis<string>>();
 
-  constructor(url: string, logger: Logger) {
-    this.guard = new Guard('Redis', { timeoutMs: 500, pauseMs: 5_000 }, logger);
-    this.client = createClient({
-      url,
-      disableOfflineQueue: true, // commands fail at once while Redis is away; the client reconnects by itself
-      pingInterval: 1_000,
-      socket: {
-        connectTimeout: 1_000,
-        socketTimeout: 3_000,
-        reconnectStrategy: (attempts) => Math.min(50 * 2 ** attempts, 2_000),
-      },
-    });
-    this.client.on('error', () => {}); // commands fail as well
-    this.client.connect().catch(() => {});
+  constructor(settings: Config['redis'], logger: Logger) {
+    this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000 }, logger);
+    this.ready = new Promise((resolve) => void this.stayConnected(settings, resolve));
   }
 
-  /** Returns a store for Keyv. */
-  openStore(namespace: string): object {
-    return new KeyvRedis(this.client, { namespace, throwOnErrors: true });
+  /** @throws STORAGE, with the reason why there is no connection */
+  get client(): RedisClientType {
+    if (this.connection instanceof LarderError) throw this.connection;
+    return this.connection;
+  }
+
+  /** Returns a store for Keyv, which works as long as the current connection. @throws STORAGE */
+  openStore(namespace: string): KeyvRedis<string> {
+    const store = this.stores.get(namespace) ?? new KeyvRedis(this.client, { namespace, throwOnErrors: true });
+    this.stores.set(namespace, store);
+    return store;
   }
 
   /** Takes a lease, which everybody gets when Redis fails. Returns what ends it; undefined while another process has it. */
@@ -40,14 +52,42 @@ export class Redis {
     const key = `larder1:lease:${name}`;
     const id = randomUUID();
     const options = { condition: 'NX', expiration: { type: 'PX', value: LEASE_MS } } as const;
-    const answer = await this.guard.attempt(() => this.client.set(key, id, options));
+    const answer = await this.guard.attempt('write', () => this.client.set(key, id, options));
     if (answer === null) return undefined;
+    if (answer === undefined) unsharedLeases.inc();
     const extend = (ms: number) =>
-      this.guard.attempt(() => this.client.eval(EXTEND, { keys: [key], arguments: [id, `${ms}`] }));
+      this.guard.attempt('write', () => this.client.eval(EXTEND, { keys: [key], arguments: [id, `${ms}`] }));
     const renewing = setInterval(() => void extend(LEASE_MS), LEASE_MS / 3);
     return () => {
       clearInterval(renewing);
       return extend(0);
     };
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.life.abort();
+  }
+
+  private async stayConnected(settings: Config['redis'], onAttempt: () => void): Promise<void> {
+    while (!this.isClosed) {
+      this.life = new AbortController();
+      const ended = once(this.life.signal, 'abort');
+      try {
+        this.connection = await within(CONNECT_MS, connect(settings, this.life), () => new Error('no answer'));
+        this.guard.reportSuccess();
+        onAttempt();
+      } catch (error) {
+        this.life.abort(error);
+      }
+      await ended;
+      this.stores.clear();
+      this.connection = new LarderError('STORAGE', `no connection to Redis: ${reasonOf(this.life.signal.reason)}`, {
+        hint: 'check redis in the configuration',
+      });
+      if (!this.isClosed) this.guard.reportFailure(this.connection);
+      onAttempt();
+      await delay(RECONNECT_AFTER_MS, undefined, { ref: false });
+    }
   }
 }

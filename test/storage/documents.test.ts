@@ -2,8 +2,7 @@ import { expect, vi } from 'vitest';
 import { createLogger } from '../../src/logger.ts';
 import { Documents } from '../../src/storage/documents.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
-import { Redis } from '../../src/storage/redis.ts';
-import { startRedis } from '../support/redis.ts';
+import { openRedis, startRedis } from '../support/redis.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('redis-server');
@@ -12,7 +11,7 @@ test('replicas see new documents of each other, and old ones do not come back fr
   const server = await startRedis();
   const logger = createLogger({ level: 'error', format: 'text' });
   const start = async () => {
-    const redis = new Redis(server.url, logger);
+    const redis = await openRedis({ url: server.url });
     const directory = temporaryDirectory();
     const documents = new Documents(new DiskFiles(directory, directory), redis, logger);
     atEnd(() => documents.close());

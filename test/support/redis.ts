@@ -1,5 +1,12 @@
+import { execFileSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freePort, start } from './resources.ts';
+import { expect, vi } from 'vitest';
+import type { Config } from '../../src/config.ts';
+import { createLogger } from '../../src/logger.ts';
+import { Redis } from '../../src/storage/redis.ts';
+import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';
 
 /** Starts a real Redis until the end of the test or the test file. @param options such as `--maxmemory 5mb` */
 export async function startRedis(...options: string[]) {
@@ -16,6 +23,9 @@ export async function startRedis(...options: string[]) {
   let server: ReturnType<typeof start>;
   const redis = {
     url: `redis://127.0.0.1:${port}`,
+    port,
+    command: (...words: string[]): string =>
+      `${execFileSync('redis-cli', ['-p', `${port}`, ...words], { timeout: 5_000 })}`.trim(),
     /** Starts it again, empty, on the same port. */
     async start(): Promise<void> {
       server = start('redis-server', args);
@@ -33,5 +43,31 @@ export async function startRedis(...options: string[]) {
     resume: () => server.child.kill('SIGCONT'),
   };
   await redis.start();
+  return redis;
+}
+
+/** Starts a Sentinel that watches a master by the name `cache`, and decides alone. */
+export async function startSentinel(masterPort: number, password: string): Promise<{ port: number; output(): string }> {
+  const port = await freePort();
+  const file = join(temporaryDirectory(), 'sentinel.conf');
+  const lines = [
+    `port ${port}`,
+    'bind 127.0.0.1',
+    `requirepass ${password}`,
+    `sentinel monitor cache 127.0.0.1 ${masterPort} 1`,
+    'sentinel down-after-milliseconds cache 1000',
+  ];
+  writeFileSync(file, lines.join('\n'));
+  const { output } = start('redis-server', [file, '--sentinel']);
+  await vi.waitFor(() => expect(output()).toContain('+monitor'), 10_000);
+  return { port, output };
+}
+
+/** Connects as Larder does. Resolves after the first attempt. */
+export async function openRedis(settings: Partial<Config['redis']> & { url: string }): Promise<Redis> {
+  const defaults = { ca: null, passwordFile: null, sentinel: { username: null, password: null, passwordFile: null } };
+  const redis = new Redis({ ...defaults, ...settings }, createLogger({ level: 'error', format: 'text' }));
+  atEnd(() => redis.close());
+  await redis.ready;
   return redis;
 }

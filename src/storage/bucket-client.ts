@@ -1,0 +1,81 @@
+import { readFile } from 'node:fs/promises';
+import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/client-s3';
+import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
+
+/** For large requests, such as a part of an upload. */
+const SLOW_MS = 60_000;
+
+/** By the code of the error. */
+const HINTS: Record<string, string> = {
+  AccessDenied: 'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload',
+  AuthorizationHeaderMalformed: 'check s3.region or AWS_REGION',
+  PermanentRedirect: 'check s3.region or AWS_REGION',
+};
+
+/** Creates the client. What the settings leave out, the SDK finds by itself. */
+export function createBucketClient(settings: Config['s3']): S3 {
+  const { endpoint, pathStyle } = settings;
+  const region = settings.region ?? (endpoint && findRegion());
+  const credentials = credentialsOf(settings);
+  const client = new S3({
+    ...(endpoint && { endpoint }),
+    ...(region && { region }),
+    ...(credentials && { credentials }),
+    forcePathStyle: pathStyle ?? endpoint !== null,
+    requestChecksumCalculation: 'WHEN_REQUIRED', // others than Amazon may not know them
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    requestHandler: {
+      connectionTimeout: 1_500,
+      requestTimeout: SLOW_MS,
+      throwOnRequestTimeout: true,
+      httpAgent: { maxSockets: Number.POSITIVE_INFINITY }, // each client that reads an archive has one
+      httpsAgent: { maxSockets: Number.POSITIVE_INFINITY },
+    },
+  });
+  // S3 answers 409 when two writes of one key meet, and asks for another attempt. The SDK makes none by itself.
+  client.middlewareStack.add(
+    (next) => (request) =>
+      next(request).catch((error) => {
+        throw statusOf(error) === 409 ? Object.assign(error, { $retryable: {} }) : error;
+      }),
+    { step: 'finalizeRequest', priority: 'low' },
+  );
+  return client;
+}
+
+/** Returns the HTTP status of an error; undefined when the bucket did not answer. */
+export function statusOf(error: unknown): number | undefined {
+  return (error as Partial<S3ServiceException>).$metadata?.httpStatusCode;
+}
+
+/** Returns an error with the bucket's own code. Its message may name accounts, so it is only the cause, for the log. */
+export function bucketError(bucket: string, cause: unknown): LarderError {
+  if (cause instanceof LarderError) return cause;
+  const { Code, code, message } = cause as { Code?: string; code?: string; message: string };
+  const status = statusOf(cause);
+  const reason = Code ?? code ?? (status ? `status ${status}` : message);
+  const hint = HINTS[reason] ?? 'check s3 in the configuration, and the credentials for it';
+  return new LarderError('STORAGE', `the bucket ${bucket} failed: ${reason}`, { cause, hint });
+}
+
+/** Returns the region for a server other than Amazon's. Most of them ignore it, but the SDK needs one. */
+function findRegion(): string {
+  return process.env['AWS_REGION'] || process.env['AWS_DEFAULT_REGION'] || 'us-east-1';
+}
+
+function credentialsOf({
+  accessKeyId,
+  secretAccessKey,
+  secretAccessKeyFile,
+}: Config['s3']): S3ClientConfig['credentials'] {
+  if (!accessKeyId) return undefined;
+  if (!secretAccessKeyFile) return { accessKeyId, secretAccessKey: secretAccessKey ?? '' };
+  return async () => {
+    const text = await readFile(secretAccessKeyFile, 'utf8').catch((cause) => {
+      throw new LarderError('STORAGE', 's3.secretAccessKeyFile cannot be read', { cause });
+    });
+    // The SDK asks again for keys that expire within five minutes.
+    return { accessKeyId, secretAccessKey: text.trim(), expiration: new Date(Date.now() + 301_000) };
+  };
+}

@@ -1,0 +1,131 @@
+import { randomUUID } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { copyFile, link, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { LRUCache } from 'lru-cache';
+import type { Config } from '../config.ts';
+import { hasCode } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import { BucketFiles } from './bucket.ts';
+import { computeSha256, DiskFiles, type FileInfo, type OpenFile } from './files.ts';
+import { localCopyBytes } from './metrics.ts';
+
+/**
+ * A bucket with local copies of the archives that were used last. A copy is named by its SHA-256, so it is never out of
+ * date, and serving it takes no request. When the local disk fails, the bucket serves.
+ */
+export class CachedBucket extends BucketFiles {
+  private readonly local: DiskFiles;
+  /** By SHA-256. Those of an earlier process are verified at their first use. */
+  private readonly copies: LRUCache<string, { readonly size: number; isIntact?: Promise<boolean> }>;
+  /** By SHA-256. */
+  private readonly fetching = new Map<string, Promise<boolean>>();
+  private readonly loaded: Promise<void>;
+
+  /** @param scratch in the same file system as `directory` */
+  constructor(
+    bucket: string,
+    settings: Config['s3'],
+    directory: string,
+    private readonly scratch: string,
+    private readonly logger: Logger,
+  ) {
+    super(bucket, settings);
+    this.local = new DiskFiles(directory, scratch);
+    this.copies = new LRUCache({
+      maxSize: Math.max(1, Math.floor(settings.cache)),
+      sizeCalculation: ({ size }) => Math.max(1, size),
+      noDisposeOnSet: true,
+      dispose: (_copy, sha256) => void this.local.remove(sha256).catch((error) => this.warn(error)),
+    });
+    this.loaded = this.load().catch((error) => this.warn(error));
+  }
+
+  override async open(path: string, sha256?: string): Promise<OpenFile | undefined> {
+    if (!sha256) return super.open(path);
+    const copy = await this.openLocal(sha256);
+    if (copy) return copy;
+    let direct: OpenFile | undefined;
+    let fetching = this.fetching.get(sha256);
+    if (!fetching) {
+      const fetch = async (): Promise<boolean> => {
+        const file = await super.open(path);
+        if (file && (file.size ?? 0) <= this.copies.maxSize) return this.copy(file, path, sha256);
+        direct = file;
+        return file !== undefined;
+      };
+      fetching = fetch().finally(() => this.fetching.delete(sha256));
+      this.fetching.set(sha256, fetching);
+    }
+    if (!(await fetching)) return undefined;
+    return direct ?? (await this.openLocal(sha256)) ?? super.open(path);
+  }
+
+  /** Keeps a copy even if the upload fails, so that the file need not be fetched again during an outage. */
+  override async add(localFile: string, path: string): Promise<void> {
+    const write = (file: string): Promise<void> => link(localFile, file).catch(() => copyFile(localFile, file));
+    await this.keep(write).catch((error) => this.warn(error));
+    await super.add(localFile, path);
+  }
+
+  /** Keeps a copy of a file in the bucket, and closes it. Returns false when it has other bytes. @throws STORAGE */
+  private async copy(file: OpenFile, path: string, sha256: string): Promise<boolean> {
+    try {
+      const actual = await this.keep((temporary) => writeFile(temporary, file.read()));
+      if (actual !== sha256) this.logger.warn('a file in the bucket is damaged', { path, expected: sha256, actual });
+      return actual === sha256;
+    } catch (error) {
+      if (hasCode(error, 'STORAGE')) throw error;
+      this.warn(error);
+      return true;
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Makes a copy of what `write` writes. Returns its SHA-256; undefined when it is too large. */
+  private async keep(write: (file: string) => Promise<void>): Promise<string | undefined> {
+    await this.loaded;
+    const temporary = join(this.scratch, randomUUID());
+    try {
+      await write(temporary);
+      const { size } = await stat(temporary);
+      if (size > this.copies.maxSize) return undefined;
+      const sha256 = await computeSha256({ read: () => createReadStream(temporary) });
+      await this.local.add(temporary, sha256).catch((error) => this.warn(error));
+      this.copies.set(sha256, { size, isIntact: Promise.resolve(true) });
+      localCopyBytes.set(this.copies.calculatedSize);
+      return sha256;
+    } finally {
+      await rm(temporary, { force: true });
+    }
+  }
+
+  /** Returns undefined when the copy is absent or damaged. The next one replaces it. */
+  async openLocal(sha256: string): Promise<OpenFile | undefined> {
+    await this.loaded;
+    const copy = this.copies.get(sha256);
+    const file = copy && (await this.local.open(sha256).catch(() => undefined));
+    if (!file) return undefined;
+    copy.isIntact ??= computeSha256(file).then(
+      (actual) => actual === sha256,
+      () => false,
+    );
+    if ((await copy.isIntact) && file.size === copy.size) return file;
+    await file.close();
+  }
+
+  private async load(): Promise<void> {
+    const files: FileInfo[] = [];
+    for await (const file of this.local.walk('.')) files.push(file);
+    for (const { path, size } of files.sort((a, b) => a.modifiedAt - b.modifiedAt)) {
+      if (size > this.copies.maxSize) await this.local.remove(path);
+      else this.copies.set(path, { size });
+    }
+    localCopyBytes.set(this.copies.calculatedSize);
+  }
+
+  private warn(error: unknown): void {
+    this.logger.warn('local copies of the bucket cannot be kept', { error, hint: 'check the disk, or lower s3.cache' });
+  }
+}

@@ -1,0 +1,142 @@
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
+import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
+import type { Config } from '../config.ts';
+
+type Login = Config['redis']['sentinel'];
+
+/** A master that is cut off from its Sentinels does not learn that it was replaced. */
+const ASK_SENTINELS_EVERY_MS = 5_000;
+
+/**
+ * Connects to a server, to the master that Sentinels name, or to a cluster. Does not reconnect: the caller makes a new
+ * connection, which reads the files and finds the servers again.
+ * @param life is aborted with the reason when the connection fails. Aborting it closes the connection.
+ */
+export async function connect(settings: Config['redis'], life: AbortController): Promise<RedisClientType> {
+  const url = parseRedisUrl(settings.url ?? '');
+  if (!url) throw new TypeError('redis.url cannot be read');
+  const options = await readOptions(url, { ...url, passwordFile: settings.passwordFile }, settings.ca);
+  if (url.topology === 'cluster') return connectToCluster(url, options, life);
+  const node = url.topology === 'sentinel' ? await followMaster(url, settings, life) : url.nodes[0];
+  return connectToNode(node, { ...options, database: url.database }, life);
+}
+
+async function connectToNode(
+  node: RedisNode,
+  options: RedisClientOptions,
+  life: AbortController,
+): Promise<RedisClientType> {
+  const client = createClient({ ...options, socket: { ...options.socket, ...withServerName(node) } });
+  client.on('error', (error) => life.abort(error));
+  await client.connect();
+  atEnd(life, () => client.isOpen && client.destroy());
+  return client as RedisClientType;
+}
+
+async function connectToCluster(
+  url: RedisUrl,
+  options: RedisClientOptions,
+  life: AbortController,
+): Promise<RedisClientType> {
+  const cluster = createCluster({
+    rootNodes: url.nodes.map((node) => ({ socket: withServerName(node) })),
+    defaults: options,
+    nodeAddressMap: (address) => {
+      const colon = address.lastIndexOf(':');
+      return withServerName({ host: address.slice(0, colon), port: Number(address.slice(colon + 1)) });
+    },
+  });
+  let reason: unknown;
+  cluster.on('error', (error) => {
+    reason = error; // the next node may still answer
+  });
+  cluster.on('node-error', (error) => life.abort(error));
+  try {
+    await cluster.connect();
+  } catch (error) {
+    throw reason ?? error;
+  } finally {
+    atEnd(life, () => cluster.close().catch(() => {}));
+  }
+  // The client would never look for the missing ones again.
+  if (cluster.slots.findIndex((slot) => !slot) >= 0) throw new Error('the cluster does not cover all slots');
+  return cluster as unknown as RedisClientType; // commands with one key are the same
+}
+
+/**
+ * Returns the master, and aborts `life` when the Sentinels name another one. The library's Sentinel client is not used:
+ * it queues commands without limit during a failover, and prints errors past the log.
+ */
+async function followMaster(url: RedisUrl, settings: Config['redis'], life: AbortController): Promise<RedisNode> {
+  const master = await getMaster(url, settings);
+  const timer = setInterval(async () => {
+    const now = await getMaster(url, settings).catch(() => master);
+    if (!isSameNode(now, master)) life.abort(new Error(`the master is now ${now.host}:${now.port}`));
+  }, ASK_SENTINELS_EVERY_MS);
+  atEnd(life, () => clearInterval(timer));
+  return master;
+}
+
+/** Returns the master that most Sentinels name. */
+async function getMaster(url: RedisUrl, settings: Config['redis']): Promise<RedisNode> {
+  const options = await readOptions(url, settings.sentinel, settings.ca);
+  const problems: string[] = [];
+  const named: RedisNode[] = [];
+  const ask = async (node: RedisNode): Promise<void> => {
+    const life = new AbortController();
+    try {
+      const sentinel = await connectToNode(node, options, life);
+      const address = await sentinel.sendCommand<[string, string] | null>([
+        'SENTINEL',
+        'GET-MASTER-ADDR-BY-NAME',
+        url.master,
+      ]);
+      if (!address) throw new Error(`it knows no master ${url.master}`);
+      named.push({ host: address[0], port: Number(address[1]) });
+    } catch (error) {
+      problems.push(`Sentinel ${node.host}:${node.port}: ${reasonOf(error)}`);
+    } finally {
+      life.abort();
+    }
+  };
+  await Promise.all(url.nodes.map(ask));
+  const votes = (node: RedisNode): number => named.filter((other) => isSameNode(node, other)).length;
+  const [master] = [...named].sort((a, b) => votes(b) - votes(a));
+  if (!master) throw new Error(problems.join('; '));
+  return master;
+}
+
+/** Returns the message of an error, or its code: when all addresses of a host refuse, there is no message. */
+export function reasonOf(error: unknown): string | undefined {
+  const { message, code } = error as NodeJS.ErrnoException;
+  return message || code;
+}
+
+async function readOptions({ hasTls }: RedisUrl, login: Login, caFile: string | null): Promise<RedisClientOptions> {
+  const password = login.passwordFile ? (await readFile(login.passwordFile, 'utf8')).trim() : login.password;
+  const socket = { connectTimeout: 1_000, socketTimeout: 3_000, reconnectStrategy: false } as const;
+  return {
+    ...(login.username && { username: login.username }),
+    ...(password && { password }),
+    disableOfflineQueue: true,
+    pingInterval: 1_000,
+    socket: hasTls ? { ...socket, tls: true, ...(caFile && { ca: await readFile(caFile) }) } : socket,
+  };
+}
+
+/** Node.js sends no server name by itself, and hosted servers choose the database by it. */
+function withServerName({ host, port }: RedisNode): RedisNode & { servername?: string } {
+  return isIP(host) ? { host, port } : { host, port, servername: host };
+}
+
+function isSameNode(a: RedisNode, b: RedisNode): boolean {
+  return a.host === b.host && a.port === b.port;
+}
+
+function atEnd({ signal }: AbortController, release: () => unknown): void {
+  // Later, because a client that reports an error is still handling it.
+  if (signal.aborted) release();
+  else signal.addEventListener('abort', () => setImmediate(release));
+}
