@@ -33,6 +33,27 @@ groups:
             A download could not be stored ({{ $labels.code }}). STORAGE: free the disk, raise limits.disk or remove
             pins. INTEGRITY: the bytes are not those that were signed; ask their publisher. The log names the file.
 
+      - alert: LarderStoreIsDown
+        expr: larder_store_up == 0
+        for: 2m
+        annotations:
+          summary: >-
+            {{ $labels.instance }} cannot read its bucket or directory. Do not restart it: it would not start. /readyz and
+            the log have the reason.
+
+      - alert: LarderBucketRefusesWrites
+        expr: rate(larder_bucket_requests_total{operation="write", outcome="error"}[5m]) > 0
+        for: 10m
+        annotations:
+          summary: Writes to the bucket keep failing. Check its policy and its quota.
+
+      - alert: LarderRedisIsDown
+        expr: larder_metadata_store_up{kind="redis"} == 0
+        for: 10m
+        annotations:
+          summary: >-
+            {{ $labels.instance }} works without Redis, so registries get more requests. The log says why, at "Redis failed".
+
       - alert: LarderDiskIsFilling
         expr: larder_disk_free_bytes < 5e9
         for: 5m
