@@ -46,7 +46,7 @@ function normalizeMap(map: Tree, shapes: Shape[], path: PropertyKey[], context: 
   const names = new Set<string>();
   const entries = Object.entries(map).map(([key, value]) => {
     const name = hasHostKeys ? canonicalHostname(key) : key;
-    if (names.has(name)) context.fail([...path, key], `${name} occurs in two spellings; keep one`);
+    if (names.has(name)) context.warn([...path, key], `${name} occurs in two spellings; only the last counts`);
     names.add(name);
     const inner = shapes.flatMap((shape) => alternatives(shape.properties?.[key] ?? shape.additionalProperties));
     // A section cannot be removed, so null leaves it as it is.
