@@ -2,8 +2,11 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inject } from 'vitest';
 import type { Larder } from './larder.ts';
+import { startDeadEnd } from './proxy.ts';
 import type { Registry } from './registry.ts';
 import { start, temporaryDirectory } from './resources.ts';
+
+const deadEnd = await startDeadEnd();
 
 interface InitOptions {
   /** `SOURCE` or `SOURCE CONSTRAINT`, such as `hashicorp/aws ~> 5.0`. */
@@ -19,6 +22,9 @@ interface InitOptions {
   args?: string[];
   /** Runs instead of `init`. */
   command?: string[];
+  /** Another client than the usual one, such as `tofu`. */
+  cli?: string;
+  env?: Record<string, string>;
 }
 
 /**
@@ -49,7 +55,7 @@ export async function init({ providers = [], modules = [], token, ...options }: 
   if (options.lock !== undefined) writeFileSync(lockFile, options.lock);
 
   const args = [...(options.command ?? ['init', '-no-color', '-input=false']), ...(options.args ?? [])];
-  const { child, exited, output } = start(inject('cli'), args, {
+  const { child, exited, output } = start(options.cli ?? inject('cli'), args, {
     cwd: directory,
     timeout: 25_000,
     env: {
@@ -58,7 +64,8 @@ export async function init({ providers = [], modules = [], token, ...options }: 
       CHECKPOINT_DISABLE: '1',
       SSL_CERT_FILE: join(inject('identity'), 'ca.pem'),
       TF_CLI_CONFIG_FILE: configFile,
-      HTTPS_PROXY: 'registry' in options ? options.registry?.proxy : 'http://127.0.0.1:9', // nothing is there
+      HTTPS_PROXY: 'registry' in options ? options.registry?.proxy : deadEnd,
+      ...options.env,
     },
   });
   const exitCode = (await exited) ?? child.signalCode;
