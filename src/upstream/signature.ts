@@ -1,6 +1,13 @@
 import type { Key, Subkey } from 'openpgp';
 import { LarderError } from '../errors.ts';
 
+/** The primary key behind a signature. */
+export interface Signer {
+  readonly fingerprint: string;
+  /** What the key's owner has written into it. */
+  readonly name: string;
+}
+
 /**
  * Verifies the OpenPGP signature of a release's SHA256SUMS, binary or armored. As for the CLIs, the key may have
  * expired and the digest may be SHA-1: publishers rarely sign old releases again.
@@ -12,7 +19,7 @@ export async function verifySignature(
   shasums: Buffer,
   signature: Buffer,
   armoredKeys: readonly string[],
-): Promise<void> {
+): Promise<Signer> {
   const { config, createMessage, enums, readKeys, readSignature } = await import('openpgp'); // loaded late, for a faster start
   const withSha1 = { ...config, rejectMessageHashAlgorithms: new Set([enums.hash.md5, enums.hash.ripemd]) };
   try {
@@ -37,11 +44,12 @@ export async function verifySignature(
             true,
             withSha1,
           );
+          return { fingerprint: key.getFingerprint().toUpperCase(), name: key.getUserIDs()[0] ?? '' };
         }),
       ),
     );
     if (attempts.length === 0) throw new Error('it was made with none of the keys that the registry gives');
-    await Promise.any(attempts);
+    return await Promise.any(attempts);
   } catch (error) {
     const [cause] = error instanceof AggregateError ? error.errors : [error];
     const { message } = cause as Error;
