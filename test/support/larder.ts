@@ -18,6 +18,8 @@ interface LarderOptions {
   /** Merged over the settings of the tests. */
   config?: Tree;
   env?: Record<string, string>;
+  /** Another build of the server. */
+  main?: string;
 }
 
 interface RequestOptions {
@@ -46,10 +48,12 @@ export class Larder {
   private readonly ca = join(inject('identity'), 'ca.pem');
   private readonly configFile = join(this.data, '../config.yaml');
   private readonly env: Record<string, string | undefined>;
+  private readonly main: string;
   private process: ReturnType<typeof start> | undefined;
   private earlierOutput = '';
 
-  constructor(port: number, { registry, config = {}, env }: LarderOptions) {
+  constructor(port: number, { registry, config = {}, env, main = MAIN }: LarderOptions) {
+    this.main = main;
     this.host = `localhost:${port}`;
     this.url = `${(config['tls'] as Tree)?.['mode'] === 'off' ? 'http' : 'https'}://${this.host}`;
     const { ca } = this;
@@ -83,7 +87,7 @@ export class Larder {
   /** Starts it again on the same port and data. */
   async start(): Promise<void> {
     this.earlierOutput = this.output();
-    const started = start(process.execPath, [MAIN, 'serve', '--config', this.configFile], { env: this.env });
+    const started = start(process.execPath, [this.main, 'serve', '--config', this.configFile], { env: this.env });
     this.process = started;
     const deadline = Date.now() + 15_000;
     while (!(await this.get('/healthz').catch(() => undefined))) {
