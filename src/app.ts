@@ -31,7 +31,6 @@ import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
 import { LONGEST_FETCH_MS } from './mirror/mirrored-repository.ts';
 import { Upstreams } from './mirror/upstreams.ts';
-import { measureStore } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import type { Mirror } from './operations/plan.ts';
 import { Retention, removeOld } from './operations/retention.ts';
@@ -44,6 +43,7 @@ import { addAdminToken, Clients, OPERATOR } from './policy/clients.ts';
 import { Policy } from './policy/policy.ts';
 import { readRules } from './policy/rules.ts';
 import { Tickets } from './policy/tickets.ts';
+import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
@@ -58,6 +58,10 @@ const METADATA_DEADLINE_MS = 7_000;
 const PATIENCE_MS = 1_500;
 /** Git needs longer, and the tag that a client wants may be new. */
 const GIT_PATIENCE_MS = 10_000;
+
+/** How long a change by hand may go unnoticed. A bucket charges for lists, so there the scans of the catalog suffice. */
+const DISK_LISTING_MS = 5_000;
+const BUCKET_LISTING_MS = 600_000;
 
 const CLEAN_EVERY_MS = 3_600_000;
 
@@ -99,12 +103,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
   await Promise.all([seal.read(), pins.read(), blocks.read()]);
   const policy = new Policy(readRules(config), new Blocks(config, blocks));
-  const retention = new Retention(files, config.limits.disk, pins);
-  const artifacts = new ArtifactCache(files, scratch, redis, logger, retention.add);
+  const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS);
+  await catalog.start();
+  const retention = new Retention(catalog, config.limits.disk, pins, () => seal.value.sealed);
+  const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
   storedLimit.set(config.limits.disk ?? 0);
   const clean = () => {
     removeOld(metadataFiles, keepMs).catch((error) => logger.warn('old answers cannot be removed', { error }));
-    measureStore(files).catch(() => {});
   };
   clean();
   setInterval(clean, CLEAN_EVERY_MS).unref();
@@ -134,6 +139,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     metadata,
     permissions: new MetadataCache(inMemory(), timing),
     artifacts,
+    catalog,
     files,
     hashZip: (file) => workers.run(file, { name: 'hashZip' }),
     repositories: {
@@ -165,7 +171,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
     warm: (needs, progress, signal) => warm(needs, progress, { mirror, limit: half, signal }),
-    verify: (_needs, progress, signal) => verify(files, mirrors.forMaintenance(), progress, signal),
+    verify: (_needs, progress, signal) =>
+      verify(progress, { files, catalog, mirror: mirrors.forMaintenance(), signal }),
   });
 
   const app = express().disable('x-powered-by').disable('etag');
@@ -174,13 +181,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(healthRoutes);
   const readTraffic = shareTraffic(files);
-  const getStatus = () => readStatus(files, seal.value.sealed, config, upstreamClient, readTraffic);
+  const getStatus = () => readStatus(catalog, seal.value.sealed, config, upstreamClient, readTraffic);
   const adminRoutes = [
     ...needsRoutes(jobs, sealedMirror),
     ...lockRoutes(mirror),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
-    ...storeRoutes(files, pins, jobs),
+    ...storeRoutes(parts, pins, jobs),
     ...sealRoutes(seal),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
@@ -203,6 +210,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     jobs.close();
     await closeServer();
     await artifacts.close();
+    await catalog.close();
     await upstreamClient.close();
     await workers.destroy();
     await documents.close();

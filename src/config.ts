@@ -16,7 +16,7 @@ const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
 const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kKMGT])(i)?)?B$/;
 
 /** In milliseconds. */
-const duration = z
+export const duration = z
   .string('write it like 30s, 5m or 7d')
   .regex(DURATION, 'write it like 30s, 5m or 7d')
   .transform((text) => {

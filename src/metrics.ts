@@ -28,7 +28,8 @@ export const changedReleases = new Counter({
   name: 'larder_changed_releases_total',
   help: 'How often a registry listed other bytes for a known version.',
 });
-export const storedBytes = new Gauge({ name: 'larder_stored_bytes', help: 'Counted once an hour or more often.' });
+export const storedBytes = new Gauge({ name: 'larder_stored_bytes', help: 'Of providers, modules and repositories.' });
+export const evictions = new Counter({ name: 'larder_evictions_total', help: 'Files removed because of limits.disk.' });
 export const storedLimit = new Gauge({ name: 'larder_stored_limit_bytes', help: 'limits.disk, or 0.' });
 export const freeDisk = new Gauge({ name: 'larder_disk_free_bytes', help: 'On the disk of the data directory.' });
 export const sealed = new Gauge({ name: 'larder_sealed', help: '1 while the mirror is sealed.' });

@@ -9,9 +9,10 @@ export const statusCommand = serverCommand(
     const value = await server.json<Status>('/admin/status');
     const { sealed, registries, stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
+    const counts = `${stored.providers} providers, ${stored.modules} modules, ${stored.repositories} repositories`;
     const rows = [
       ['sealed', sealed ? 'yes' : 'no'],
-      ['stored', `${stored.providers} providers, ${stored.modules} modules, ${bytes(stored.bytes)}${limit}`],
+      ['stored', `${counts}, ${bytes(stored.bytes)}${limit}`],
       ...registries.map(({ hostname, lastTrouble }) => {
         return [hostname, lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : 'no trouble'];
       }),

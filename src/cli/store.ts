@@ -1,13 +1,20 @@
-import { bytes, serverCommand } from './command.ts';
-import { readInventory } from './export.ts';
+import type { InventoryEntry } from '../operations/inventory.ts';
+import type { Purged } from '../operations/purge.ts';
+import { bytes, type Report, serverCommand } from './command.ts';
 import { runJob } from './jobs.ts';
+import type { Server } from './server.ts';
 
-export const listCommand = serverCommand(
+const UNUSED = ['--unused <time>', 'only what nobody has used for so long, such as 90d'] as const;
+
+export const listCommand = serverCommand<{ unused?: string; quarantined?: true }>(
   'ls [patterns...]',
   'list what is stored',
   "larder ls 'registry.terraform.io/hashicorp/*'",
-  async (server, patterns) => {
-    const value = await readInventory(server, patterns);
+  async (server, patterns, { unused, quarantined }) => {
+    if (quarantined) return listQuarantined(server);
+    const query = new URLSearchParams(unused === undefined ? {} : { unused });
+    for (const pattern of patterns) query.append('pattern', pattern);
+    const value = await server.json<InventoryEntry[]>(`/admin/inventory?${query}`);
     const rows = value.map(({ address, version, platforms, usedAt, pinned, ...stored }) => [
       `${address} ${version}`,
       bytes(stored.bytes),
@@ -17,18 +24,33 @@ export const listCommand = serverCommand(
     ]);
     return { value, rows };
   },
-);
+)
+  .option(...UNUSED)
+  .option('--quarantined', 'list the damaged files that verify has moved aside instead');
 
-export const purgeCommand = serverCommand(
+async function listQuarantined(server: Server): Promise<Report> {
+  const { quarantined } = await server.json<{ quarantined: { id: string; size: number }[] }>('/admin/quarantine');
+  return { value: quarantined, rows: quarantined.map(({ id, size }) => [id, bytes(size)]) };
+}
+
+export const purgeCommand = serverCommand<{ platform?: string; unused?: string; pinned?: boolean; dryRun?: true }>(
   'purge <patterns...>',
-  'remove what fits from the store, pinned or not',
+  'remove what fits from the store',
   "larder purge 'registry.terraform.io/hashicorp/aws < 4.0'",
-  async (server, patterns) => {
-    const value = await server.json<{ purged: string[] }>('/admin/purge', 'POST', { patterns });
-    const isBad = value.purged.length === 0;
-    return { value, rows: isBad ? [['nothing fits']] : value.purged.map((name) => [name, 'removed']), isBad };
+  async (server, patterns, { platform, unused, pinned, dryRun }) => {
+    const value = await server.json<Purged>('/admin/purge', 'POST', { patterns, platform, unused, pinned, dryRun });
+    const rows = [
+      ...value.purged.map((name) => [platform ? `${name} ${platform}` : name, dryRun ? 'would be removed' : 'removed']),
+      ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
+    ];
+    return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad: value.purged.length === 0 };
   },
-);
+)
+  .option('--platform <os_arch>', 'only the archives of this platform')
+  .option(...UNUSED)
+  .option('--pinned', 'also what is pinned; the default without --platform and --unused')
+  .option('--no-pinned', 'keep what is pinned')
+  .option('--dry-run', 'show what would be removed, and remove nothing');
 
 export const verifyCommand = serverCommand(
   'verify',

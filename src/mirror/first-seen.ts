@@ -11,12 +11,12 @@ export type FirstSeen = Record<Version, number>;
  * @throws STORAGE when they cannot be read
  */
 export async function noteFirstSeen(
-  { files, logger }: Parts,
+  { catalog, logger }: Parts,
   directory: string,
   listed: readonly ListedVersion[],
 ): Promise<FirstSeen> {
   const record = `${directory.toLowerCase()}/first-seen.json`; // most registries accept any spelling of a module
-  const text = await files.readText(record);
+  const text = await catalog.readText(record);
   const seen: FirstSeen = {};
   try {
     Object.assign(seen, JSON.parse(text ?? '{}'));
@@ -27,7 +27,7 @@ export async function noteFirstSeen(
   if (added.length === 0) return seen;
   for (const { version } of added) seen[version] = text === undefined ? 0 : Date.now();
   // A write that fails or is overwritten only makes a cooldown longer.
-  await files.writeText(record, JSON.stringify(seen)).catch((error) => {
+  await catalog.writeText(record, JSON.stringify(seen)).catch((error) => {
     logger.warn('a record could not be written', { record, error });
   });
   return seen;

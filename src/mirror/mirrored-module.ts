@@ -3,7 +3,9 @@ import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
 import type { Artifact, Incoming } from '../cache/artifact-cache.ts';
+import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
+import type { ModuleRecord } from '../storage/catalog.ts';
 import { packModule } from '../upstream/module-packer.ts';
 import { ModuleRegistry } from '../upstream/module-registry.ts';
 import type { ModuleLocation } from '../upstream/module-source.ts';
@@ -16,19 +18,26 @@ interface ModuleRelease {
   readonly location: ModuleLocation;
   /** The path of its package below the registry's modules, such as `acme/net/aws/1.0.0`. */
   readonly package: string;
+  /** Whether a record in a lower-case directory counts for every spelling of the address. */
+  readonly anyCase?: boolean | undefined;
 }
+
+const recordSchema = z.looseObject({ location: z.looseObject({}), package: z.string() });
+const SHA256 = /^[0-9a-f]{64}$/;
 
 /** A version whose package is stored. */
 export const exportedVersionSchema = z.object({
   package: z.string().regex(/^[^/.]+\/[^/.]+\/[^/.]+\/[^/]+$/),
   subdir: z.string(),
-  sha256: z.string().regex(/^[0-9a-f]{64}$/),
+  sha256: z.string().regex(SHA256),
+  anyCase: z.boolean().optional(),
 });
 export type ExportedVersion = z.infer<typeof exportedVersionSchema>;
 
 /** A module. Its registry is not asked about versions whose package is stored. */
 export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   protected readonly kind = 'modules';
+  protected readonly recordSchema = recordSchema;
 
   /**
    * Returns the package of a version without making it, with its SHA-256 once it is stored; or `elsewhere`, an address
@@ -37,17 +46,19 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
    */
   async locate(version: Version) {
     this.check(version);
-    const stored = await this.findStored(version);
+    const stored = await this.withoutOutage(this.findStored(version));
     if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
     const { location, package: name } = stored ?? (await this.release(version));
     if ('elsewhere' in location) return location;
-    return { package: name, subdir: location.subdir, sha256: stored?.sha256 };
+    return { package: name, subdir: location.subdir, sha256: stored?.sha256, anyCase: stored?.anyCase };
   }
 
   /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */
   async findVersion(version: Version): Promise<Download> {
     this.check(version);
-    const release = (await this.readRecord<ModuleRelease>(`${version}.json`)) ?? (await this.release(version));
+    const recorded = async (): Promise<ModuleRelease | undefined> =>
+      (await this.findStored(version)) ?? this.readRecord(`${version}.json`);
+    const release = (await this.withoutOutage(recorded())) ?? (await this.release(version));
     return this.openPackage(release.package, version);
   }
 
@@ -66,53 +77,70 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** Refuses a shared package while a refused version of this module is in it. */
   private async checkShared(path: string): Promise<void> {
-    for (const record of await this.parts.files.list(this.directory)) {
-      const version = record.replace(/\.json$/, '');
-      const refusal = record.endsWith('.json') && isVersion(version) && this.refusal(version);
-      if (refusal && (await this.readRecord<ModuleRelease>(record))?.package === path) throw refusal;
+    for (const record of await this.listRecords()) {
+      if (record.path === this.placeOf(path).path) this.check(record.version);
     }
   }
 
   /** @param name the version or package that was asked for */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
     const { artifacts } = this.parts;
-    const paths = this.filesOf(path);
+    const place = this.placeOf(path);
     const artifact: Artifact = {
-      ...paths,
-      expectedSha256: async () =>
-        upload && ((await this.parts.files.readText(paths.hashPath)) ?? Promise.reject(this.noPackage(name))),
+      ...place,
+      expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) =>
         upload ??
-        this.pack(path, signal).catch((error) => {
+        this.pack(path, name, signal).catch((error) => {
           // The location may have expired: some are valid for seconds only.
-          if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, signal, 0);
+          if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
           throw error;
         }),
       hash: async (_file, sha256) => sha256,
     };
-    const stored = await artifacts.find(artifact);
+    const stored = await this.withoutOutage(artifacts.stored.find(place));
     const [open, store] = [() => artifacts.open(artifact), () => artifacts.store(artifact)];
-    return { size: stored?.size, sha256: stored?.hash, open, store };
+    return { size: stored?.size, sha256: stored?.sha256, open, store, link: () => artifacts.link(artifact) };
   }
 
   /** Keeps what the `locate` of another mirror says about a version, unless it is stored. Its package may follow. */
-  async importVersion(version: Version, { package: name, subdir, sha256 }: ExportedVersion): Promise<void> {
+  async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
     if (await this.findStored(version)) return;
-    const { path, hashPath } = this.filesOf(name);
-    if (!(await this.parts.artifacts.find({ path, hashPath }))) {
-      await this.parts.files.remove(path); // an unverified copy
-      await this.parts.files.writeText(hashPath, sha256);
+    const { artifacts, catalog } = this.parts;
+    const place = this.placeOf(name);
+    await catalog.confirm(place.hashPath);
+    if (!(await artifacts.stored.find(place))) {
+      await catalog.remove(place.path); // an unverified copy
+      await catalog.writeText(place.hashPath, sha256);
     }
-    await this.writeRecord(`${version}.json`, { location: { subdir }, package: name });
+    const record = { location: { subdir }, package: name, anyCase };
+    await catalog.writeText(`${this.directory}/${version}.json`, JSON.stringify(record));
   }
 
   protected async listStored(): Promise<ListedVersion[]> {
-    const names = await this.parts.files.list(this.directory);
-    const versions = names.flatMap((name) => /^(.+)\.json$/.exec(name)?.[1] ?? []).filter(isVersion);
-    const stored = await Promise.all(versions.map((version) => this.findStored(version)));
-    return versions
-      .filter((_, index) => stored[index])
-      .map((version) => ({ version, published: version, protocols: [], platforms: [] }));
+    const { artifacts, catalog } = this.parts;
+    const versions = new Set<Version>();
+    for (const { version, path } of await this.listRecords()) {
+      if (path === undefined) continue;
+      catalog.relate(this.directory, posix.dirname(path));
+      const [file, hash] = await Promise.all([catalog.find(path), catalog.find(`${path}.sha256`)]);
+      if (hash?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
+    }
+    return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
+  }
+
+  private async listRecords(): Promise<ModuleRecord[]> {
+    const { catalog } = this.parts;
+    const read = async (directory: string): Promise<ModuleRecord[]> => {
+      const records = await catalog.readModule(directory, await catalog.list(directory));
+      return records.filter(({ anyCase }) => anyCase || directory === this.directory);
+    };
+    return (await Promise.all(this.recordDirectories().map(read))).flat();
+  }
+
+  private recordDirectories(): string[] {
+    this.parts.catalog.relate(this.directory, this.directory.toLowerCase());
+    return [...new Set([this.directory, this.directory.toLowerCase()])];
   }
 
   protected registry(base: string, upstream: Upstream): ModuleRegistry {
@@ -121,9 +149,12 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** Returns undefined unless the package of the version is stored. */
   private async findStored(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
-    const release = await this.readRecord<ModuleRelease>(`${version}.json`);
-    const stored = release && (await this.parts.artifacts.find(this.filesOf(release.package)));
-    return stored && { ...release, sha256: stored.hash };
+    for (const directory of this.recordDirectories()) {
+      const release = await this.readRecord<ModuleRelease>(`${version}.json`, directory);
+      if (!release || (directory !== this.directory && !release.anyCase)) continue;
+      const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
+      if (stored) return { ...release, sha256: stored.sha256 };
+    }
   }
 
   private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
@@ -131,7 +162,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       const listed = await this.find(version);
       const location = await this.ask((registry) => registry.location(this.address, listed));
       const release = { location, package: await this.packageOf(version, location) };
-      await this.writeRecord(`${version}.json`, release);
+      // A version whose package is stored keeps it, wherever the registry points now.
+      if (!(await this.withoutOutage(this.findStored(version)))) await this.writeRecord(`${version}.json`, release);
       return release;
     };
     const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // not imported
@@ -149,31 +181,36 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     if (!isFixed) return `${this.address.path}/${version}`;
     const id = digest(JSON.stringify(source));
     const { hostname, path } = this.address;
-    const { metadata, files } = this.parts;
+    const { metadata } = this.parts;
     const key = `repository ${hostname} ${id}`;
     const { value } = await metadata.read(key, Number.POSITIVE_INFINITY, async () => `${path}/${id}`);
     const release: ModuleRelease = { location, package: value };
-    await files.writeText(`modules/${hostname}/${value}.json`, JSON.stringify(release));
+    await this.writeRecord(`${value}.json`, release, `modules/${hostname}`);
     return value;
   }
 
   /** Returns where a package and its hash are stored. */
-  private filesOf(name: string): Pick<Artifact, 'path' | 'hashPath'> {
+  private placeOf(name: string): Place {
+    const { catalog } = this.parts;
     const path = `modules/${this.address.hostname}/${name}.tar.gz`;
-    return { path, hashPath: `${path}.sha256` };
+    const hashPath = `${path}.sha256`;
+    catalog.relate(this.directory, posix.dirname(path));
+    return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
   }
 
   private noPackage(name: string): LarderError {
     return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
   }
 
-  private async pack(path: string, signal: AbortSignal, freshMs?: number) {
+  /** @param name the version or package that was asked for */
+  private async pack(path: string, name: string, signal: AbortSignal, freshMs?: number) {
     const { client, packing, repositories } = this.parts;
-    const name = posix.basename(path);
-    const release = isVersion(name)
-      ? await this.release(name, freshMs)
-      : await this.readRecord<ModuleRelease>(`${path}.json`, `modules/${this.address.hostname}`);
-    if (!release || 'elsewhere' in release.location) throw this.noPackage(name);
+    const isShared = !isVersion(posix.basename(path));
+    const directory = `modules/${this.address.hostname}`;
+    let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));
+    if (!release && isVersion(name)) release = await this.release(name, freshMs);
+    if (!release || 'elsewhere' in release.location || (isShared && release.package !== path))
+      throw this.noPackage(name);
     const { location } = release;
     const file = await packModule(location, {
       ...packing,

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
@@ -9,6 +10,8 @@ import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Client } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
+import type { Catalog } from '../storage/catalog.ts';
+import { parseDisposable } from '../storage/disposable.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
@@ -26,6 +29,7 @@ export interface Parts {
   /** Whether a registry shows an address to the owner of a token. In memory, because each CI job may have a new one. */
   readonly permissions: MetadataCache;
   readonly artifacts: ArtifactCache;
+  readonly catalog: Catalog;
   readonly files: Files;
   /** Computes the `h1:` hash of an archive. */
   readonly hashZip: (file: string) => Promise<string>;
@@ -54,6 +58,8 @@ export interface Download {
   open(): Promise<OpenFile>;
   /** Does the same without reading it, which counts as use as well. Resolves when it is stored. */
   store(): Promise<void>;
+  /** Returns a URL of the bucket for a stored file, with `s3.redirect`. */
+  link?(): Promise<string | undefined>;
 }
 
 /** The versions that a client is told about, and those that the policy refuses. */
@@ -73,6 +79,9 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   protected abstract readonly kind: 'providers' | 'modules';
   /** An object serves one request, whose answers all have to come in time. */
   protected readonly startedAt = performance.now();
+  /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
+  private outage: LarderError | undefined;
+  protected abstract readonly recordSchema: z.ZodType;
 
   /**
    * @param client whom the policy is asked about; undefined for maintenance, to which no rule applies
@@ -98,7 +107,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    * @throws NOT_FOUND, SEALED
    */
   async versions(): Promise<Answer<Offer>> {
-    const stored = await this.listStored();
+    const stored = (await this.withoutOutage(this.listStored())) ?? [];
     if (stored.length === 0) this.refuseIfSealed(`${this.address}`);
     const answer = await this.listed();
     const isSealed = this.parts.isSealed();
@@ -120,7 +129,11 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     }
     const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
     if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
-    return { ...answer, value: { versions: [...versions.values()], warnings, withheld } };
+    return {
+      ...(this.outage && { stale: this.outage }),
+      ...answer,
+      value: { versions: [...versions.values()], warnings, withheld },
+    };
   }
 
   /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
@@ -201,15 +214,28 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     return found;
   }
 
-  /** Reads a JSON file of this address. Returns undefined when it is missing or damaged. */
+  /** Resolves to undefined when the store fails and the registry can be asked instead. */
+  protected async withoutOutage<T>(reading: Promise<T>): Promise<T | undefined> {
+    try {
+      return await reading;
+    } catch (error) {
+      if (!hasCode(error, 'STORAGE') || this.parts.isSealed()) throw error;
+      this.outage = error;
+      this.parts.catalog.endWatches(this.directory);
+    }
+  }
+
+  private readonly rethrow = (error: unknown): never => {
+    throw (hasCode(error, 'NOT_FOUND') && this.outage) || error;
+  };
+
+  /** Reads the record of a version. Returns undefined when it is missing or damaged. @throws STORAGE */
   protected async readRecord<T>(name: string, directory: string = this.directory): Promise<T | undefined> {
     const record = `${directory}/${name}`;
-    const text = await this.parts.files.readText(record);
-    try {
-      return text === undefined ? undefined : JSON.parse(text);
-    } catch (error) {
-      this.parts.logger.warn('a record is damaged', { record, error });
-    }
+    const text = await this.parts.catalog.readText(record);
+    const value = parseDisposable(this.recordSchema, text);
+    if (text !== undefined && !value) this.parts.logger.warn('a record is damaged', { record });
+    return value as T | undefined;
   }
 
   /**
@@ -224,18 +250,23 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     isComplete: (release: T) => boolean,
   ): Promise<Answer<T>> {
     this.check(version);
-    const recorded = await this.readRecord<T>(record);
-    return this.parts.metadata.read(`release ${this.directory} ${version}`, recorded ? freshMs : 0, load, {
+    const recorded = await this.withoutOutage(this.readRecord<T>(record));
+    // While the record cannot be read, the cached answer is all that is known of it, and is not replaced.
+    const isUnreadable = recorded === undefined && this.outage !== undefined && freshMs > 0;
+    const maxAgeMs = isUnreadable ? Number.POSITIVE_INFINITY : recorded ? freshMs : 0;
+    const reading = this.parts.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, load, {
       startedAt: this.startedAt,
-      isComplete: (release) => recorded !== undefined && isComplete(release),
+      isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
       findStored: async () => recorded,
     });
+    return reading.catch(this.rethrow);
   }
 
   /** Writes a JSON file of this address. Logs errors, so that clients get their answers while the disk is full. */
-  protected async writeRecord(name: string, value: unknown): Promise<void> {
-    const record = `${this.directory}/${name}`;
-    await this.parts.files.writeText(record, JSON.stringify(value)).catch((error) => {
+  protected async writeRecord(name: string, value: unknown, directory: string = this.directory): Promise<void> {
+    if (this.outage) return; // it might replace a record that could not be read
+    const record = `${directory}/${name}`;
+    await this.parts.catalog.writeText(record, JSON.stringify(value)).catch((error) => {
       this.parts.logger.warn('a record could not be written', { record, error });
     });
   }
@@ -249,15 +280,16 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const isComplete = ({ versions }: VersionList) =>
       version === undefined || versions.some((listed) => listed.version === version);
     const findStored = async () => {
-      const stored = await this.listStored();
+      const stored = (await this.withoutOutage(this.listStored())) ?? [];
       return stored.length > 0 ? { versions: [], warnings: [] } : undefined;
     };
     const { metadata, freshness } = this.parts;
-    return metadata.read(`versions ${this.directory}`, freshness.versions, list, {
+    const reading = metadata.read(`versions ${this.directory}`, freshness.versions, list, {
       startedAt: this.startedAt,
       isComplete,
       findStored,
     });
+    return reading.catch(this.rethrow);
   }
 
   private async readFirstSeen(listed: readonly ListedVersion[]): Promise<FirstSeen> {

@@ -1,33 +1,39 @@
 import type { Config } from '../config.ts';
-import type { Files } from '../storage/files.ts';
+import type { Catalog } from '../storage/catalog.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import { type Content, listStored } from './inventory.ts';
+import { packagesOf } from './stored-files.ts';
 import type { shareTraffic } from './traffic.ts';
 
 export type Status = Awaited<ReturnType<typeof readStatus>>;
 
 /** Says what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are in bytes. */
 export async function readStatus(
-  files: Files,
+  catalog: Catalog,
   sealed: boolean,
   { upstreams, limits }: Pick<Config, 'upstreams' | 'limits'>,
   { troubles }: Pick<UpstreamClient, 'troubles'>,
   readTraffic: ReturnType<typeof shareTraffic>,
 ) {
-  const { stored, totalBytes: bytes } = await listStored(files);
-  const contents = stored.flatMap((file) => file.contents);
-  const count = (wanted: Content['kind']) =>
-    new Set(contents.filter(({ kind }) => kind === wanted).map(({ address }) => address)).size;
   return {
     sealed,
     registries: Object.keys(upstreams.hosts).map((hostname) => ({ hostname, lastTrouble: troubles.get(hostname) })),
-    stored: {
-      providers: count('provider'),
-      modules: count('module'),
-      files: stored.length,
-      bytes,
-      limit: limits.disk,
-    },
+    stored: { ...(await countStored(catalog)), limit: limits.disk },
     traffic: await readTraffic(),
   };
+}
+
+async function countStored(
+  catalog: Catalog,
+): Promise<Record<'providers' | 'modules' | 'repositories' | 'files' | 'bytes', number>> {
+  const { bytes, directories } = await catalog.survey();
+  const counts = { providers: 0, modules: 0, repositories: 0, files: 0, bytes };
+  const counting = Array.from(directories, async ([directory, { artifacts }]) => {
+    counts.files += artifacts;
+    if (directory.startsWith('repositories/')) counts.repositories += artifacts;
+    if (directory.startsWith('providers/') && artifacts > 0) counts.providers += 1;
+    if (!directory.startsWith('modules/')) return;
+    if ((await packagesOf(catalog, directory, await catalog.recall(directory))).length > 0) counts.modules += 1;
+  });
+  await Promise.all(counting);
+  return counts;
 }

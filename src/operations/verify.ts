@@ -1,51 +1,75 @@
 import { Module } from '../address/address.ts';
 import { explain } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
-import type { Download } from '../mirror/mirrored.ts';
+import type { Download, Parts } from '../mirror/mirrored.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
-import { listStored, type StoredFile } from './inventory.ts';
 import type { ItemProgress, Progress } from './jobs.ts';
+import { listStoredFiles, type StoredFile } from './stored-files.ts';
 
-/** Reads every stored archive and package again. Moves what is damaged to `damaged/` and fetches it again. */
-export async function verify(files: Files, mirror: Mirror, progress: Progress, signal: AbortSignal): Promise<void> {
-  const { stored } = await listStored(files);
+interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
+  readonly mirror: Mirror;
+  readonly signal: AbortSignal;
+}
+
+/** Reads every stored archive, package and bundle again. Moves what is damaged to `damaged/` and fetches it again. */
+export async function verify(progress: Progress, options: VerifyOptions): Promise<void> {
+  options.catalog.expire();
+  const stored = await listStoredFiles(options.catalog);
   const items: ItemProgress[] = stored.map(({ path }) => ({ item: path, state: 'waiting' }));
   progress.items = items;
   for (const [index, file] of stored.entries()) {
-    if (signal.aborted) return;
+    if (options.signal.aborted) return;
     const item = file.path;
     try {
-      items[index] = { item, state: await verifyFile(files, file, mirror) };
+      items[index] = { item, state: await verifyFile(file, options) };
     } catch (error) {
       items[index] = { item, state: 'failed', reason: explain(error) };
     }
   }
 }
 
-async function verifyFile(files: Files, file: StoredFile, mirror: Mirror): Promise<'present' | 'stored'> {
-  const { path, hashPath } = file;
-  const stored = await files.open(path);
-  if (!stored) return 'present'; // until just now, and should not come back
-  const actual = await computeSha256(stored).finally(() => stored.close());
-  const { size, sha256 = actual } = await find(file, mirror);
-  if (size !== undefined && actual === sha256) return 'present';
-  if (actual !== sha256) {
-    await files.remove(hashPath); // nothing that takes its place has been verified
-    await files.move(path, `damaged/${path}`);
+/** Lists what `verify` has moved aside: where it is now, where it was, its size in bytes, and when it was written. */
+export async function listDamaged(files: Files): Promise<{ id: string; file: string; size: number; at: string }[]> {
+  const damaged = [];
+  for await (const { path, size, modifiedAt } of files.walk('damaged')) {
+    damaged.push({ id: path, file: path.slice('damaged/'.length), size, at: new Date(modifiedAt).toISOString() });
+  }
+  return damaged;
+}
+
+async function verifyFile(file: StoredFile, options: VerifyOptions): Promise<'present' | 'stored'> {
+  const { catalog, mirror } = options;
+  let state = await examine(file, options);
+  if (state === 'damaged' && !file.archive) state = await examine(file, options); // it may just have been replaced
+  if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
+  if (state === 'damaged') {
+    await catalog.remove(file.hashPath); // nothing that takes its place has been verified
+    await catalog.setAside(file.path);
   }
   try {
     await (await find(file, mirror)).store();
   } catch (error) {
-    throw new Error(`it is damaged and cannot be fetched again: ${explain(error)}`);
+    throw new Error(`it is ${state} and cannot be fetched again: ${explain(error)}`);
   }
   return 'stored';
 }
 
-function find({ path, contents: [content] }: StoredFile, mirror: Mirror): Promise<Download> {
-  if (content?.archive) {
-    const { provider, version, platform } = content.archive;
-    return mirror.openProvider(provider).findArchive(version, platform);
-  }
+async function examine(
+  file: StoredFile,
+  { files, mirror }: VerifyOptions,
+): Promise<'intact' | 'gone' | 'damaged' | 'unverified'> {
+  const stored = await files.open(file.path);
+  if (!stored) return 'gone';
+  const actual = await computeSha256(stored).finally(() => stored.close());
+  const hash = await files.readText(file.hashPath);
+  const expected = file.archive ? (await find(file, mirror)).sha256 : hash;
+  if (expected !== undefined && actual !== expected) return 'damaged';
+  return hash === undefined ? 'unverified' : 'intact';
+}
+
+function find({ path, archive, contents: [content] }: StoredFile, mirror: Mirror): Promise<Download> {
+  if (archive) return mirror.openProvider(archive.provider).findArchive(archive.version, archive.platform);
+  if (content?.kind === 'repository') return mirror.openRepository(new URL(`https://${content.address}`)).find();
   const [, hostname = '', namespace = '', name = '', system = '', file = ''] = path.split('/');
   const module = Module.parse(hostname, namespace, name, system);
   return mirror.openModule(module).findPackage(file.replace('.tar.gz', ''));

@@ -413,7 +413,7 @@ test('with a cooldown all doors hold a new version back until it is old enough',
     writeFileSync(record, JSON.stringify({ ...seen, '1.1.0': seen['1.1.0'] - 86_400_000 }));
   }
   const both = ['1.0.0', '1.1.0'];
-  expect(await offered()).toEqual([both, both, both]);
+  await expect.poll(offered, { timeout: 15_000, interval: 250 }).toEqual([both, both, both]);
   expect((await careful.get(mirror(provider, name))).status).toBe(200);
 });
 

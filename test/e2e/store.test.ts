@@ -57,7 +57,7 @@ test('operators see what is stored, and purge it', async () => {
   const { purged } = await larder.admin('POST', '/purge', { patterns: [`${provider} < 2`] });
   expect(purged.sort()).toEqual([`${provider} 1.0.0`, `${provider} 1.1.0`]);
   expect((await list()).map(({ version }) => version).sort()).toEqual(['1.0.0', '2.0.0']);
-  expect(await larder.admin('DELETE', '/pins', await larder.admin('GET', '/pins'))).toEqual({ patterns: [] });
+  expect(await larder.admin('DELETE', '/pins', await larder.admin('GET', '/pins'))).toMatchObject({ patterns: [] });
   const change = { event: 'changed', client: 'admin', method: 'POST', path: '/admin/purge' };
   const events = () =>
     readFileSync(audit, 'utf8')
@@ -74,7 +74,7 @@ test('whoever reads an archive while it is purged gets all of it', async () => {
   const provider = registry.provider('acme/large', { size: 20_000_000 });
   await download(larder, provider);
   const reading = await larder.open(`/providers/${provider}/${provider.archive().name}`);
-  expect(await larder.admin('POST', '/purge', { patterns: ['*'] })).toEqual({ purged: [`${provider} 1.0.0`] });
+  expect(await larder.admin('POST', '/purge', { patterns: ['*'] })).toMatchObject({ purged: [`${provider} 1.0.0`] });
   expect(existsSync(pathIn(larder, provider))).toBe(false);
   expect(Buffer.concat(await reading.toArray()).equals(provider.archive().bytes)).toBe(true);
 });

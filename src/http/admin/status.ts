@@ -10,6 +10,7 @@ const registry = z.object({
 const stored = z.object({
   providers: z.number(),
   modules: z.number(),
+  repositories: z.number(),
   files: z.number(),
   bytes: z.number(),
   limit: z.number().nullable(),

@@ -1,31 +1,56 @@
 import * as z from 'zod';
+import { parsePlatform } from '../../address/address.ts';
+import { parsePatterns } from '../../address/pattern.ts';
+import { duration } from '../../config.ts';
+import type { Parts } from '../../mirror/mirrored.ts';
 import { listInventory } from '../../operations/inventory.ts';
 import type { Jobs } from '../../operations/jobs.ts';
-import { purge } from '../../operations/retention.ts';
-import type { Files } from '../../storage/files.ts';
+import { purge } from '../../operations/purge.ts';
+import { listDamaged } from '../../operations/verify.ts';
 import type { State } from '../../storage/state.ts';
 import { type Route, route } from './route.ts';
 import { patterns, startedJob, time } from './schemas.ts';
 
 const entry = z.object({
-  kind: z.enum(['provider', 'module']),
+  kind: z.enum(['provider', 'module', 'repository']),
   address: z.string(),
-  version: z.string(),
+  version: z.string().describe('Empty for a repository'),
   platforms: z.array(z.string()),
   bytes: z.number(),
   usedAt: time,
   pinned: z.boolean(),
 });
 
-export function storeRoutes(files: Files, pins: State<readonly string[]>, jobs: Jobs): Route[] {
+const unused = duration.optional().describe('Only what nobody has used for so long, such as 90d');
+
+export function storeRoutes(
+  { files, catalog }: Pick<Parts, 'files' | 'catalog'>,
+  pins: State<readonly string[]>,
+  jobs: Jobs,
+): Route[] {
   return [
     route({
       method: 'get',
       path: '/inventory',
-      summary: 'List the stored versions',
+      summary: 'List the stored versions and repositories',
       role: 'admin',
+      query: z.object({ pattern: z.union([z.string(), z.array(z.string())]).optional(), unused }),
       answer: z.array(entry),
-      handle: () => listInventory(files, pins.value),
+      handle: async ({ query: { pattern = '*', unused } }) => {
+        const isWanted = parsePatterns([pattern].flat());
+        const entries = (await listInventory(catalog, pins.value)).filter(isWanted);
+        return entries.filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused);
+      },
+    }),
+    route({
+      method: 'get',
+      path: '/quarantine',
+      summary: 'List the damaged files that verify has moved aside',
+      role: 'admin',
+      answer: z.object({
+        quarantined: z.array(z.object({ id: z.string(), file: z.string(), size: z.number(), at: time })),
+      }),
+      handle: async () => ({ quarantined: await listDamaged(files) }),
     }),
     route({
       method: 'post',
@@ -33,9 +58,21 @@ export function storeRoutes(files: Files, pins: State<readonly string[]>, jobs: 
       summary: 'Remove versions from the store',
       role: 'admin',
       isChange: true,
-      body: z.strictObject({ patterns }),
-      answer: z.object({ purged: z.array(z.string()) }),
-      handle: async ({ body }) => ({ purged: await purge(files, body.patterns) }),
+      body: z.strictObject({
+        patterns,
+        platform: z.string().transform(parsePlatform).optional().describe('Only the archives of this platform'),
+        unused,
+        pinned: z.boolean().optional().describe('Also what is pinned; by default, unless platform or unused is given'),
+        dryRun: z.boolean().optional().describe('Remove nothing'),
+      }),
+      answer: z.object({
+        dryRun: z.boolean(),
+        purged: z.array(z.string()),
+        pinned: z.array(z.string()).describe('What stays because it is pinned'),
+        files: z.array(z.string()),
+        bytes: z.number(),
+      }),
+      handle: async ({ body }) => purge(catalog, await pins.read(), body),
     }),
     route({
       method: 'post',

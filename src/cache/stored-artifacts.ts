@@ -1,0 +1,134 @@
+import { createHash } from 'node:crypto';
+import { bulkhead } from 'cockatiel';
+import { LRUCache } from 'lru-cache';
+import { LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import type { Catalog } from '../storage/catalog.ts';
+import { type Chunks, computeSha256, type Files, type OpenFile } from '../storage/files.ts';
+import { type Entry, splitPath } from '../storage/listing.ts';
+
+/** Where an artifact is in the store, and what the store says about it. */
+export interface Place {
+  readonly path: string;
+  /** The file that holds its hash. It is written last, so it vouches for an artifact that is not newer. */
+  readonly hashPath: string;
+  /** Returns the SHA-256 in the store's records, in hexadecimal. Asks no upstream. */
+  recordedSha256(): Promise<string | undefined>;
+}
+
+export interface Stored extends Entry {
+  readonly path: string;
+  readonly sha256: string;
+  /** False for a file that was copied in and has not been used yet. */
+  readonly hasHash: boolean;
+}
+
+/**
+ * Tells which files of the store can be served. A file that no hash vouches for is compared with its record first. Any
+ * other is compared while this process first sends all of it. A damaged one counts as absent, so a download replaces it.
+ */
+export class StoredArtifacts {
+  /** By `keyOf`. */
+  private readonly verdicts = new LRUCache<string, { sha256: string; isIntact: boolean }>({ max: 20_000 });
+  private readonly comparing = new Map<string, Promise<boolean>>();
+  private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
+  /** When each was last marked as used, by path. */
+  private readonly marked = new LRUCache<string, number>({ max: 10_000 });
+
+  constructor(
+    private readonly files: Files,
+    private readonly catalog: Catalog,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Whether a file is neither missing, nor empty, nor known to be damaged. Reads nothing. */
+  seemsIntact(path: string, entry: Entry | undefined): boolean {
+    return entry !== undefined && entry.size > 0 && this.verdicts.get(keyOf(path, entry))?.isIntact !== false;
+  }
+
+  /** @throws STORAGE */
+  async find({ path, hashPath, recordedSha256 }: Place): Promise<Stored | undefined> {
+    const [entry, hash] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
+    const sha256 = entry?.size && (await recordedSha256());
+    if (!entry || !sha256) return undefined;
+    const stored = { ...entry, path, sha256, hasHash: hash !== undefined };
+    const isVouchedFor = hash !== undefined && hash.modifiedAt >= entry.modifiedAt;
+    const isIntact = this.verdictOn(stored) ?? (isVouchedFor || (await this.compare(stored)));
+    return isIntact ? stored : undefined;
+  }
+
+  /** Returns undefined when the file is no longer what `find` has found. @throws STORAGE */
+  async open(stored: Stored): Promise<OpenFile | undefined> {
+    const file = await this.files.open(stored.path, stored.sha256);
+    if (file?.size !== stored.size) {
+      await file?.close();
+      if (await this.catalog.confirm(stored.path)) this.judge(stored, false);
+      return undefined;
+    }
+    if (this.verdictOn(stored)) return file;
+    return {
+      size: file.size,
+      read: (range) => (range ? file.read(range) : this.readAndCompare(stored, file)),
+      close: () => file.close(),
+    };
+  }
+
+  /**
+   * Writes the hash again: the time of that small file is when the artifact was used.
+   * @param everyMs how often at most
+   */
+  async markUsed({ path, hashPath }: Place, everyMs = 3_600_000): Promise<void> {
+    if (Date.now() - (this.marked.get(path) ?? 0) < everyMs) return;
+    this.marked.set(path, Date.now());
+    try {
+      const hash = await this.catalog.readText(hashPath);
+      if (hash !== undefined) await this.catalog.writeText(hashPath, hash);
+    } catch {
+      // the disk may be full
+    }
+  }
+
+  /** Withholds the last chunk of a damaged file. */
+  private async *readAndCompare(stored: Stored, file: OpenFile): Chunks {
+    const hash = createHash('sha256');
+    let bytes = 0;
+    for await (const chunk of file.read()) {
+      hash.update(chunk);
+      bytes += chunk.length;
+      if (bytes === stored.size && !this.judge(stored, hash.digest('hex') === stored.sha256)) {
+        const hint = 'try again: it is fetched anew, unless the mirror is sealed';
+        throw new LarderError('INTEGRITY', `${stored.path} is damaged in the store`, { hint });
+      }
+      yield chunk;
+    }
+  }
+
+  private compare(stored: Stored): Promise<boolean> {
+    const key = `${keyOf(stored.path, stored)} ${stored.sha256}`;
+    const compare = async (): Promise<boolean> => {
+      const file = await this.files.open(stored.path);
+      if (!file) return false;
+      return this.judge(stored, (await computeSha256(file).finally(() => file.close())) === stored.sha256);
+    };
+    const comparing = this.comparing.get(key) ?? this.few.execute(compare).finally(() => this.comparing.delete(key));
+    this.comparing.set(key, comparing);
+    return comparing;
+  }
+
+  private verdictOn(stored: Stored): boolean | undefined {
+    const verdict = this.verdicts.get(keyOf(stored.path, stored));
+    return verdict?.sha256 === stored.sha256 ? verdict.isIntact : undefined;
+  }
+
+  private judge(stored: Stored, isIntact: boolean): boolean {
+    const { path, sha256, hasHash } = stored;
+    this.verdicts.set(keyOf(path, stored), { sha256, isIntact });
+    if (!isIntact) this.logger.warn('a stored file does not match its record', { path, hint: 'run larder verify' });
+    if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]); // lists have assumed the opposite
+    return isIntact;
+  }
+}
+
+function keyOf(path: string, { tag, modifiedAt }: Entry): string {
+  return `${path} ${tag} ${modifiedAt}`;
+}

@@ -1,0 +1,101 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
+import { parseDisposable } from './disposable.ts';
+import type { Files } from './files.ts';
+
+const FILE = 'catalog/changes.json';
+const EXCHANGE_EVERY_MS = 500;
+/** How long a process puts its notice back when another one has written over it. */
+const REPEAT_MS = 10_000;
+const KEEP_MS = 60_000;
+
+/** When a process last changed a directory, in milliseconds since the epoch, by `PROCESS DIRECTORY`. */
+const noticesSchema = z.record(z.string(), z.number());
+
+/**
+ * Tells the processes that share a store which directories the others have changed. All of them read one small file and
+ * add their notices to it. There is no lock: a process that misses its notice there writes it again.
+ */
+export class Changes {
+  private readonly prefix = `${randomUUID().slice(0, 8)} `;
+  private readonly unsent = new Set<string>();
+  private readonly sent = new Map<string, number>();
+  private seen: Record<string, number> | undefined;
+  private readAt = Date.now();
+  private writtenAt = 0;
+  private running: Promise<void> = Promise.resolve();
+  private next: Promise<void> | undefined;
+  private isClosed = false;
+
+  /** @param onGap is called when notices may have been missed */
+  constructor(
+    private readonly files: Files,
+    private readonly onChange: (directory: string) => void,
+    private readonly onGap: () => void,
+  ) {}
+
+  /** Resolves when every later change will be reported. */
+  async start(): Promise<void> {
+    await this.exchange();
+    // At random, so that two replicas do not keep writing at the same moment.
+    const pauseMs = EXCHANGE_EVERY_MS * (1 - Math.random() / 5);
+    setTimeout(() => this.isClosed || this.start(), pauseMs).unref();
+  }
+
+  announce(directory: string): void {
+    this.unsent.add(directory);
+  }
+
+  /** Reads and sends notices now. Never rejects: the next exchange does what this one could not. */
+  exchange(): Promise<void> {
+    this.next ??= this.running.then(() => {
+      this.next = undefined;
+      this.running = this.receive()
+        .then((notices) => this.send(notices))
+        .catch(() => {});
+      return this.running;
+    });
+    return this.next;
+  }
+
+  /** Resolves when the other processes had time to learn of this one's changes. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    if (this.unsent.size === 0 && this.sent.size === 0) return;
+    await this.exchange();
+    await delay(Math.max(0, this.writtenAt + EXCHANGE_EVERY_MS - Date.now()));
+    await this.exchange();
+  }
+
+  private async receive(): Promise<Record<string, number>> {
+    const notices = parseDisposable(noticesSchema, await this.files.readText(FILE)) ?? {};
+    const seen = this.seen ?? notices;
+    for (const [key, time] of Object.entries(notices)) {
+      if (seen[key] !== time && !key.startsWith(this.prefix)) this.onChange(key.slice(key.indexOf(' ') + 1));
+    }
+    if (Date.now() - this.readAt > KEEP_MS / 2) this.onGap();
+    this.seen = notices;
+    this.readAt = Date.now();
+    return notices;
+  }
+
+  private async send(notices: Record<string, number>): Promise<void> {
+    const now = Date.now();
+    for (const [key, time] of this.sent) {
+      if (now - time > REPEAT_MS) this.sent.delete(key);
+      else if (notices[key] !== time) this.unsent.add(key.slice(this.prefix.length));
+    }
+    const recent = Object.entries(notices).filter(([, time]) => now - time < KEEP_MS);
+    if (this.unsent.size === 0 && recent.length === Object.keys(notices).length) return;
+    const directories = [...this.unsent];
+    this.unsent.clear();
+    for (const directory of directories) this.sent.set(this.prefix + directory, now);
+    try {
+      await this.files.writeText(FILE, JSON.stringify(Object.fromEntries([...recent, ...this.sent])));
+      this.writtenAt = Date.now();
+    } catch {
+      for (const directory of directories) this.unsent.add(directory);
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import type { Files } from './files.ts';
+
+/** What the catalog knows of a file. */
+export interface Entry {
+  /** In bytes. */
+  readonly size: number;
+  /** In milliseconds since the epoch. */
+  readonly modifiedAt: number;
+  /** Changes with the content. */
+  readonly tag: string;
+}
+
+/** The files of a directory, by name. It never changes: a directory that has changed gets a new one. */
+export type Listing = ReadonlyMap<string, Entry>;
+
+/** What a directory holds. */
+export interface Summary {
+  readonly bytes: number;
+  readonly files: number;
+  /** How many of the files are archives, packages or bundles. */
+  readonly artifacts: number;
+}
+
+/** Whether the name is that of an archive, a package or a bundle. */
+export function isArtifact(name: string): boolean {
+  return /\.(?:zip|tar\.gz|bundle)$/.test(name);
+}
+
+export function summarize(listing: Listing): Summary {
+  let bytes = 0;
+  let artifacts = 0;
+  for (const [name, { size }] of listing) {
+    bytes += size;
+    if (size > 0 && isArtifact(name)) artifacts += 1;
+  }
+  return { bytes, files: listing.size, artifacts };
+}
+
+export function isSameListing(a: Listing, b: Listing): boolean {
+  for (const [name, { tag, modifiedAt }] of a) {
+    const other = b.get(name);
+    if (other?.tag !== tag || other.modifiedAt !== modifiedAt) return false;
+  }
+  return a.size === b.size;
+}
+
+export function splitPath(path: string): [directory: string, name: string] {
+  const slash = path.lastIndexOf('/');
+  return [path.slice(0, slash), path.slice(slash + 1)];
+}
+
+/** Yields each directory that has files, from `root` down, as soon as it is complete. @throws STORAGE */
+export async function* readListings(files: Files, root: string): AsyncGenerator<[string, Map<string, Entry>], void> {
+  const open = new Map<string, Map<string, Entry>>();
+  for await (const { path, size, modifiedAt, tag } of files.walk(root)) {
+    const [directory, name] = splitPath(path);
+    let listing = open.get(directory);
+    if (!listing) {
+      // A walk does not return to a directory that it has left.
+      for (const [other, complete] of open) {
+        if (path.startsWith(`${other}/`)) continue;
+        open.delete(other);
+        yield [other, complete];
+      }
+      listing = new Map();
+      open.set(directory, listing);
+    }
+    // A copy of the name, because a slice keeps its whole source in memory, which may be a page of a bucket's list.
+    listing.set(copyOf(name), { size, modifiedAt, tag: copyOf(tag ?? `${size} ${modifiedAt}`) });
+  }
+  yield* open;
+}
+
+function copyOf(text: string): string {
+  return Buffer.from(text).toString();
+}
