@@ -44,10 +44,6 @@ export class State<T> {
     return update;
   }
 
-  async set(value: T): Promise<void> {
-    await this.update(() => value);
-  }
-
   private accept(number: number, text: string | undefined): T {
     if (number < this.accepted) return this.value;
     if (text !== this.text) this.value = this.parse(text);
@@ -60,7 +56,7 @@ export class State<T> {
     try {
       return text === undefined ? structuredClone(this.initial) : JSON.parse(text);
     } catch (cause) {
-      throw new LarderError('STORAGE', `${this.path} is damaged; remove it or write it again`, { cause });
+      throw new LarderError('STORAGE', `${this.path} is damaged; correct or remove the file`, { cause });
     }
   }
 }

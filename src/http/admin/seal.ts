@@ -23,7 +23,7 @@ export function sealRoutes(seal: State<{ sealed: boolean }>): Route[] {
       body: sealState,
       answer: sealState,
       handle: async ({ body }) => {
-        await seal.set(body);
+        await seal.update(() => body);
         return seal.value;
       },
     }),
