@@ -19,13 +19,14 @@ import { pinRoutes } from './http/admin/pins.ts';
 import { sealRoutes } from './http/admin/seal.ts';
 import { statusRoutes } from './http/admin/status.ts';
 import { storeRoutes } from './http/admin/store.ts';
+import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
+import { Audit } from './http/audit.ts';
 import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
-import { RecentAnswers } from './http/recent-answers.ts';
 import { createServer } from './http/server.ts';
-import { createAudit, type Logger } from './logger.ts';
+import type { Logger } from './logger.ts';
 import { storedLimit } from './metrics.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
@@ -176,8 +177,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
 
   const app = express().disable('x-powered-by').disable('etag');
-  app.locals.recentAnswers = new RecentAnswers();
-  if (config.log.audit) app.locals.audit = createAudit(config.log.audit, logger);
+  app.locals.audit = new Audit(config.log.audit, logger);
+  app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(healthRoutes);
   const readTraffic = shareTraffic(files);
@@ -209,6 +210,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await leave();
     jobs.close();
     await closeServer();
+    await app.locals.audit.close();
     await artifacts.close();
     await catalog.close();
     await upstreamClient.close();

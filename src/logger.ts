@@ -1,4 +1,3 @@
-import { appendFile } from 'node:fs/promises';
 import winston from 'winston';
 import { LarderError } from './errors.ts';
 
@@ -22,16 +21,4 @@ export function createLogger({ level, format }: { level: string; format: 'auto' 
     format: winston.format.combine(errors(), winston.format.timestamp(), asText ? text : winston.format.json()),
     transports: [new winston.transports.Stream({ stream: process.stderr })],
   });
-}
-
-/** Records who downloaded and changed what. */
-export type Audit = (event: Record<string, unknown>) => void;
-
-/** Appends each event to the file as a line of JSON. The file may be moved away at any time. */
-export function createAudit(file: string, logger: Logger): Audit {
-  return (event) => {
-    appendFile(file, `${JSON.stringify({ time: new Date(), ...event })}\n`).catch((error) => {
-      logger.error('the audit log cannot be written', { error });
-    });
-  };
 }

@@ -2,6 +2,7 @@ import { LRUCache } from 'lru-cache';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Documents } from '../storage/documents.ts';
 import { within } from '../storage/guard.ts';
+import type { Validity } from './validity.ts';
 
 /** How old an answer may be that lacks what a client wants. Not 0, because it may not exist. */
 export const INCOMPLETE_MS = 10_000;
@@ -17,6 +18,7 @@ export interface Answer<T> {
 
 interface ReadOptions<T> {
   startedAt?: number;
+  validity?: Validity;
   isComplete?: (value: T) => boolean;
   findStored?: () => Promise<T | undefined>;
 }
@@ -34,6 +36,8 @@ interface Loading<T> {
  */
 export class MetadataCache {
   private readonly loading = new Map<string, Loading<unknown>>();
+  /** When the answer that was last read for a key had been fetched. */
+  private readonly latest = new LRUCache<string, number>({ max: 10_000 });
   /** What upstreams do not have. Only in memory, because clients can ask for any name. */
   private readonly absent: LRUCache<string, LarderError>;
 
@@ -57,13 +61,29 @@ export class MetadataCache {
    * @param freshMs how long an answer is served without asking again, in milliseconds
    * @param isComplete tells whether an answer has what the client wants; if not, it is soon asked for again
    * @param findStored finds what stands in when there is no old answer
+   * @param validity ends when the answer is no longer fresh, or is replaced
    * @throws what `load` throws, unless something can stand in
    */
   async read<T>(
     key: string,
     freshMs: number,
     load: () => Promise<T>,
-    { startedAt = performance.now(), isComplete = () => true, findStored }: ReadOptions<T> = {},
+    options: ReadOptions<T> = {},
+  ): Promise<Answer<T>> {
+    const answer = await this.choose(key, freshMs, load, options);
+    const { fetchedAt, stale } = answer;
+    if (stale?.code === 'SEALED') return answer; // nothing replaces it until the seal is lifted
+    this.latest.set(key, fetchedAt);
+    options.validity?.until(stale ? 0 : fetchedAt + freshMs);
+    options.validity?.while(() => this.latest.get(key) === fetchedAt);
+    return answer;
+  }
+
+  private async choose<T>(
+    key: string,
+    freshMs: number,
+    load: () => Promise<T>,
+    { startedAt = performance.now(), isComplete = () => true, findStored }: ReadOptions<T>,
   ): Promise<Answer<T>> {
     const known = await this.documents.get<Answer<T>>(key);
     const maxAgeMs = known && isComplete(known.value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);

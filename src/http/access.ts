@@ -30,26 +30,17 @@ export class Access {
   }
 
   /** Returns the encoded path at which the client can download a file without its token. */
-  async link(client: Client, path: string): Promise<string> {
+  async link(res: Response, path: string): Promise<string> {
+    const client = clientOf(res);
+    res.locals.hasLinks = true;
     if (client.id === '') return encodeURI(path);
+    res.locals.mirrored?.validity.until(Date.now() + this.tickets.reuseMs);
     return `/get/${await this.tickets.issue(client, path)}${encodeURI(path)}`;
   }
 }
 
 export function clientOf(res: Response): Client {
   return res.locals['client'];
-}
-
-/** Writes to the audit log who downloaded or changed something. */
-export function recordEvent(res: Response, event: 'downloaded' | 'changed'): void {
-  const { req } = res;
-  const request = { method: req.method, path: pathOf(req), body: req.body };
-  req.app.locals.audit?.({ event, client: clientOf(res).name, address: req.ip, ...request });
-}
-
-/** Returns the path of a request for logs: without its query, and without a ticket, which is a secret. */
-export function pathOf({ originalUrl }: Request): string {
-  return originalUrl.replace(/^\/get\/[^/]*/i, '').replace(/\?.*$/, '');
 }
 
 /** A bearer token, or the password of Basic authentication, as in `https://me:TOKEN@mirror.example.com/providers/`. */

@@ -1,3 +1,4 @@
+import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Client } from '../policy/clients.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -8,7 +9,7 @@ import type { Parts } from './mirrored.ts';
  * refuse passes only if the registry checks its token.
  * @param name what the client wants
  * @param request asks the registry for it
- * @param startedAt when the client asked, by `performance.now()`
+ * @param options as for `MetadataCache.read`
  * @throws UNAUTHENTICATED, or what `request` throws
  */
 export async function confirmToken(
@@ -17,7 +18,7 @@ export async function confirmToken(
   client: Client,
   name: string,
   request: (upstream: Upstream) => Promise<unknown>,
-  startedAt: number = performance.now(),
+  options: { startedAt?: number; validity?: Validity } = {},
 ): Promise<void> {
   const isShown = async (token: string | undefined) => {
     try {
@@ -29,8 +30,10 @@ export async function confirmToken(
     }
   };
   const key = `access ${name} ${client.token ? client.id : ''}`;
-  const options = { startedAt, isComplete: Boolean };
-  if (!(await permissions.read(key, freshness.versions, () => isShown(client.token), options)).value) {
+  if (
+    !(await permissions.read(key, freshness.versions, () => isShown(client.token), { ...options, isComplete: Boolean }))
+      .value
+  ) {
     throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} refuses ${name} to this client`, {
       hint: `it needs a token of ${upstream.hostname}`,
     });
@@ -40,7 +43,7 @@ export async function confirmToken(
   // First without a token, because registries lock out whoever sends many wrong ones.
   const isPublic = async () => (await isShown(undefined)) && isShown('not-a-token');
   const look = () => isPublic().catch(ignoreNotFound);
-  if ((await permissions.read(`public ${name}`, freshness.versions, look, { startedAt })).value) {
+  if ((await permissions.read(`public ${name}`, freshness.versions, look, options)).value) {
     throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} does not check tokens for ${name}`, {
       hint: 'it needs a token of this mirror',
     });

@@ -36,7 +36,6 @@ export type ExportedVersion = z.infer<typeof exportedVersionSchema>;
 
 /** A module. Its registry is not asked about versions whose package is stored. */
 export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
-  protected readonly kind = 'modules';
   protected readonly recordSchema = recordSchema;
 
   /**

@@ -5,6 +5,7 @@ import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
+import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
@@ -76,7 +77,11 @@ interface Registry<A> {
  * stored files are used.
  */
 export abstract class Mirrored<A extends Provider | Module = Provider | Module, R extends Registry<A> = Registry<A>> {
-  protected abstract readonly kind: 'providers' | 'modules';
+  protected readonly kind: 'providers' | 'modules';
+  /** What the client wants: the address, with the version once it has asked for one. */
+  subject: Subject;
+  /** Holds while everything that this object has returned is still true. */
+  readonly validity = new Validity();
   /** An object serves one request, whose answers all have to come in time. */
   protected readonly startedAt = performance.now();
   /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
@@ -93,7 +98,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     readonly address: A,
     private readonly client: Client | undefined,
   ) {
+    const kind = address instanceof Module ? 'module' : 'provider';
+    this.kind = `${kind}s`;
+    this.subject = { kind, address: `${address}` };
     this.check();
+    this.validity.while(parts.catalog.watch(this.directory));
+    this.validity.while(parts.policy.blocks.watch());
+    const wasSealed = parts.isSealed();
+    this.validity.while(() => parts.isSealed() === wasSealed);
   }
 
   /** @param base the URL of its API */
@@ -120,11 +132,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       versions.set(entry.version, { ...listed, platforms: [...platforms] });
       delete firstSeen[entry.version]; // what is stored has no cooldown
     }
+    const now = Date.now();
     const withheld = [...versions.keys()].flatMap((version) => {
       const refusal = this.refusal(version, firstSeen[version]);
       return refusal ? [{ version, refusal }] : [];
     });
     for (const { version, refusal } of withheld) {
+      const heldUntil = this.parts.policy.heldUntil({ ...this.subject, version }, firstSeen[version] ?? 0);
+      if (heldUntil > now) this.validity.until(heldUntil);
       if (this.kind === 'providers' || refusal.code !== 'BLOCKED') versions.delete(version);
     }
     const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
@@ -137,20 +152,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   }
 
   /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
-  async confirmAccess(): Promise<this> {
-    const { parts, upstream, client } = this;
-    if (!upstream.forwardsToken || !client || client.hasTicket) return this;
+  async confirmAccess(): Promise<void> {
+    const { parts, upstream, client, startedAt, validity } = this;
+    if (!upstream.forwardsToken || !client || client.hasTicket) return;
     const request = async (asked: Upstream) => {
       const list = await this.list(asked);
       await this.listed(undefined, async () => list); // so that a slow registry is not asked again for the same list
     };
-    await confirmToken(parts, upstream, client, `${this.address}`, request, this.startedAt);
-    return this;
-  }
-
-  /** Returns what the policy is asked about. */
-  subject(version?: Version): Subject {
-    return { kind: this.address instanceof Module ? 'module' : 'provider', address: `${this.address}`, version };
+    await confirmToken(parts, upstream, client, `${this.address}`, request, { startedAt, validity });
   }
 
   /** Applies all rules to a version that the mirror does not fetch itself. @throws a refusal of the policy */
@@ -160,13 +169,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   }
 
   /** @throws a refusal of the policy */
-  protected check(version?: Version, firstSeen?: number): void {
-    const refusal = this.refusal(version, firstSeen);
+  protected check(version?: Version): void {
+    const refusal = this.refusal(version);
     if (refusal) throw refusal;
+    this.subject = { ...this.subject, version };
   }
 
   protected refusal(version?: Version, firstSeen?: number): LarderError | undefined {
-    return this.client && this.parts.policy.refusal(this.client, this.subject(version), firstSeen);
+    return this.client && this.parts.policy.refusal(this.client, { ...this.subject, version }, firstSeen);
   }
 
   /** Asks the registry for its list. */
@@ -221,7 +231,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     } catch (error) {
       if (!hasCode(error, 'STORAGE') || this.parts.isSealed()) throw error;
       this.outage = error;
-      this.parts.catalog.endWatches(this.directory);
+      this.validity.until(0);
     }
   }
 
@@ -256,6 +266,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const maxAgeMs = isUnreadable ? Number.POSITIVE_INFINITY : recorded ? freshMs : 0;
     const reading = this.parts.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, load, {
       startedAt: this.startedAt,
+      validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
       findStored: async () => recorded,
     });
@@ -286,6 +297,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const { metadata, freshness } = this.parts;
     const reading = metadata.read(`versions ${this.directory}`, freshness.versions, list, {
       startedAt: this.startedAt,
+      validity: this.validity,
       isComplete,
       findStored,
     });

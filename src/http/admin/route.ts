@@ -2,7 +2,7 @@ import type { Request, Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
 import { LarderError } from '../../errors.ts';
-import { recordEvent } from '../access.ts';
+import { clientOf } from '../access.ts';
 
 /** The type of a body that is not JSON. The handler reads or writes such a body itself. */
 type MediaType = `${string}/${string}`;
@@ -54,7 +54,7 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
     const query = parse('query', declared.query, req.query);
     const body = parse('body', declared.body, req.body);
     const answer = await handle({ params, query, body, req, res });
-    if (declared.isChange) noteChange(res);
+    if (declared.isChange) req.app.locals.audit.recordChange(req, clientOf(res));
     if (isJson(declared.answer)) res.status(declared.status ?? 200).json(answer);
   };
   return { ...declared, respond };
@@ -69,10 +69,4 @@ function parse<Schema extends Content>(part: string, schema: Schema | undefined,
   const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
   if (!error) return data as z.output<Schema>;
   throw new LarderError('INVALID_REQUEST', `the ${part} of the request is wrong:\n${z.prettifyError(error)}`);
-}
-
-/** Records a change, and lets the clients of this replica see it at once. */
-function noteChange(res: Response): void {
-  recordEvent(res, 'changed');
-  res.app.locals.recentAnswers.clear();
 }

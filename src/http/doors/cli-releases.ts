@@ -2,7 +2,7 @@ import { type Request, type Response, Router } from 'express';
 import { archiveName, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
 import { compareVersions, parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
-import { type Access, clientOf } from '../access.ts';
+import type { Access } from '../access.ts';
 import type { OpenProvider, WithFile, WithVersion } from '../params.ts';
 import { sendArtifact, sendJson } from '../send.ts';
 
@@ -16,7 +16,7 @@ export function cliReleases(cli: Provider, open: OpenProvider, access: Access): 
   const sumsOf = (version: Version) => `${cli.type}_${version}_SHA256SUMS`;
   /** Lists the newest version first. */
   const list = async (res: Response) => {
-    const { value, stale } = await (await open(clientOf(res), cli)).versions();
+    const { value, stale } = await (await open(res, cli)).versions();
     return { versions: [...value.versions].sort((a, b) => compareVersions(b.version, a.version)), stale };
   };
   const describe = (req: Request, version: Version, platforms: readonly Platform[]) => {
@@ -59,14 +59,14 @@ export function cliReleases(cli: Provider, open: OpenProvider, access: Access): 
 
   router.get<WithVersion>('/:version/index.json', async (req, res) => {
     const version = parseVersion(req.params.version);
-    const { value, stale } = await (await open(clientOf(res), cli)).hashes(version);
+    const { value, stale } = await (await open(res, cli)).hashes(version);
     sendJson(req, res, describe(req, version, Object.keys(value)), stale);
   });
 
   router.get<WithVersion & WithFile>('/:version/:file', async (req, res) => {
     const { file } = req.params;
     const version = parseVersion(req.params.version.replace(/^v/, ''));
-    const provider = await open(clientOf(res), cli);
+    const provider = await open(res, cli);
     const archive = parseArchiveName(cli, file);
     if (archive?.version === version) {
       const mediaType = file.endsWith('.zip') ? 'application/zip' : 'application/gzip';

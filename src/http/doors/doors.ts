@@ -1,12 +1,13 @@
-import { Router } from 'express';
+import { type Response, Router } from 'express';
 import { CLIS } from '../../address/address.ts';
 import type { Mirrors } from '../../mirror/mirror.ts';
+import type { Mirrored } from '../../mirror/mirrored.ts';
 import type { Upstreams } from '../../mirror/upstreams.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { handleVia } from '../../upstream/via.ts';
-import type { Access } from '../access.ts';
+import { type Access, clientOf } from '../access.ts';
 import type { OpenModule, OpenProvider } from '../params.ts';
 import { cliReleases } from './cli-releases.ts';
 import { git } from './git.ts';
@@ -28,8 +29,8 @@ interface DoorParts {
 
 /** Returns the protocols in which clients get what is mirrored, by the path that each is mounted at. */
 export function listDoors({ mirrors, policy, access, files, upstreamClient }: DoorParts): Record<string, Router> {
-  const openProvider: OpenProvider = (client, provider) => mirrors.for(client).openProvider(provider).confirmAccess();
-  const openModule: OpenModule = (client, module) => mirrors.for(client).openModule(module).confirmAccess();
+  const openProvider: OpenProvider = (res, provider) => open(res, mirrors.for(clientOf(res)).openProvider(provider));
+  const openModule: OpenModule = (res, module) => open(res, mirrors.for(clientOf(res)).openModule(module));
   return {
     '/providers/:hostname/:namespace/:type': networkMirror(openProvider, access),
     '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(openProvider, access),
@@ -53,4 +54,10 @@ export function doors(parts: DoorParts): Router {
     .use('/get/:ticket', access.redeem, all)
     .use(access.identify, all)
     .use(registryAtRoot(upstreams, defaultRegistry), all);
+}
+
+async function open<M extends Mirrored>(res: Response, mirrored: M): Promise<M> {
+  await mirrored.confirmAccess();
+  res.locals.mirrored = mirrored;
+  return mirrored;
 }

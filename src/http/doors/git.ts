@@ -5,7 +5,7 @@ import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
 import type { Client } from '../../policy/clients.ts';
-import { clientOf, recordEvent } from '../access.ts';
+import { clientOf } from '../access.ts';
 
 /** Opens a repository for a client. @throws NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN */
 export type OpenRepository = (client: Client, url: URL) => MirroredRepository;
@@ -42,6 +42,8 @@ export function git(open: OpenRepository): Router {
     };
     await limit.execute(() => pipeline(chunks, res.setTimeout(STALLED_MS), { end: false }));
     res.end();
+    const subject = { kind: 'repository', address: repository.address } as const;
+    if (body?.includes('want ')) req.app.locals.audit.recordDownload(req, clientOf(res), subject);
   };
 
   router.get<Params>('/*path/info/refs', async (req, res) => {
@@ -50,10 +52,7 @@ export function git(open: OpenRepository): Router {
   });
   const raw = express.raw({ type: () => true, limit: '16mb' });
   router.post<Params>('/*path/git-upload-pack', raw, async (req, res) => {
-    const { body = Buffer.alloc(0) } = req;
-    req.body = undefined; // not for the audit log
-    await answer(req, res, body);
-    if (body.includes('want ')) recordEvent(res, 'downloaded');
+    await answer(req, res, req.body ?? Buffer.alloc(0));
   });
 
   return router;

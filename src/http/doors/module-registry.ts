@@ -2,7 +2,7 @@ import { Router } from 'express';
 import { isVersion, newestOf, parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import type { MirroredModule } from '../../mirror/mirrored-module.ts';
-import { type Access, clientOf } from '../access.ts';
+import type { Access } from '../access.ts';
 import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
 import { sendArtifact, sendJson } from '../send.ts';
 
@@ -14,21 +14,20 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<ModuleParams>('/versions', async (req, res) => {
-    const module = await open(clientOf(res), moduleIn(req.params));
+    const module = await open(res, moduleIn(req.params));
     const { value, stale } = await module.versions();
     sendJson(req, res, { modules: [{ versions: value.versions.map(({ version }) => ({ version })) }] }, stale);
   });
 
   // Trivy asks without a version, for the newest one.
   router.get<ModuleParams & Partial<WithVersion>>('{/:version}/download', async (req, res) => {
-    const client = clientOf(res);
-    const module = await open(client, moduleIn(req.params));
+    const module = await open(res, moduleIn(req.params));
     const version = req.params.version ? parseVersion(req.params.version) : await newestVersion(module);
     const found = await module.locate(version);
     if ('elsewhere' in found) return void res.status(204).set('X-Terraform-Get', found.elsewhere).end();
     // By address and version even when the package is shared, so that the rules for these apply to the link.
     const path = `/registry/${module.address.hostname}/v1/modules/${module.address.path}/${version}/package.tar.gz`;
-    const url = access.origin(req) + (await access.link(client, path));
+    const url = access.origin(req) + (await access.link(res, path));
     const subdir = found.subdir && `//${encodeURI(found.subdir)}`;
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
     // Not all clients read a location in JSON.
@@ -36,7 +35,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   });
 
   router.get<ModuleParams & { package: string }>('/:package/package.tar.gz', async (req, res) => {
-    const module = await open(clientOf(res), moduleIn(req.params));
+    const module = await open(res, moduleIn(req.params));
     const { package: name } = req.params;
     const download = await (isVersion(name) ? module.findVersion(name) : module.findPackage(name));
     await sendArtifact(req, res, download, 'application/gzip');

@@ -2,7 +2,7 @@ import { Router } from 'express';
 import { archiveName } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
-import { type Access, clientOf } from '../access.ts';
+import type { Access } from '../access.ts';
 import {
   archiveIn,
   type OpenProvider,
@@ -21,7 +21,7 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<ProviderParams>('/index.json', async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
+    const provider = await open(res, providerIn(req.params));
     const { value, stale } = await provider.versions();
     sendJson(req, res, { versions: Object.fromEntries(value.versions.map(({ version }) => [version, {}])) }, stale);
   });
@@ -30,21 +30,22 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
     const provider = providerIn(req.params);
     const version = parseVersion(req.params.version);
     try {
-      const { value, stale } = await (await open(clientOf(res), provider)).hashes(version);
+      const { value, stale } = await (await open(res, provider)).hashes(version);
       const archives = Object.entries(value).map(async ([platform, hashes]) => {
         const path = `/providers/${provider}/${archiveName({ provider, version, platform })}`;
-        return [platform, { url: `../../../..${await access.link(clientOf(res), path)}`, hashes }];
+        return [platform, { url: `../../../..${await access.link(res, path)}`, hashes }];
       });
       sendJson(req, res, { archives: Object.fromEntries(await Promise.all(archives)) }, stale);
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED')) throw error;
+      res.locals.mirrored?.validity.until(0); // it may appear at any time
       sendJson(req, res, { archives: {} }); // sends clients on to their next source; 404 would end their `init`
     }
   });
 
   router.get<ProviderParams & WithFile>('/:file', async (req, res) => {
     const { provider, version, platform } = archiveIn(req.params);
-    await sendArtifact(req, res, await (await open(clientOf(res), provider)).findArchive(version, platform));
+    await sendArtifact(req, res, await (await open(res, provider)).findArchive(version, platform));
   });
 
   return router;

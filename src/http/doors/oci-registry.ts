@@ -58,14 +58,14 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   });
 
   router.get<ProviderParams>(`${REPOSITORY}/tags/list`, async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
+    const provider = await open(res, providerIn(req.params));
     const { value, stale } = await provider.versions();
     const tags = value.versions.map(({ version }) => version.replace('+', '_')).sort();
     sendJson(req, res, { name: `providers/${provider.address}`, tags }, stale);
   });
 
   router.get<ProviderParams & { reference: string }>(`${REPOSITORY}/manifests/:reference`, async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
+    const provider = await open(res, providerIn(req.params));
     const { reference } = req.params;
     const text = reference.includes(':')
       ? await find(provider, `manifests/${reference}`)
@@ -75,7 +75,7 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   });
 
   router.get<ProviderParams & { digest: string }>(`${REPOSITORY}/blobs/:digest`, async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
+    const provider = await open(res, providerIn(req.params));
     const { digest } = req.params;
     if (digest === EMPTY.digest) return void res.set('Docker-Content-Digest', digest).send(Buffer.from('{}'));
     const { version, platform } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });

@@ -2,7 +2,7 @@ import { type Response, Router } from 'express';
 import { archiveName, parsePlatform } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
 import type { Checksums } from '../../upstream/provider-registry.ts';
-import { type Access, clientOf } from '../access.ts';
+import type { Access } from '../access.ts';
 import {
   archiveIn,
   type OpenProvider,
@@ -25,7 +25,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<ProviderParams>('/versions', async (req, res) => {
-    const provider = await open(clientOf(res), providerIn(req.params));
+    const provider = await open(res, providerIn(req.params));
     const { value, stale } = await provider.versions();
     const versions = value.versions.map(({ version, protocols, platforms }) => {
       return { version, protocols, platforms: platforms.map(split) };
@@ -36,15 +36,13 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   router.get<ProviderParams & WithVersion & { os: string; arch: string }>(
     '/:version/download/:os/:arch',
     async (req, res) => {
-      const client = clientOf(res);
-      const provider = await open(client, providerIn(req.params));
+      const provider = await open(res, providerIn(req.params));
       const version = parseVersion(req.params.version);
       const platform = parsePlatform(`${req.params.os}_${req.params.arch}`);
       const { value: release, stale } = await provider.release(version, platform);
       const { hostname, path } = provider.address;
       const urlOf = async (file: string) =>
-        access.origin(req) +
-        (await access.link(client, `/registry/${hostname}/v1/providers/${path}/${version}/${file}`));
+        access.origin(req) + (await access.link(res, `/registry/${hostname}/v1/providers/${path}/${version}/${file}`));
       const own = release.packages[platform]?.checksums;
       const shasums = own ? `${platform}/SHA256SUMS` : 'SHA256SUMS';
       const document = {
@@ -63,7 +61,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   );
 
   const readChecksums = async (params: ChecksumsParams, res: Response): Promise<Checksums> => {
-    const provider = await open(clientOf(res), providerIn(params));
+    const provider = await open(res, providerIn(params));
     const platform = params.platform && parsePlatform(params.platform);
     const { value: release } = await provider.release(parseVersion(params.version), platform);
     return (platform && release.packages[platform]?.checksums) || release;
@@ -80,7 +78,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
 
   router.get<ProviderParams & WithVersion & WithFile>('/:version/:file', async (req, res) => {
     const { provider, version, platform } = archiveIn(req.params);
-    await sendArtifact(req, res, await (await open(clientOf(res), provider)).findArchive(version, platform));
+    await sendArtifact(req, res, await (await open(res, provider)).findArchive(version, platform));
   });
 
   return router;

@@ -1,0 +1,52 @@
+import { appendFile } from 'node:fs/promises';
+import type { IncomingMessage } from 'node:http';
+import type { Subject } from '../address/pattern.ts';
+import type { Logger } from '../logger.ts';
+import type { Client } from '../policy/clients.ts';
+
+type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };
+
+/** Records who downloaded and changed what, as lines of JSON. The file may be moved away at any time. */
+export class Audit {
+  private unwritten = '';
+  private writing: Promise<void> | undefined;
+
+  constructor(
+    private readonly file: string | null,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Is called for each finished download. */
+  recordDownload(req: Request, client: Client, { kind, address, version }: Subject): void {
+    if (this.file) this.append(this.file, 'downloaded', req, client, { [kind]: address, version });
+  }
+
+  recordChange(req: Request, client: Client): void {
+    if (this.file) this.append(this.file, 'changed', req, client, { body: req.body });
+  }
+
+  async close(): Promise<void> {
+    await this.writing;
+  }
+
+  private append(file: string, event: string, req: Request, { name }: Client, details: object): void {
+    const request = { address: req.socket.remoteAddress, method: req.method, path: pathOf(req) };
+    this.unwritten += `${JSON.stringify({ time: new Date(), event, client: name, ...request, ...details })}\n`;
+    this.writing ??= this.write(file);
+  }
+
+  /** What is recorded during a write goes into the next one. */
+  private async write(file: string): Promise<void> {
+    while (this.unwritten !== '') {
+      const lines = this.unwritten;
+      this.unwritten = '';
+      await appendFile(file, lines).catch((error) => this.logger.error('the audit log cannot be written', { error }));
+    }
+    this.writing = undefined;
+  }
+}
+
+/** Returns the path of a request for logs: without its query, and without a ticket, which is a secret. */
+export function pathOf({ url = '', originalUrl = url }: Request): string {
+  return originalUrl.replace(/^\/get\/[^/]*/i, '').replace(/\?.*$/, '');
+}
