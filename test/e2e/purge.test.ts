@@ -1,0 +1,67 @@
+import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect } from 'vitest';
+import type { InventoryEntry } from '../../src/operations/inventory.ts';
+import { startLarder } from '../support/larder.ts';
+import { startRegistry } from '../support/registry.ts';
+import { testWith } from '../support/resources.ts';
+
+const test = testWith('gpg');
+const PATIENT = { timeout: 15_000, interval: 100 };
+
+const registry = await startRegistry();
+const larder = await startLarder({ registry, config: { limits: { disk: '1MB' } } });
+
+async function list(pattern: string): Promise<string[]> {
+  const entries: InventoryEntry[] = await larder.admin('GET', `/inventory?pattern=${pattern}`);
+  return entries.map(({ address, version, platforms }) => [version || address, ...platforms].join(' '));
+}
+
+test('purge selects by platform and last use, spares pins then, and can only show what it would do', async () => {
+  const [versions, platforms] = [
+    ['1.0.0', '2.0.0', '3.0.0'],
+    ['darwin_arm64', 'linux_amd64'],
+  ];
+  const provider = registry.provider('acme/selected', { versions, platforms });
+  const directory = join(larder.data, `providers/${provider}`);
+  const names = versions.flatMap((version) => platforms.map((platform) => provider.archive(version, platform).name));
+  await Promise.all(names.map((name) => larder.get(`/providers/${provider}/${name}`)));
+  await larder.stored(6);
+  for (const name of names.slice(0, 4)) utimesSync(join(directory, `${name}.h1`), 1, 1);
+  await larder.admin('PUT', '/pins', { patterns: [`${provider} 2.0.0`] });
+  const patterns = [`${provider}`];
+
+  const { output } = await larder.command(['purge', `${provider}`, '--unused', '90d', '--dry-run']);
+  expect(output).toMatch(/^\S+ 1.0.0 +would be removed\n\S+ 2.0.0 +is pinned and stays.*\n$/);
+  expect(await list(`${provider}`)).toHaveLength(3);
+  expect(await list(`${provider}&unused=90d`)).toHaveLength(2);
+  await larder.admin('POST', '/purge', { patterns, unused: '90d' });
+  expect(existsSync(join(directory, '1.0.0.release.json'))).toBe(true);
+  await expect(larder.admin('POST', '/purge', { patterns, unused: '90' })).rejects.toThrow('write it like');
+  await expect(larder.admin('POST', '/purge', { patterns, platform: '' })).rejects.toThrow('write it like');
+
+  // By itself, beside the running server.
+  await larder.command(['purge', `${provider}`, '--platform', 'darwin_arm64', '--pinned'], '');
+  expect(await list(`${provider}`)).toEqual(['2.0.0 linux_amd64', '3.0.0 linux_amd64']);
+});
+
+test('repositories count in the inventory, pins, purge and limits.disk', async () => {
+  const [old, pinned] = ['github.com/acme/old', 'github.com/acme/team/pinned'];
+  for (const address of [old, pinned]) {
+    const file = join(larder.data, `repositories/${address}.bundle`);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, Buffer.alloc(400_000));
+    writeFileSync(`${file}.sha256`, '');
+    utimesSync(`${file}.sha256`, 0, address === old ? 2 : 1);
+  }
+  await larder.admin('PUT', '/pins', { patterns: [pinned] });
+  const all = { patterns: ['github.com'] };
+  expect(await larder.admin('POST', '/purge', { ...all, dryRun: true })).toMatchObject({ purged: [old, pinned] });
+  expect((await larder.admin('GET', '/status')).stored.repositories).toBe(2);
+
+  const provider = registry.provider('acme/newer', { size: 400_000 });
+  await larder.get(`/providers/${provider}/${provider.archive().name}`);
+  await expect.poll(() => list('github.com'), PATIENT).toEqual([pinned]);
+  expect(await larder.admin('POST', '/purge', all)).toMatchObject({ purged: [pinned], bytes: 400_000 });
+  expect(await list('github.com')).toEqual([]);
+});
