@@ -32,7 +32,7 @@ export async function listInventory(
   const read = async (directory: string): Promise<InventoryEntry[]> => {
     const listing = await (only ? catalog.list(directory) : catalog.recall(directory));
     if (directory.startsWith('modules/')) return toEntries(await packagesOf(catalog, directory, listing));
-    const entries = computed.get(listing) ?? toEntries(filesIn(directory, listing));
+    const entries = computed.get(listing) ?? toEntries(filesIn(catalog, directory, listing));
     computed.set(listing, entries);
     return entries;
   };

@@ -38,7 +38,7 @@ export async function listStoredFiles(catalog: Catalog): Promise<StoredFile[]> {
   await Promise.all(directories.filter((directory) => directory.startsWith('modules/')).map(readRecords));
   const files: StoredFile[] = [];
   for (const directory of directories) {
-    for (const file of filesIn(directory, await catalog.recall(directory))) {
+    for (const file of filesIn(catalog, directory, await catalog.recall(directory))) {
       files.push(directory.startsWith('modules/') ? { ...file, contents: modules.get(file.path) ?? [] } : file);
     }
   }
@@ -46,11 +46,11 @@ export async function listStoredFiles(catalog: Catalog): Promise<StoredFile[]> {
 }
 
 /** Describes the files of one directory. Packages have no contents here, because their records may be anywhere. */
-export function filesIn(directory: string, listing: Listing): StoredFile[] {
+export function filesIn(catalog: Catalog, directory: string, listing: Listing): StoredFile[] {
   const provider = providerAt(directory);
   const address = addressOf(directory);
   return [...listing.keys()].filter(isArtifact).flatMap((name): StoredFile[] => {
-    const file = describeFile(directory, name, listing);
+    const file = describeFile(catalog, directory, name, listing);
     const archive = provider && parseArchiveName(provider, name);
     if (!file) return [];
     if (archive) return [{ ...file, archive, contents: [{ kind: 'provider', address, version: archive.version }] }];
@@ -67,7 +67,7 @@ export async function packagesOf(catalog: Catalog, directory: string, listing: L
   for (const { version, path } of await catalog.readModule(directory, listing)) {
     if (path === undefined) continue;
     const [owner, name] = splitPath(path);
-    const file = describeFile(owner, name, owner === directory ? listing : await catalog.recall(owner));
+    const file = describeFile(catalog, owner, name, owner === directory ? listing : await catalog.recall(owner));
     if (file?.size) files.push({ ...file, contents: [{ kind: 'module', address: addressOf(directory), version }] });
   }
   return files;
@@ -83,12 +83,12 @@ export function addressOf(directory: string): string {
   return directory.slice(directory.indexOf('/') + 1);
 }
 
-function describeFile(directory: string, name: string, listing: Listing): StoredFile | undefined {
+function describeFile(catalog: Catalog, directory: string, name: string, listing: Listing): StoredFile | undefined {
   const entry = listing.get(name);
   if (!entry) return undefined;
   const path = `${directory}/${name}`;
   const suffix = directory.startsWith('providers/') ? '.h1' : '.sha256';
-  const usedAt = (listing.get(name + suffix) ?? entry).modifiedAt;
+  const usedAt = catalog.lastUse(path, (listing.get(name + suffix) ?? entry).modifiedAt);
   return { path, hashPath: path + suffix, size: entry.size, usedAt, archive: undefined, contents: [] };
 }
 

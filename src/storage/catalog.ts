@@ -40,6 +40,9 @@ interface Directory {
 /** What this process has written or removed, by directory and name. */
 type Edits = [directory: string, name: string, entry: Entry | undefined][];
 
+/** Returns when an archive or a package was last used, given the time of its hash file. In milliseconds. */
+export type LastUse = (path: string, hashedAt: number) => number;
+
 /** The record of a module's version. */
 export interface ModuleRecord {
   readonly version: Version;
@@ -86,6 +89,7 @@ export class Catalog {
   constructor(
     private readonly files: Files,
     private readonly maxAgeMs: number,
+    readonly lastUse: LastUse = (_path, hashedAt) => hashedAt,
     maxFiles = 400_000,
   ) {
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });

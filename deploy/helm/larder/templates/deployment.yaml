@@ -46,6 +46,10 @@ spec:
           {{- end }}
           ports:
             - { name: larder, containerPort: 8443 }
+          startupProbe: # the first start after an upgrade reads the whole store
+            httpGet: { path: /healthz, port: larder, scheme: {{ include "larder.scheme" . }} }
+            periodSeconds: 2
+            failureThreshold: 1800
           readinessProbe:
             httpGet: { path: /readyz, port: larder, scheme: {{ include "larder.scheme" . }} }
             periodSeconds: 5
