@@ -26,7 +26,7 @@ import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
 import { createServer } from './http/server.ts';
-import type { Logger } from './logger.ts';
+import { createLogger, type Logger } from './logger.ts';
 import { storedLimit } from './metrics.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
@@ -48,6 +48,9 @@ import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
+import { readLastUses } from './upgrade/store/last-use.ts';
+import { upgradeStore } from './upgrade/store/upgrade.ts';
+import { uploadRoutes } from './upgrade/uploads.ts';
 import { UpstreamClient } from './upstream/client.ts';
 import { discover } from './upstream/discovery.ts';
 import type { Upstream } from './upstream/upstream.ts';
@@ -93,6 +96,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
       )
     : local;
   const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis, logger) : undefined;
+  const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
+  await upgradeStore({ files, local, data: config.data, scratch, redis }, version, progress);
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
@@ -104,7 +109,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
   await Promise.all([seal.read(), pins.read(), blocks.read()]);
   const policy = new Policy(readRules(config), new Blocks(config, blocks));
-  const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS);
+  const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
   await catalog.start();
   const retention = new Retention(catalog, config.limits.disk, pins, () => seal.value.sealed);
   const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
@@ -183,6 +188,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use(healthRoutes);
   const readTraffic = shareTraffic(files);
   const getStatus = () => readStatus(catalog, seal.value.sealed, config, upstreamClient, readTraffic);
+  const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
     ...needsRoutes(jobs, sealedMirror),
     ...lockRoutes(mirror),
@@ -192,7 +198,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...sealRoutes(seal),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
-    ...fileRoutes(mirror),
+    ...fileRoutes(transfer),
+    ...uploadRoutes(transfer, scratch),
   ];
   app.use('/admin', access.identify, admin(adminRoutes));
   const defaultRegistry = config.upstreams.default;

@@ -1,10 +1,16 @@
 import type { IncomingMessage } from 'node:http';
+import type { Response } from 'express';
 import * as z from 'zod';
+import { type Archive, archiveName } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
+import { hasCode, LarderError } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
+import type { Download } from '../../mirror/mirrored.ts';
 import { exportedVersionSchema } from '../../mirror/mirrored-module.ts';
+import type { Files } from '../../storage/files.ts';
 import { releaseSchema } from '../../upstream/provider-registry.ts';
 import { archiveIn, moduleIn, providerIn } from '../params.ts';
+import { sendArtifact } from '../send.ts';
 import { type Route, route } from './route.ts';
 
 const PROVIDER = '/files/providers/:hostname/:namespace/:type';
@@ -12,11 +18,19 @@ const MODULE = '/files/modules/:hostname/:namespace/:name/:system';
 
 const nothing = z.object({});
 
+export interface FileParts {
+  readonly mirror: Mirror;
+  /** Asks no upstream. */
+  readonly sealed: Mirror;
+  readonly files: Files;
+}
+
 /**
  * Carries releases, archives and packages from one mirror to another. An archive is compared with its release, so that
  * one comes first.
  */
-export function fileRoutes({ openProvider, openModule }: Mirror): Route[] {
+export function fileRoutes(parts: FileParts): Route[] {
+  const { openProvider, openModule } = parts.mirror;
   return [
     route({
       method: 'get',
@@ -40,6 +54,14 @@ export function fileRoutes({ openProvider, openModule }: Mirror): Route[] {
         await openProvider(providerIn(params)).importRelease(parseVersion(params.version), body);
         return {};
       },
+    }),
+    route({
+      method: 'get',
+      path: `${PROVIDER}/:file`,
+      summary: 'Export the archive of a provider',
+      role: 'admin',
+      answer: 'application/zip',
+      handle: ({ params, res }) => sendArchive(parts, res, archiveIn(params)),
     }),
     route({
       method: 'put',
@@ -77,6 +99,18 @@ export function fileRoutes({ openProvider, openModule }: Mirror): Route[] {
       },
     }),
     route({
+      method: 'get',
+      path: `${MODULE}/:package.tar.gz`,
+      summary: 'Export the package of a module',
+      role: 'admin',
+      answer: 'application/gzip',
+      handle: async ({ params, res }) => {
+        const module = moduleIn(params);
+        const found = await parts.sealed.openModule(module).findPackage(params.package);
+        await sendStored(parts.files, res, `modules/${module}/${params.package}.tar.gz`, found);
+      },
+    }),
+    route({
       method: 'put',
       path: `${MODULE}/:package.tar.gz`,
       summary: 'Import the package of a module',
@@ -91,6 +125,34 @@ export function fileRoutes({ openProvider, openModule }: Mirror): Route[] {
       },
     }),
   ];
+}
+
+/** @throws NOT_FOUND unless it is stored */
+export async function sendArchive({ sealed, files }: FileParts, res: Response, archive: Archive): Promise<void> {
+  const { provider, version, platform } = archive;
+  const found = await ifStored(sealed.openProvider(provider).findArchive(version, platform));
+  await sendStored(files, res, `providers/${provider}/${archiveName(archive)}`, found);
+}
+
+/** Sends a file of the store. This does not count as use, or an export would make everything look needed. */
+export async function sendStored(files: Files, res: Response, path: string, found: Download): Promise<void> {
+  const absent = new LarderError('NOT_FOUND', `${path} is not stored, or has not been verified`);
+  if (found.size === undefined) throw absent;
+  const open: Download['open'] = async () => (await files.open(path)) ?? Promise.reject(absent);
+  const { size, sha256, store } = found;
+  await sendArtifact(
+    res.req,
+    res,
+    { size, sha256, store, open },
+    path.endsWith('.zip') ? 'application/zip' : 'application/gzip',
+  );
+}
+
+/** Awaits the answer of a mirror that asks no upstream. @throws NOT_FOUND instead of SEALED */
+export function ifStored<T>(answer: Promise<T>): Promise<T> {
+  return answer.catch((error) => {
+    throw hasCode(error, 'SEALED') ? new LarderError('NOT_FOUND', 'it is not stored') : error;
+  });
 }
 
 function uploadIn(req: IncomingMessage) {
