@@ -1,0 +1,164 @@
+import { createHash } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { Pattern, parsePatterns } from '../../src/address/pattern.ts';
+import { loadConfig } from '../../src/settings/load.ts';
+import { startLarder } from '../support/larder.ts';
+import { startRedis } from '../support/redis.ts';
+import { startRegistry } from '../support/registry.ts';
+import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { init } from '../support/terraform.ts';
+import { zip } from '../support/zip.ts';
+
+const test = testWith('terraform', 'tofu', 'gpg', 'redis-server');
+
+const HOST = 'registry.example.test';
+const registry = await startRegistry();
+const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
+const publishModule = (name, ...versions) =>
+  registry.module(`${HOST}/${name}`, Object.fromEntries(versions.map((version) => [version, location])));
+const larder = await startLarder({
+  registry,
+  config: {
+    access: { tokens: [{ name: 'ci', sha256: createHash('sha256').update('ci-token').digest('hex') }] },
+    upstreams: { hosts: { [HOST]: { credentials: { token: 'company-token' }, exclude: ['secret/*'] } } },
+    freshness: { versions: '0s' },
+    cooldown: {
+      default: '7d',
+      patterns: [{ address: `${HOST}/own`, age: null }],
+      allow: [`${HOST}/acme/urgent@1.0.1`],
+    },
+  },
+});
+const offered = async (mirror, provider) =>
+  Object.keys((await mirror.get(`/providers/${provider}/index.json`)).json().versions);
+
+test.for([
+  `${HOST}/acme/*`,
+  'acme/secret-*',
+  'acme/',
+  'acme/**',
+  'ACME',
+  '*/*-db',
+  'acme/secret-db/*',
+  'acme >=2.1,<2.3',
+])('the pattern %s covers what it names and nothing else', (text) => {
+  const pattern = new Pattern(text, HOST);
+  for (const address of [`${HOST}/acme/secret-db`, `${HOST}/Acme/secret-db/aws`])
+    expect(pattern.covers({ address, version: '2.2.0-rc1' })).toBe(true);
+  for (const address of [`${HOST}/acme2/secret-db2`, `${HOST}:8443/acme/secret-db`])
+    expect(pattern.covers({ address, version: '2.2.0' })).toBe(false);
+});
+
+test('a pattern of three parts selects no module from the store', () => {
+  const selects = parsePatterns([`${HOST}/acme/*`]);
+  expect(selects({ kind: 'provider', address: `${HOST}/acme/net`, version: '1.0.0' })).toBe(true);
+  expect(selects({ kind: 'module', address: `${HOST}/acme/net/aws`, version: '1.0.0' })).toBe(false);
+});
+
+test.for([
+  ...['other.example/acme', 'acme//x', '**/x', 'acme/[ab]', 'acme/.*', 'a/b/c/d', 'acme, other', '!acme', ''].map(
+    (pattern) => `upstreams: { hosts: { ${HOST}: { exclude: ["${pattern}"] } } }`,
+  ),
+  'access: { tokens: [{ name: a, token: b, addresses: [acme/*] }] }',
+  'git: { github.com: { serve: ["https://github.com/acme"] } }',
+  'cooldown: { patterns: [{ address: hashicorp/aws, age: 1d }] }',
+  'policy: { block: [{ pattern: registry.terrafrom.io/acme, reason: bad }] }',
+])('a rule that can never apply stops the start: %s', (text) => {
+  const file = join(temporaryDirectory(), 'larder.yaml');
+  writeFileSync(file, `# rules\n${text}\n`);
+  expect(() => loadConfig(file, {})).toThrow(`${file}:2`);
+});
+
+test("the mirror's token goes only with paths whose address is allowed", async () => {
+  publishModule('secret/net/aws', '1.0.0');
+  registry.on(/ registry\.example\.test\/v[12]\//, (req, res) =>
+    res.writeHead(req.headers.authorization ? 200 : 401).end(),
+  );
+  for (const [path, status] of [
+    ['v1/modules/acme/net/aws', 200],
+    ['v1/modules/secret/net/aws', 404],
+    ['v1/modules/%53ecret/net/aws/', 404],
+    ['v1/providers/secret/db/1.0.0', 404],
+    ['v2/providers/secret/db', 404],
+    ['v1/modules/secret', 401],
+    ['v1/modules/secret%2Fnet/aws/1.0.0', 401],
+    ['v1/modules/search?q=secret', 401],
+    ['v2/providers/17/provider-versions', 401],
+  ]) {
+    expect.soft((await larder.get(`/registry/${HOST}/${path}`)).status, path).toBe(status);
+  }
+});
+
+test('a cooldown holds for every spelling of a module', async () => {
+  publishModule('acme/net/aws', '1.0.0');
+  await larder.get(`/registry/${HOST}/v1/modules/acme/net/aws/versions`);
+  publishModule('Acme/net/aws', '1.0.0', '2.0.0');
+  const answer = await larder.get(`/registry/${HOST}/v1/modules/Acme/net/aws/2.0.0/download`);
+  expect([answer.status, `${answer.body}`]).toEqual([404, expect.stringContaining('held back')]);
+});
+
+test.for([
+  ['acme/usual', ['1.0.0']],
+  ['acme/urgent', ['1.0.0', '1.0.1']],
+  ['own/tool', ['1.0.0', '1.0.1', '2.0.0']],
+])('a cooldown by pattern offers %s in %s', async ([name, expected]) => {
+  await offered(larder, registry.provider(`${HOST}/${name}`));
+  const provider = registry.provider(`${HOST}/${name}`, { versions: ['1.0.0', '1.0.1', '2.0.0'] });
+  expect(await offered(larder, provider)).toEqual(expected);
+});
+
+test('a process without a cooldown releases only what it stores, also with a shared Redis', async () => {
+  const redis = { url: (await startRedis()).url };
+  const careful = await startLarder({ registry, config: { redis, cooldown: '7d' } });
+  const hasty = await startLarder({ registry, config: { redis, data: careful.data, freshness: { versions: '0s' } } });
+  await offered(careful, registry.provider('acme/shared'));
+  const provider = registry.provider('acme/shared', { versions: ['1.0.0', '1.0.1', '2.0.0'] });
+  expect((await hasty.command(['warm', '--provider', `${provider} 1.0.1`])).exitCode).toBe(0);
+  await careful.restart();
+  expect(await offered(careful, provider)).toEqual(['1.0.0', '1.0.1']);
+  expect(`${(await careful.get(`/providers/${provider}/${provider.archive('2.0.0').name}`)).body}`).toContain(
+    'held back',
+  );
+});
+
+test('shared caches may keep neither what a link opens nor a 416', async () => {
+  const provider = registry.provider('acme/cached');
+  const headers = { authorization: 'Bearer ci-token' };
+  const { archives } = (await larder.get(`/providers/${provider}/1.0.0.json`, { headers })).json();
+  const link = archives.linux_amd64.url.replace('../../../..', '');
+  const path = `/providers/${provider}/${provider.archive().name}`;
+  const cachingOf = async (path, headers) => (await larder.get(path, { headers })).headers['cache-control'];
+  expect(await cachingOf(path)).toContain('immutable');
+  expect(await cachingOf(link)).toBe('private, no-cache');
+  expect(await cachingOf(path, headers)).toBe('private, no-cache');
+  expect(await cachingOf(path, { range: 'bytes=999999-' })).toBe('no-store');
+});
+
+test('a block fails init with its reason, gaps names it, and lifting it needs no registry', async () => {
+  const provider = registry.provider(`${HOST}/acme/widget`, { versions: ['2.0.0', '2.1.0'] });
+  const module = `${publishModule('acme/widget/aws', '2.0.0', '2.1.0')} 2.1.0`;
+  const run = (options) =>
+    Promise.all(
+      ['terraform', 'tofu'].map((cli) => init({ cli, door: 'host', larder, providers: [provider], ...options })),
+    );
+  const [{ lock }] = await run({ modules: [module] });
+  expect(lock).toContain('"2.1.0"');
+
+  const pattern = `${provider} >= 2.1, < 2.3`;
+  expect(await larder.command(['block', pattern, '--reason', 'it deletes volumes'])).toMatchObject({ exitCode: 0 });
+  for (const { exitCode, output } of [...(await run({ lock })), ...(await run({ providers: [], modules: [module] }))]) {
+    expect([exitCode, output.replace(/\s+/g, ' ')]).toEqual([1, expect.stringContaining('it deletes volumes')]);
+  }
+  for (const unlocked of await run({})) expect(unlocked.lock).toContain('"2.0.0"');
+  const gaps = await larder.admin('POST', '/gaps', { providers: [`${provider} 2.1.0`], modules: [module] });
+  expect(gaps.missing.map(({ reason }) => reason)).toEqual(
+    Array(2).fill(expect.stringContaining('it deletes volumes')),
+  );
+
+  await registry.stop();
+  await expect(larder.admin('DELETE', '/blocks', { patterns: [`${provider}`] })).rejects.toThrow('there is no block');
+  expect(await larder.command(['block', '--remove', pattern])).toMatchObject({ exitCode: 0 });
+  for (const { exitCode, output } of await run({ lock, modules: [module] })) expect(exitCode, output).toBe(0);
+});
