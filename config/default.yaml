@@ -95,9 +95,21 @@ warm:
   concurrency: null                # downloads of all jobs together; by default half of limits.downloads, and never all
   schedules: []                    # { file, cron: "30 2 * * 1-5", platforms }: a warm list, lock file or configuration file
 
-git: {}                            # for module repositories, by host: { username, token or tokenFile, sshKey, knownHosts, ca, serve }
-                                   # serve: [OWNER/*] names those that clients may clone at /git/HOST/. Without it, these are
-                                   # all of a host without credentials, and none of one with them
+modules:
+  unsupported: pass                # modules in s3, gcs, hg or oci, which cannot be mirrored. pass: clients fetch them; or refuse
+  limits:                          # of one package
+    download: 4GiB                 # its archive, or what git fetches for it
+    unpacked: 4GiB                 # all files, with links followed
+    files: 200000                  # files, links and directories
+    time: 10m                      # to fetch and pack it
+
+git: {}                            # the hosts of module repositories
+  # git.corp.example:
+  #   token: ${GIT_TOKEN}          # or tokenFile, with username if the host needs one; or sshKey and knownHosts
+  #   registries: [registry.corp.example]   # whose modules get these credentials; else all but the two public registries
+  #   serve: ["platform/*"]        # what clients may clone at /git/HOST/; else all without credentials, none with them
+  #   ca: corp-ca.pem
+  #   url: https://larder.dmz.example/git/git.corp.example   # to be asked instead; token and ca are then for it
 
 log:
   level: info

@@ -3,7 +3,6 @@ import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
 import express from 'express';
-import { Piscina } from 'piscina';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import type { Config } from './config.ts';
@@ -16,6 +15,7 @@ import { jobRoutes } from './http/admin/jobs.ts';
 import { lockRoutes } from './http/admin/lock.ts';
 import { needsRoutes } from './http/admin/needs.ts';
 import { pinRoutes } from './http/admin/pins.ts';
+import { repositoryRoutes } from './http/admin/repositories.ts';
 import { sealRoutes } from './http/admin/seal.ts';
 import { statusRoutes } from './http/admin/status.ts';
 import { storeRoutes } from './http/admin/store.ts';
@@ -30,7 +30,7 @@ import { createLogger, type Logger } from './logger.ts';
 import { storedLimit } from './metrics.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
-import { LONGEST_FETCH_MS } from './mirror/mirrored-repository.ts';
+import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { Jobs } from './operations/jobs.ts';
 import type { Mirror } from './operations/plan.ts';
@@ -48,12 +48,17 @@ import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
+import { storeGitMirrors } from './upgrade/git-mirrors.ts';
+import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
 import { uploadRoutes } from './upgrade/uploads.ts';
 import { UpstreamClient } from './upstream/client.ts';
 import { discover } from './upstream/discovery.ts';
+import { LONGEST_GIT_MS } from './upstream/git/process.ts';
+import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
+import { Workers } from './workers.ts';
 
 /** JSON answers take at most 8 s, because clients give up after 10 s. Upstreams get this much of it. */
 const METADATA_DEADLINE_MS = 7_000;
@@ -114,7 +119,15 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const retention = new Retention(catalog, config.limits.disk, pins, () => seal.value.sealed);
   const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
   storedLimit.set(config.limits.disk ?? 0);
+  const repositories = new Repositories(
+    join(config.data, 'git'),
+    scratch,
+    { files, catalog, artifacts, redis },
+    logger,
+  );
+  await storeGitMirrors(repositories, logger);
   const clean = () => {
+    repositories.clean().catch((error) => logger.warn('old git mirrors cannot be removed', { error }));
     removeOld(metadataFiles, keepMs).catch((error) => logger.warn('old answers cannot be removed', { error }));
   };
   clean();
@@ -132,13 +145,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     return (await metadata.read(`discovery ${upstream.hostname}`, discovery, load)).value;
   };
 
-  const workers = new Piscina({
-    filename: join(import.meta.dirname, 'worker.js'),
-    minThreads: 0,
-    maxThreads: 2,
-    idleTimeout: 60_000,
-    niceIncrement: 19, // requests come first
-  });
+  const workers = new Workers();
   const parts: Parts = {
     client: upstreamClient,
     discover: discoverServices,
@@ -147,17 +154,24 @@ export async function createApp(config: Config, version: string, logger: Logger)
     artifacts,
     catalog,
     files,
-    hashZip: (file) => workers.run(file, { name: 'hashZip' }),
-    repositories: {
+    hashZip: (file) => workers.run('hashZip', file),
+    git: {
       hosts: config.git,
-      directory: join(config.data, 'git'),
+      repositories,
       refreshed: new MetadataCache(inMemory(), {
         ...timing,
-        deadlineMs: LONGEST_FETCH_MS,
+        deadlineMs: LONGEST_GIT_MS,
         patienceMs: GIT_PATIENCE_MS,
       }),
     },
-    packing: { scratch, repack: (job) => workers.run(job, { name: 'repack' }) },
+    packer: new Packer({
+      scratch,
+      limits: config.modules.limits,
+      repack: (job, options) => workers.run('repack', job, options),
+      logger,
+    }),
+    confirmPackage: (path) => privatePackages.confirm(path),
+    unsupported: config.modules.unsupported,
     freshness: config.freshness,
     policy,
     isSealed,
@@ -165,13 +179,18 @@ export async function createApp(config: Config, version: string, logger: Logger)
   };
 
   const upstreams = new Upstreams({ ...config.clis, ...config.upstreams.hosts });
+  const privatePackages = new PrivatePackages(
+    parts,
+    Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
+  );
+  privatePackages.start();
   const adminToken = await addAdminToken(config.access, files);
   const clients = new Clients(config.access);
   await clients.start();
   const access = new Access(config.publicUrl, clients, new Tickets(config.access.links.lifetime, clients, files));
 
   const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
-  const readBlocks: Mirror['readBlocks'] = (file) => workers.run(file, { name: 'readBlocks' });
+  const readBlocks: Mirror['readBlocks'] = (file) => workers.run('readBlocks', file, { background: true });
   const mirror = { ...mirrors.for(OPERATOR), readBlocks };
   const sealedMirror = { ...mirrors.sealedFor(OPERATOR), readBlocks };
   const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
@@ -198,6 +217,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...sealRoutes(seal),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
+    ...repositoryRoutes(mirrors.forMaintenance(), repositories),
     ...fileRoutes(transfer),
     ...uploadRoutes(transfer, scratch),
   ];
@@ -221,7 +241,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await artifacts.close();
     await catalog.close();
     await upstreamClient.close();
-    await workers.destroy();
+    await workers.close();
     await documents.close();
     redis?.close();
   };

@@ -199,6 +199,10 @@ export const schema = z.strictObject({
     concurrency: z.number().int().min(1).nullable(),
     schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
   }),
+  modules: z.strictObject({
+    unsupported: z.enum(['pass', 'refuse']),
+    limits: z.strictObject({ download: size, unpacked: size, files: z.number().int().min(1), time: duration }),
+  }),
   git: z.record(
     z.string(),
     z
@@ -208,6 +212,12 @@ export const schema = z.strictObject({
         sshKey: file.optional(),
         knownHosts: file.optional(),
         ca: file.optional(),
+        url: z
+          .url({ protocol: /^https$/, abort: true })
+          .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set token instead')
+          .transform((url) => new URL(url).href.replace(/\/+$/, ''))
+          .optional(),
+        registries: z.array(hostname).optional(),
         serve: z.array(z.string()).optional(),
       })
       // Else a token for modules would open all that it can read to every client.

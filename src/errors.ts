@@ -11,6 +11,7 @@ export type ErrorCode =
   | 'NOT_FOUND' // its registry says that it does not exist
   | 'NOT_ALLOWED' // the registry or the address is not mirrored here
   | 'BLOCKED' // an operator has withdrawn it
+  | 'NOT_MIRRORED' // a module that no mirror can hold, and clients may not be sent to it
   | 'UPSTREAM_UNREACHABLE' // DNS, connection, TLS, timeout, 429, 5xx: may pass by itself
   | 'UPSTREAM_REFUSED' // 401 or 403: the credentials configured for the upstream are missing or wrong
   | 'UPSTREAM_INVALID' // an answer that is not in the registry's protocol, such as a login page

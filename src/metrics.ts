@@ -24,6 +24,15 @@ export const downloads = new Counter({
 });
 for (const code of ['INTEGRITY', 'STORAGE', 'INTERNAL']) downloads.inc({ code }, 0); // or alerts miss the first one
 export const runningDownloads = new Gauge({ name: 'larder_downloads_running', help: 'Downloads that have not ended.' });
+export const runningPackages = new Gauge({
+  name: 'larder_packages_in_progress',
+  help: 'Module packages that are being fetched or packed.',
+});
+/** By the name of the task. */
+export const waitingTasks: Partial<Record<string, Gauge>> = {
+  repack: new Gauge({ name: 'larder_packages_waiting', help: 'Module packages that wait for a worker thread.' }),
+  hashZip: new Gauge({ name: 'larder_hashes_waiting', help: 'Archives whose h1: hash waits for a worker thread.' }),
+};
 export const changedReleases = new Counter({
   name: 'larder_changed_releases_total',
   help: 'How often a registry listed other bytes for a known version.',

@@ -1,7 +1,7 @@
 /** The functions that run in worker threads, because they take much processor time. A thread loads only what it uses. */
 import fs from 'node:fs';
 import type { ConfigFile } from './configuration/configuration.ts';
-import type { RepackJob } from './upstream/module-packer.ts';
+import type { RepackJob } from './upstream/repack.ts';
 
 // The HCL parser is a Go program, which writes through this global only when it crashes, as it does at the memory limit.
 // It would fill the log and never answer, so the thread ends instead.
@@ -11,4 +11,4 @@ Object.defineProperty(globalThis, 'fs', { get: () => fsForGo, set: () => {} });
 export { hashZip } from './mirror/hash-zip.ts';
 export const readBlocks = async (file: ConfigFile) =>
   (await import('./configuration/configuration.ts')).readBlocks(file);
-export const repack = async (job: RepackJob) => (await import('./upstream/module-packer.ts')).repack(job);
+export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);

@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { type BulkheadPolicy, bulkhead } from 'cockatiel';
 import { Piscina } from 'piscina';
 import { type ErrorCode, LarderError } from './errors.ts';
+import { waitingTasks } from './metrics.ts';
 import type * as tasks from './worker.ts';
 
 type Tasks = typeof tasks;
@@ -55,7 +56,9 @@ export class Workers {
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
     const pool = background ? this.background : this.foreground;
     const limitMs = timeoutMs ?? pool.timeoutMs;
+    waitingTasks[name]?.inc();
     return pool.queue.execute(async () => {
+      waitingTasks[name]?.dec();
       signal?.throwIfAborted();
       const ending = new AbortController();
       const end = (): void => ending.abort();

@@ -51,12 +51,7 @@ export class Mirrors {
         return new Kind(parts, upstreamOf(provider), provider, client);
       },
       openModule: (module) => new MirroredModule(parts, upstreamOf(module), module, client),
-      openRepository: (url) => {
-        const repository = new MirroredRepository(parts, url);
-        const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: repository.address });
-        if (refusal) throw refusal;
-        return repository;
-      },
+      openRepository: (url) => new MirroredRepository(parts, url, client),
     };
   }
 }

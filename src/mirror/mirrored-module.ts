@@ -6,7 +6,7 @@ import type { Artifact, Incoming } from '../cache/artifact-cache.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { ModuleRecord } from '../storage/catalog.ts';
-import { packModule } from '../upstream/module-packer.ts';
+import { fetchModule, nameOf } from '../upstream/module-fetcher.ts';
 import { ModuleRegistry } from '../upstream/module-registry.ts';
 import type { ModuleLocation } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -48,7 +48,16 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const stored = await this.withoutOutage(this.findStored(version));
     if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
     const { location, package: name } = stored ?? (await this.release(version));
-    if ('elsewhere' in location) return location;
+    if ('elsewhere' in location) {
+      if (this.parts.unsupported === 'pass') return location;
+      throw new LarderError(
+        'NOT_MIRRORED',
+        `${this.address} ${version} is in s3, gcs, hg or oci and cannot be mirrored`,
+        {
+          hint: 'with modules.unsupported: pass, clients fetch it themselves',
+        },
+      );
+    }
     return { package: name, subdir: location.subdir, sha256: stored?.sha256, anyCase: stored?.anyCase };
   }
 
@@ -83,6 +92,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** @param name the version or package that was asked for */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
+    if (!this.parts.isSealed()) await this.parts.confirmPackage(this.placeOf(path).path);
     const { artifacts } = this.parts;
     const place = this.placeOf(path);
     const artifact: Artifact = {
@@ -203,7 +213,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** @param name the version or package that was asked for */
   private async pack(path: string, name: string, signal: AbortSignal, freshMs?: number) {
-    const { client, packing, repositories } = this.parts;
+    const { client, packer, git } = this.parts;
     const isShared = !isVersion(posix.basename(path));
     const directory = `modules/${this.address.hostname}`;
     let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));
@@ -211,13 +221,12 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     if (!release || 'elsewhere' in release.location || (isShared && release.package !== path))
       throw this.noPackage(name);
     const { location } = release;
-    const file = await packModule(location, {
-      ...packing,
-      hosts: repositories.hosts,
+    const options = { client, upstream: this.upstream, hosts: git.hosts };
+    const file = await packer.pack(
+      nameOf(location.source),
+      (workspace) => fetchModule(location, { ...options, ...workspace }),
       signal,
-      fetchArchive: async (url) => (await client.open(this.upstream, url, 0, signal, location.needsToken)).body,
-      admit: (url) => client.admitProgram(this.upstream, url),
-    });
+    );
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }
 }

@@ -1,102 +1,197 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
-import { LarderError } from '../errors.ts';
-import { readMirror, updateMirror } from '../upstream/git.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
+import { type Client, OPERATOR } from '../policy/clients.ts';
+import { type OpenFile, readChunks } from '../storage/files.ts';
+import { findCommit, type Revision, readTrees, type Tree, writeTrees } from '../upstream/git/checkout.ts';
+import { fetchAll } from '../upstream/git/fetch.ts';
+import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
+import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
+import { Remote, type Rights, settingsOf } from '../upstream/git/remote.ts';
+import type { Workspace } from '../upstream/module-packer.ts';
+import { createCounter } from '../upstream/unpack.ts';
 import type { Download, Parts } from './mirrored.ts';
 
-/** Longer than any fetch that makes progress should take. */
-export const LONGEST_FETCH_MS = 3_600_000;
-
 /** What the path of a repository may consist of. An encoded slash could lead to one that clients may not have. */
-const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+$/;
+const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;
+const COMMIT = /^[0-9a-f]{40}$/;
 
-/** A git repository of a configured host, kept as a bare mirror on the local disk. */
+/** A git repository of a configured host, from that host and the store. */
 export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
   readonly address: string;
   private readonly url: URL;
   private readonly directory: string;
 
-  /** @throws INVALID_ADDRESS */
+  /**
+   * @param client undefined when no rules apply
+   * @throws INVALID_ADDRESS, or a refusal of the policy
+   */
   constructor(
     private readonly parts: Parts,
-    { host, pathname }: URL,
+    url: URL,
+    private readonly client: Client | undefined,
   ) {
-    const path = pathname.slice(1).replace(/\.git$/, '');
-    this.address = `${host}/${path}`;
+    const { host, pathname } = url;
+    this.address = addressOf(url);
+    const path = this.address.slice(host.length + 1);
     if (!PATH.test(pathname) || path.length > 200)
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
-    const { hosts, directory } = parts.repositories;
-    const options = Object.hasOwn(hosts, host) ? hosts[host] : undefined;
-    const { sshKey, username = 'git' } = options ?? {};
+    const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
+    if (refusal) throw refusal;
+    const { sshKey, username = 'git' } = settingsOf(parts.git.hosts, url);
     this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
-    this.directory = join(directory, host, `${encodeURIComponent(path)}.git`);
+    this.directory = parts.git.repositories.directoryOf(this.address);
   }
 
   /**
    * Fetches what is new, unless the mirror is fresh and has all the names. Callers share one fetch. An old mirror stands
-   * in while the host is in trouble.
+   * in while the host or the store is in trouble.
    * @param names branches, tags or commits that are wanted
-   * @throws what `updateMirror` throws, SEALED
+   * @throws as `Remote.run`, INTEGRITY
    */
   async update(names: readonly string[] = []): Promise<void> {
+    const { freshness, isSealed, logger, git } = this.parts;
+    const storeError = await this.restore();
     const isComplete = await this.has(names);
-    const { client, freshness, isSealed, logger, repositories } = this.parts;
     if (isSealed()) {
       if (isComplete) return;
-      throw new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`);
+      throw (
+        storeError ?? new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`)
+      );
     }
-    const fetch = () => {
-      const signal = AbortSignal.timeout(LONGEST_FETCH_MS);
-      const admit = (url: URL) => client.admit({ privateNetwork: true }, url); // operators have named the host
-      return updateMirror(this.url, this.directory, { hosts: repositories.hosts, admit, signal });
-    };
-    const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
     // An error is cached, too, so that a host in trouble is not asked for each request.
-    const load = () =>
-      queue.execute(fetch).catch((error: Error) => {
+    const load = (): Promise<unknown> =>
+      this.fetch(fetchAll).catch((error: Error) => {
         logger.warn('a repository could not be fetched', { repository: this.address, error });
         return error;
       });
     // The CLIs clone without naming the tag that they want, so any mirror may lack it.
     const freshMs = isComplete ? Math.min(freshness.versions, INCOMPLETE_MS) : 0;
-    const { value: error } = await repositories.refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
+    const { value: error } = await git.refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
     });
-    if (error && !isComplete && !(await this.has(names))) throw error; // another replica may have been faster
+    if (isComplete || (await this.has(names))) return;
+    if (error) throw error;
+    // A submodule may name a commit that is in no branch or tag. Git asks for one at a time.
+    const [commit] = (await this.listMissing(names)).filter((name) => COMMIT.test(name));
+    const args = ['fetch', '--quiet', '--no-tags', 'origin', `${commit}:refs/commits/${commit}`];
+    if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
   }
 
   /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
-  answer(body: Buffer | undefined, protocol: string) {
-    const options = ['uploadpack.allowFilter=true', 'uploadpack.allowAnySHA1InWant=true'].flatMap((one) => ['-c', one]);
+  answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
+    this.parts.git.repositories.markUsed(this.address).catch(() => {}); // the disk may be full
+    const settings = ['allowFilter=true', 'allowAnySHA1InWant=true', 'hideRefs=refs/lfs', 'hideRefs=refs/commits'];
+    const options = settings.flatMap((setting) => ['-c', `uploadpack.${setting}`]);
     const args = [...options, 'upload-pack', '--stateless-rpc', ...(body ? [] : ['--advertise-refs']), '.'];
-    return readMirror(this.directory, args, body, protocol);
+    return streamGit(this.directory, args, { input: body ?? '', env: { GIT_PROTOCOL: protocol } });
   }
 
-  /** Returns the files of a branch, tag or commit as a tar archive. */
-  async find(ref = 'HEAD'): Promise<Download> {
-    // A clone lacks commits that are in no branch or tag.
-    const lost = ['rev-list', '--max-count=1', ref, '--not', '--all', '--'];
-    const isStored = async () => (await this.has([ref])) && !(await text(readMirror(this.directory, lost)));
-    const store = async () => {
-      await this.update([ref]);
-      if (!(await isStored())) throw new LarderError('NOT_FOUND', `${this.address} has no ${ref}`);
+  /** Fetches the files of Git LFS that the mirror lacks. @throws as `update` */
+  async requireLargeFiles(pointers: readonly Pointer[]): Promise<void> {
+    await this.update();
+    if (await this.has(pointers.map(refOf))) return;
+    if (this.parts.isSealed())
+      throw new LarderError('SEALED', `the mirror is sealed and lacks a Git LFS file of ${this.address}`);
+    await this.fetch((remote, directory) => fetchLargeFiles(remote, directory, pointers));
+  }
+
+  readLargeFile(pointer: Pointer): AsyncIterable<Buffer> {
+    return streamGit(this.directory, ['cat-file', 'blob', refOf(pointer)]);
+  }
+
+  /** Returns the files of a branch, tag or commit as a tar.gz, as a clone with its submodules and Git LFS has them. */
+  async find(ref?: string): Promise<Download> {
+    const { packer, isSealed } = this.parts;
+    const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
+      const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
+        new MirroredRepository(parts, url, this.client).getRevision(ref ?? 'HEAD', isSubmodule);
+      return readTrees(this.url, ref, { open, count: createCounter(limits), scratch, signal });
     };
-    const open = async () => {
-      await store();
-      const read = () => readMirror(this.directory, ['archive', '--format=tar', ref]);
-      return { size: undefined, read, close: async () => {} };
+    const store = async (parts = this.parts): Promise<void> => {
+      await packer.work(this.address, (workspace) => gather(parts, workspace));
     };
-    return { size: (await isStored()) ? 0 : undefined, sha256: undefined, open, store };
+    const open = async (): Promise<OpenFile> => {
+      const file = await packer.pack(this.address, async (workspace) => {
+        await writeTrees(await gather(this.parts, workspace), join(workspace.scratch, 'files'), workspace.signal);
+        return { subdir: '', stripTop: false };
+      });
+      const { size } = await file.stat();
+      return { size, read: (range) => readChunks(file, range, async () => size), close: () => file.close() };
+    };
+    const lack = await store({ ...this.parts, isSealed: () => true }).catch((error: Error) => error);
+    // With the commit at hand, "not stored" would not tell what is missing.
+    if (lack && isSealed() && (!hasCode(lack, 'SEALED') || (await this.has([ref ?? 'HEAD'])))) throw lack;
+    return { size: lack ? undefined : 0, sha256: undefined, open, store: () => store() };
+  }
+
+  /** Returns a commit that is in the store, and not only on this replica's disk. */
+  private async getRevision(ref: string, isSubmodule: boolean): Promise<Revision> {
+    const { address, directory } = this;
+    const { repositories } = this.parts.git;
+    await this.restore();
+    const isKnown = existsSync(directory) && (await findCommit(directory, ref));
+    await this.update(isKnown ? [] : [ref]);
+    const commit = await findCommit(directory, ref);
+    if (!commit) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
+    const tips = isSubmodule ? ['--all'] : ['--branches', '--tags'];
+    if (await runGit(directory, ['rev-list', '--max-count=1', commit, '--not', ...tips])) {
+      if (!isSubmodule)
+        throw new LarderError('NOT_FOUND', `no branch or tag of ${address} has ${ref}, so a clone lacks it`);
+      await repositories.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));
+    }
+    await repositories.save(address);
+    if (!this.parts.isSealed()) repositories.markUsed(address, 1_000).catch(() => {}); // warming counts as use
+    const requireLargeFiles = async (pointers: readonly Pointer[]): Promise<void> => {
+      await this.requireLargeFiles(pointers);
+      await repositories.save(address);
+    };
+    return { directory, commit, requireLargeFiles };
+  }
+
+  /** Brings the mirror up to date with the store. Returns the error when that fails. */
+  private restore(): Promise<unknown> {
+    return this.parts.git.repositories.restore(this.address).catch((error) => error);
+  }
+
+  private fetch(work: (remote: Remote, directory: string) => Promise<unknown>, ref?: string): Promise<void> {
+    const { client, policy } = this.parts;
+    const { hosts, repositories } = this.parts.git;
+    // A redirect must not open a repository that clients may not have by its own name.
+    const rightsFor = (url: URL): Rights => {
+      if (!PATH.test(url.pathname))
+        throw new LarderError('UPSTREAM_INVALID', `${this.address} redirects to a path that no repository can have`);
+      const refusal = policy.refusal(OPERATOR, { kind: 'repository', address: addressOf(url) });
+      if (refusal?.code === 'BLOCKED') throw refusal;
+      const withheld = `it gets credentials only if git.${url.host}.serve names it`;
+      return { privateNetwork: !refusal, withheld: refusal && withheld };
+    };
+    const options = {
+      hosts,
+      client,
+      scratch: repositories.scratch,
+      rightsFor,
+      signal: AbortSignal.timeout(LONGEST_GIT_MS),
+    };
+    const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
+    return repositories.change(this.address, (directory) =>
+      queue.execute(() => work(new Remote(this.url, options, ref), directory)),
+    );
   }
 
   private async has(names: readonly string[]): Promise<boolean> {
-    if (!existsSync(this.directory)) return false;
-    if (names.length === 0) return true;
-    const found = readMirror(this.directory, ['cat-file', '--batch-check='], names.join('\n'));
-    return !/ (?:missing|ambiguous)$/m.test(await text(found));
+    return existsSync(this.directory) && (await this.listMissing(names)).length === 0;
   }
+
+  private async listMissing(names: readonly string[]): Promise<string[]> {
+    const found = await findObjects(this.directory, names);
+    return names.filter((_, index) => !found[index]);
+  }
+}
+
+function addressOf({ host, pathname }: URL): string {
+  return host + pathname.replace(/(?:\.git)?\/?$/, '');
 }

@@ -16,11 +16,12 @@ import { parseDisposable } from '../storage/disposable.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
-import type { PackOptions } from '../upstream/module-packer.ts';
+import type { Packer } from '../upstream/module-packer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import { type FirstSeen, noteFirstSeen } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
+import type { Repositories } from './repositories.ts';
 
 /** What providers and modules are mirrored with. */
 export interface Parts {
@@ -34,14 +35,16 @@ export interface Parts {
   readonly files: Files;
   /** Computes the `h1:` hash of an archive. */
   readonly hashZip: (file: string) => Promise<string>;
-  readonly repositories: {
+  readonly git: {
     readonly hosts: Config['git'];
-    /** Where the mirrors are. */
-    readonly directory: string;
+    readonly repositories: Repositories;
     /** When each mirror was brought up to date. In memory, because replicas may have their own. */
     readonly refreshed: MetadataCache;
   };
-  readonly packing: Pick<PackOptions, 'scratch' | 'repack'>;
+  readonly packer: Packer;
+  /** Removes a stored package that was made with credentials which its registry may not use. */
+  readonly confirmPackage: (path: string) => Promise<void>;
+  readonly unsupported: Config['modules']['unsupported'];
   /** In milliseconds. */
   readonly freshness: Readonly<Record<'versions' | 'packages', number>>;
   readonly policy: Policy;

@@ -24,6 +24,8 @@ export type ModuleLocation = ModulePackage | { readonly elsewhere: string };
 
 const ELSEWHERE = /^(?:(?:s3|gcs|hg)::|(?:s3|gcs|oci):\/\/|[\w.-]+\.(?:amazonaws|googleapis)\.com\/)/i;
 const GIT_HOSTS = /^(?:github\.com|gitlab\.com|bitbucket\.org)\/[^/]+\/[^/]/;
+/** By the number of hexadecimal digits. */
+const HASHES: Record<number, string> = { 32: 'md5', 40: 'sha1', 64: 'sha256', 128: 'sha512' };
 
 /**
  * Reads a module's location as the clients do: https://developer.hashicorp.com/terraform/language/modules/sources.
@@ -39,7 +41,8 @@ export function parseLocation(text: string, base: URL): ModuleLocation {
   if (ELSEWHERE.test(text)) return { elsewhere: text };
 
   const isForced = text.startsWith('git::');
-  const [, whole = '', query = ''] = /^([^?]*)\??(.*)$/.exec(isForced ? text.slice('git::'.length) : text) ?? [];
+  const [, written = '', query = ''] = /^(?:git::|https?::)?([^?]*)\??(.*)$/.exec(text) ?? [];
+  const whole = written.replace(/^github\.com\/[^/]+\/[^/]+\/(?!\/)/, '$&/'); // what follows the repository is a directory
   const split = whole.indexOf('//', whole.indexOf('://') + 3);
   const address = split < 0 ? whole : whole.slice(0, split);
   const subdir = split < 0 ? '' : whole.slice(split).replace(/^\/+|\/+$/g, '');
@@ -54,13 +57,14 @@ export function parseLocation(text: string, base: URL): ModuleLocation {
   if (isForced || url.protocol === 'ssh:' || GIT_HOSTS.test(address)) {
     if (!/^(?:https|ssh):$/.test(url.protocol)) throw refuse(`for git over ${url.protocol} instead of https or ssh`);
     const ref = parameter('ref');
-    if (ref && !/^(?![-+])[^\0- ~^:?*[\\\x7f]+$/.test(ref)) throw refuse('with a git reference that cannot be one');
+    if (ref && !/^(?![-+^])[^\0- :?*[\\\x7f]+$/.test(ref)) throw refuse('with a git reference that cannot be one');
     if (url.protocol === 'https:') url.username = '';
     return { source: { git: url.href, ref }, subdir };
   }
   // Without HTTPS, somebody could replace the files for all clients. A registry without HTTPS has the same problem.
   if (!['https:', base.protocol].includes(url.protocol)) throw refuse(`with ${url.protocol} instead of https`);
-  const checksum = parameter('checksum')?.toLowerCase();
+  const digest = parameter('checksum')?.toLowerCase();
+  const checksum = digest?.replace(/^[0-9a-f]+$/, `${HASHES[digest.length]}:$&`);
   if (checksum && !/^(?:md5|sha1|sha256|sha512):[0-9a-f]+$/.test(checksum)) throw refuse('with an unknown checksum');
   // The rest stays as it is, because signed URLs must not change.
   const kept = query.replace(/(?:^|&)(?:archive|checksum)=[^&]*/g, '').replace(/^&/, '');

@@ -1,13 +1,15 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { buffer, json } from 'node:stream/consumers';
 import { type Handler, send } from './registry.ts';
 
 /** Repositories in a temporary directory, and a handler that serves them over HTTP with git's own server program. */
 export class GitRepositories {
   readonly root = mkdtempSync(join(tmpdir(), 'git-host-'));
+  private readonly largeFiles = new Map<string, Buffer>();
 
   /**
    * Commits files to a repository such as `acme/net.git`, which is created when there is none. `-> TARGET` makes a link,
@@ -18,6 +20,7 @@ export class GitRepositories {
     const git = (...args: string[]) =>
       execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.test', ...args], {
         cwd: directory,
+        env: { ...process.env, GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null' },
         encoding: 'utf8',
         stdio: ['ignore', 'pipe', 'ignore'],
       }).trim();
@@ -40,8 +43,25 @@ export class GitRepositories {
     return git('rev-parse', 'HEAD');
   }
 
+  /** Publishes a file of Git LFS and returns its pointer. */
+  pointer(content: string): string {
+    const oid = createHash('sha256').update(content).digest('hex');
+    this.largeFiles.set(oid, Buffer.from(content));
+    return `version https://git-lfs.github.com/spec/v1\noid sha256:${oid}\nsize ${Buffer.byteLength(content)}\n`;
+  }
+
   readonly serve: Handler = async (req, res, _next, change) => {
     const { pathname, search } = new URL(req.url ?? '/', 'https://localhost');
+    const [, lfs, name = ''] = /^(.*\/info\/lfs\/objects)\/(\w+)$/.exec(pathname) ?? [];
+    if (lfs && name !== 'batch') return send(res, this.largeFiles.get(name) ?? Buffer.alloc(0), change);
+    if (lfs) {
+      const asked = (await json(req)) as { objects: { oid: string }[] };
+      const objects = asked.objects.map((object) => ({
+        ...object,
+        actions: { download: { href: `https://${req.headers.host}${lfs}/${object.oid}` } },
+      }));
+      return res.setHeader('content-type', 'application/vnd.git-lfs+json').end(JSON.stringify({ objects }));
+    }
     const backend = spawn('git', ['http-backend'], {
       env: {
         ...process.env,
@@ -69,4 +89,9 @@ export class GitRepositories {
   remove(): void {
     rmSync(this.root, { recursive: true, force: true });
   }
+}
+
+/** Answers as a host does for a renamed repository. @param url its new address */
+export function movedTo(url: string): Handler {
+  return (req, res) => res.writeHead(301, { location: req.url?.replace(/^.*(?=\/info\/)/, url) }).end();
 }

@@ -3,14 +3,16 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { list, type ReadEntry } from 'tar';
 import { afterAll, expect, inject, test, vi } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
-import { type PackOptions, packModule, repack } from '../../src/upstream/module-packer.ts';
+import { UpstreamClient } from '../../src/upstream/client.ts';
+import { fetchModule, nameOf } from '../../src/upstream/module-fetcher.ts';
+import { Packer } from '../../src/upstream/module-packer.ts';
 import type { ModuleSource } from '../../src/upstream/module-source.ts';
+import { repack } from '../../src/upstream/repack.ts';
 import { GitRepositories } from '../support/git-host.ts';
-import { startRegistry, status } from '../support/registry.ts';
+import { startRegistry, status, wrongBit } from '../support/registry.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'packer-'));
 const token = 'secret-token';
@@ -20,7 +22,7 @@ const { host } = registry;
 const origin = `https://${host}`;
 const ca = join(inject('identity'), 'ca.pem');
 const repositories = new GitRepositories();
-registry.on(host, repositories.serve);
+registry.on(/\/info\/|\/git-upload-pack/, repositories.serve);
 registry.on(/\/moved\/[a-z]+\//, (req, res) =>
   res.writeHead(301, { location: req.url?.replace('/info', '.git/info') }).end(),
 );
@@ -29,31 +31,39 @@ registry.on('/broken/', status(503));
 registry.on('/login/', (_req, res) => res.end('<h1>Sign in</h1>'));
 registry.on('/silent/', () => {});
 
-const admitted: string[] = [];
-const options: PackOptions = {
-  scratch,
-  fetchArchive: () => Promise.reject(new Error('no archive expected')),
-  hosts: { [host]: { ca } },
-  admit: (url) => void admitted.push(url.pathname),
-  repack,
-  signal: new AbortController().signal,
+const client = new UpstreamClient({ userAgent: 'Larder/test', timeoutMs: 20_000, downloads: 2, isSealed: () => false });
+const admit = vi.spyOn(client, 'admitProgram');
+const upstream = {
+  hostname: 'registry.example.test',
+  token: async () => undefined,
+  certificates: () => ({ ca: readFileSync(ca, 'utf8') }),
+  privateNetwork: true,
 };
+const limits = { download: 1e9, unpacked: 1e9, files: 1_000, time: 60_000 };
+const logger = { warn: vi.fn() };
+const options = { scratch, limits, logger, repack, client, upstream, hosts: { [host]: { ca } }, signal: undefined };
 
-afterAll(() => {
+afterAll(async () => {
+  await client.close();
   repositories.remove();
   rmSync(scratch, { recursive: true });
 });
 
 /** Packs a module and returns its files with their content. */
-async function pack(source: ModuleSource, subdir = '', more: Partial<PackOptions> = {}) {
-  const file = await packModule({ source, subdir }, { ...options, ...more });
+async function pack(source: ModuleSource, subdir = '', more = {}) {
+  const all = { ...options, ...more };
+  const file = await new Packer(all).pack(
+    nameOf(source),
+    (workspace) => fetchModule({ source, subdir }, { ...all, ...workspace }),
+    all.signal,
+  );
   const bytes = await file.readFile();
   await file.close();
   const files: Record<string, string> = {};
   const onReadEntry = (entry: ReadEntry) => {
     files[entry.path] = '';
     entry.on('data', (chunk) => (files[entry.path] += String(chunk)));
-    expect(entry.type).toBe('File');
+    expect(entry.type).toBe(entry.path.endsWith('/') ? 'Directory' : 'File');
   };
   list({ onReadEntry }).end(bytes);
   return { files, digest: createHash('sha256').update(bytes).digest('hex') };
@@ -80,8 +90,8 @@ interface ArchiveOptions {
 }
 
 function packBytes(bytes: Buffer, subdir?: string, more = {}) {
-  const source = { archive: 'https://files.example.test/net?sig=secret', stripTop: false, ...more };
-  return pack(source, subdir, { fetchArchive: async () => Readable.from([bytes]) });
+  const source = { archive: `${registry.serve(`${origin}/archive`, bytes)}?sig=secret`, stripTop: false, ...more };
+  return pack(source, subdir, more);
 }
 
 test('packs a branch, a tag, a commit and an abbreviated commit', async () => {
@@ -96,15 +106,21 @@ test('includes submodules of submodules, each admitted first', async () => {
   const inner = repositories.commit('lib/inner.git', { 'inner.tf': 'inner' });
   const outer = repositories.commit('lib/outer.git', { 'outer.tf': 'outer', in: `submodule ./../inner.git ${inner}` });
   repositories.commit('acme/app.git', { 'main.tf': 'app', 'a/lib': `submodule ${origin}/lib/outer.git ${outer}` });
-  admitted.length = 0;
+  admit.mockClear();
   const { files } = await pack(git('acme/app.git'));
   expect(files).toMatchObject({ 'a/lib/in/inner.tf': 'inner', 'a/lib/outer.tf': 'outer', 'main.tf': 'app' });
-  expect(admitted).toEqual(['/acme/app.git', '/lib/outer.git', '/lib/inner.git']);
+  expect([...new Set(admit.mock.calls.map(([, url]) => url.pathname))]).toEqual([
+    '/acme/app.git',
+    '/lib/outer.git',
+    '/lib/inner.git',
+  ]);
 
-  const admit = ({ pathname }: URL) => {
+  const admitProgram = async (_: unknown, { pathname }: URL) => {
     if (pathname === '/lib/inner.git') throw new LarderError('SEALED', 'not admitted');
   };
-  await expect(pack(git('acme/app.git'), '', { admit })).rejects.toThrow('not admitted');
+  await expect(pack(git('acme/app.git'), '', { client: { admitProgram } })).rejects.toThrow(
+    'the submodule in: not admitted',
+  );
 });
 
 test('replaces links by what they lead to', async () => {
@@ -121,10 +137,54 @@ test('replaces links by what they lead to', async () => {
   expect((await pack(git('acme/links.git'))).files).toEqual(expected);
 });
 
-test.each(['/etc/passwd', '../../outside', '../../../../../../etc/passwd'])('refuses a link to %s', async (target) => {
-  const refusal = { code: 'UPSTREAM_INVALID', message: expect.stringContaining('the link net/bad.tf leads out') };
-  for (const format of ['tar', 'zip'])
-    await expect(packArchive({ 'net/bad.tf': `-> ${target}` }, { format })).rejects.toMatchObject(refusal);
+test.each(['tar', 'zip'])('leaves out and logs the links of a %s that lead to none of its files', async (format) => {
+  const outside = join(scratch, 'outside');
+  writeFileSync(outside, 'secret');
+  const links = {
+    a: `-> ${outside}`,
+    b: '-> ../../outside',
+    c: '-> ../archive',
+    d: '-> d',
+    e: '-> main.tf/x',
+    f: `-> ${outside}-not`,
+  };
+  expect((await packArchive({ ...links, 'main.tf': 'main' }, { format })).files).toEqual({ 'main.tf': 'main' });
+  expect(logger.warn.mock.lastCall?.[1]).toEqual({ source: `${host}/archive`, links: Object.keys(links) });
+});
+
+test.each(['download', 'unpacked', 'files', 'time'])(
+  'names modules.limits.%s when a package is past it',
+  async (name) => {
+    const more = { limits: { ...limits, [name]: 1 } };
+    repositories.commit(`limits/${name}.git`, { 'a.tf': 'a', 'b.tf': 'b' });
+    if (name === 'time') registry.on(host, () => {});
+    const bytes = execFileSync('tar', ['-cz', 'package.json', 'README.md']);
+    await expect(packBytes(bytes, '', more)).rejects.toThrow(`modules.limits.${name}`);
+    await expect(pack(git(`limits/${name}.git`), '', more)).rejects.toThrow(`modules.limits.${name}`);
+  },
+);
+
+test('packs the content of Git LFS files, or names LFS', async () => {
+  repositories.commit('private/lfs.git', {
+    '.gitattributes': '*.bin filter=lfs -text',
+    'a.bin': repositories.pointer('large'),
+  });
+  const packLfs = () => pack(git('private/lfs.git'), '', { hosts: { [host]: { ca, token } } });
+  expect((await packLfs()).files['a.bin']).toBe('large');
+  const message = expect.stringContaining('Git LFS');
+  registry.on(/GET .*lfs\/objects/, wrongBit);
+  await expect(packLfs()).rejects.toMatchObject({ code: 'INTEGRITY', message });
+  registry.on('/objects/batch', status(404));
+  await expect(packLfs()).rejects.toMatchObject({ code: 'UPSTREAM_INVALID', message });
+});
+
+test.each([
+  [`http://${host}/acme/net.git/info/refs`, 'from https to http'],
+  ['/users/sign_in', 'such as a login'],
+  ['/away/net.git/info/refs', 'more than 10 times'],
+])('refuses a redirect to %s', async (location, why) => {
+  registry.on('/away/', status(302, { location }));
+  await expect(pack(git('away/net.git'))).rejects.toThrow(why);
 });
 
 test('makes the same bytes from the same files, however they arrive', async () => {
@@ -209,7 +269,7 @@ test.each([
   });
 });
 
-test('sends a token to its host alone, and follows no redirect but to NAME.git', async () => {
+test('sends a token to its host alone', async () => {
   repositories.commit('private/net.git', { 'main.tf': 'private' });
   repositories.commit('moved/net.git', { 'main.tf': 'moved' });
   const hosts = { [host]: { ca, token } };
@@ -273,7 +333,7 @@ test('does not take a missing ssh for a missing repository', async () => {
 });
 
 test('tells an upstream in trouble from a disk that is full and from a missing git', async () => {
-  const full = { repack: async () => 'ENOSPC in write' };
+  const full = { repack: async () => ({ problem: 'ENOSPC in write' }) };
   await expect(pack(git('acme/net.git'), '', full)).rejects.toMatchObject({
     code: 'STORAGE',
     hint: 'the disk is full',

@@ -20,6 +20,7 @@ test.each([
   ['git::git@git.example.test:acme/net.git?ref=v1', { git: 'ssh://git@git.example.test/acme/net.git', ref: 'v1' }],
   ['git@github.com:acme/net.git//sub?ref=v1', { git: 'ssh://git@github.com/acme/net.git', ref: 'v1' }, 'sub'],
   ['github.com/acme/net//sub?ref=v1', { git: 'https://github.com/acme/net.git', ref: 'v1' }, 'sub'],
+  ['github.com/acme/net/a/b', { git: 'https://github.com/acme/net.git' }, 'a/b'],
   ['git::github.com/acme/net.git', { git: 'https://github.com/acme/net.git' }],
   ['gitlab.com/acme/group/net', { git: 'https://gitlab.com/acme/group/net.git' }],
   ['bitbucket.org/acme/net', { git: 'https://bitbucket.org/acme/net.git' }],

@@ -1,11 +1,13 @@
 import { pipeline } from 'node:stream/promises';
 import { bulkhead } from 'cockatiel';
 import express, { type Request, type Response, Router } from 'express';
+import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
 import type { Client } from '../../policy/clients.ts';
-import { clientOf } from '../access.ts';
+import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
+import { type Access, clientOf } from '../access.ts';
 
 /** Opens a repository for a client. @throws NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN */
 export type OpenRepository = (client: Client, url: URL) => MirroredRepository;
@@ -17,17 +19,24 @@ const MAX_PROCESSES = 32;
 /** How long a client may read nothing. Node.js may take twice as long to notice. */
 const STALLED_MS = 30_000;
 
+const lfsBatch = z.object({ operation: z.literal('download'), objects: z.array(pointerSchema) });
+
+/** @throws INVALID_ADDRESS */
+export function repositoryIn({ hostname, path }: Params): URL {
+  const encoded = path.map((part) => part.replace(/[^+@]+/g, encodeURIComponent));
+  return new URL(`https://${parseHostname(hostname)}/${encoded.join('/')}`);
+}
+
 /**
- * The part of git's protocol that reads.
+ * The parts of the protocols of git and Git LFS that read.
  * @see https://git-scm.com/docs/http-protocol
  */
-export function git(open: OpenRepository): Router {
+export function git(open: OpenRepository, access: Access): Router {
   const router = Router({ mergeParams: true });
   const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
-    const path = req.params.path.map(encodeURIComponent).join('/');
-    const repository = open(clientOf(res), new URL(`https://${parseHostname(req.params.hostname)}/${path}`));
+    const repository = open(clientOf(res), repositoryIn(req.params));
     const protocol = req.get('git-protocol') ?? '';
     const wanted = `${body ?? ''}`.matchAll(/(?:want|ref-prefix) (?!HEAD\s|refs\/)([\w./+-]+)/g);
     await repository.update(Array.from(wanted, ([, name = '']) => name));
@@ -53,6 +62,28 @@ export function git(open: OpenRepository): Router {
   const raw = express.raw({ type: () => true, limit: '16mb' });
   router.post<Params>('/*path/git-upload-pack', raw, async (req, res) => {
     await answer(req, res, req.body ?? Buffer.alloc(0));
+  });
+
+  router.post<Params>('/*path/info/lfs/objects/batch', express.json({ type: () => true }), async (req, res) => {
+    const repository = open(clientOf(res), repositoryIn(req.params));
+    const { data } = lfsBatch.safeParse(req.body);
+    if (!data) throw new LarderError('INVALID_REQUEST', 'Git LFS files can only be downloaded here');
+    await repository.requireLargeFiles(data.objects);
+    const base = `${access.origin(req)}/git/${repository.address}.git/info/lfs/objects`;
+    const objects = data.objects.map(({ oid, size }) => ({
+      oid,
+      size,
+      actions: { download: { href: `${base}/${oid}/${size}` } },
+    }));
+    res.type(LFS_TYPE).json({ objects });
+  });
+  router.get<Params & { oid: string; size: string }>('/*path/info/lfs/objects/:oid/:size', async (req, res) => {
+    const repository = open(clientOf(res), repositoryIn(req.params));
+    const { data: pointer } = pointerSchema.safeParse({ oid: req.params.oid, size: Number(req.params.size) });
+    if (!pointer) throw new LarderError('INVALID_ADDRESS', 'no Git LFS file can have this name');
+    await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
+    res.type('application/octet-stream').set('Cache-Control', 'private');
+    await limit.execute(() => pipeline(repository.readLargeFile(pointer), res.setTimeout(STALLED_MS)));
   });
 
   return router;

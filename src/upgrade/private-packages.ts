@@ -1,0 +1,145 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { hasCode } from '../errors.ts';
+import type { Parts } from '../mirror/mirrored.ts';
+import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
+import { fetchTrees, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
+import type { ModuleSource } from '../upstream/module-source.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+
+const STATE = 'state/private-packages.json';
+const AGAIN_AFTER_MS = 3_600_000;
+/** How long a download waits for the check of its package. */
+const PATIENCE_MS = 20_000;
+const SAVE_EVERY = 50;
+
+/**
+ * Removes packages that were made with git credentials which their registry may not use; 0.2 used them for every
+ * registry. The store does not say which these are, so each package is fetched once more, without the credentials. It
+ * stays unless a repository answers with them and not without. The same happens after `git.HOST.registries` has changed.
+ */
+export class PrivatePackages {
+  /** The packages without a verdict, by path, each with its last check. */
+  private readonly pending = new Map<string, Promise<void> | undefined>();
+  /** For each registry, the git hosts whose credentials it may not use. */
+  private readonly withheld: (readonly [registry: string, hosts: string[]])[];
+  private listing: Promise<void> | undefined;
+
+  constructor(
+    private readonly parts: Parts,
+    private readonly registries: readonly Upstream[],
+  ) {
+    const { hosts } = parts.git;
+    const secured = Object.entries(hosts).flatMap(([name, host]) =>
+      host.token || host.tokenFile || host.sshKey ? name : [],
+    );
+    this.withheld = registries.flatMap((registry) => {
+      const closed = secured.filter((host) => rightsOf(registry, hosts, { host }).withheld);
+      return closed.length > 0 ? [[registry.hostname, closed] as const] : [];
+    });
+  }
+
+  /** Checks all packages in the background, and again each hour those whose hosts could not be asked. */
+  start(): void {
+    const { logger } = this.parts;
+    this.checkAll()
+      .catch((error) => logger.warn('stored packages cannot be checked for private files', { error }))
+      .finally(() => setTimeout(() => this.start(), AGAIN_AFTER_MS).unref());
+  }
+
+  /** Checks a package that a client is about to get, unless that has been done. */
+  async confirm(path: string): Promise<void> {
+    await this.listing?.catch(() => {});
+    if (this.pending.has(path)) await Promise.race([this.check(path), delay(PATIENCE_MS, undefined, { ref: false })]);
+  }
+
+  private async checkAll(): Promise<void> {
+    this.listing = this.list();
+    await this.listing;
+    if (this.pending.size === 0) return;
+    for (const [index, path] of [...this.pending.keys()].entries()) {
+      if (this.parts.isSealed()) break;
+      if (this.pending.has(path)) await this.check(path);
+      if ((index + 1) % SAVE_EVERY === 0) await this.save();
+    }
+    await this.save();
+    if (this.pending.size > 0)
+      this.parts.logger.warn('some packages are not checked for private files yet', {
+        count: this.pending.size,
+        list: STATE,
+      });
+  }
+
+  private async list(): Promise<void> {
+    const { files } = this.parts;
+    const { withheld = [], pending = [] } = JSON.parse((await files.readText(STATE)) ?? '{}');
+    if (JSON.stringify(withheld) === JSON.stringify(this.withheld)) {
+      for (const path of pending) this.pending.set(path, undefined);
+      return;
+    }
+    for (const [registry] of this.withheld) {
+      for await (const { path } of files.walk(`modules/${registry}`))
+        if (path.endsWith('.tar.gz')) this.pending.set(path, undefined);
+    }
+    await this.save();
+  }
+
+  private save(): Promise<void> {
+    return this.parts.files.writeText(
+      STATE,
+      JSON.stringify({ withheld: this.withheld, pending: [...this.pending.keys()] }),
+    );
+  }
+
+  private check(path: string): Promise<void> {
+    const { catalog, logger } = this.parts;
+    const check = async (): Promise<void> => {
+      const repository = await this.findPrivateRepository(path);
+      if (repository) {
+        await catalog.remove(`${path}.sha256`);
+        await catalog.remove(path);
+        logger.warn('a package with files of a private repository was removed', { path, repository });
+      }
+      this.pending.delete(path);
+    };
+    const checking =
+      this.pending.get(path) ??
+      check().catch((error) => void logger.debug('a package cannot be checked', { path, error }));
+    this.pending.set(path, checking);
+    return checking;
+  }
+
+  private async findPrivateRepository(path: string): Promise<string | undefined> {
+    const { files, client, packer, git } = this.parts;
+    const record = JSON.parse((await files.readText(path.replace(/tar\.gz$/, 'json'))) ?? '{}');
+    const source: ModuleSource | undefined = record.location?.source;
+    const registry = this.registries.find(({ hostname }) => path.startsWith(`modules/${hostname}/`));
+    if (!registry || !source || !('git' in source)) return undefined;
+    return packer.work(nameOf(source), async (workspace) => {
+      let last = new URL(source.git);
+      const rightsFor = (url: URL): Rights => {
+        last = url;
+        return rightsOf(registry, git.hosts, url);
+      };
+      const without = { ...workspace, client, hosts: git.hosts, rightsFor };
+      if (await isGranted(fetchTrees(last, source.ref, without))) return undefined;
+      // Its tag or the whole repository may have been deleted.
+      const url = last;
+      const canList = (options: RemoteOptions): Promise<boolean> =>
+        isGranted(new Remote(url, options).requireRefs(workspace.scratch));
+      const allRights = (): Rights => ({ privateNetwork: registry.privateNetwork, withheld: undefined });
+      const isPrivate = !(await canList(without)) && (await canList({ ...without, rightsFor: allRights }));
+      return isPrivate ? url.host + url.pathname : undefined;
+    });
+  }
+}
+
+/** Returns whether a host gives what it is asked for. Throws when it cannot be asked. */
+async function isGranted(request: Promise<unknown>): Promise<boolean> {
+  try {
+    await request;
+    return true;
+  } catch (error) {
+    if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND', 'UPSTREAM_INVALID')) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+import { randomUUID } from 'node:crypto';
+import { mkdir, realpath } from 'node:fs/promises';
+import { join, posix } from 'node:path';
+import { LarderError } from '../../errors.ts';
+import { parseLocation } from '../module-source.ts';
+import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
+import { findObjects, runGit } from './process.ts';
+
+/** A commit in a local repository. */
+export interface Revision {
+  readonly directory: string;
+  readonly commit: string;
+  /** Adds these files to the repository unless it has them. */
+  requireLargeFiles(pointers: readonly Pointer[]): Promise<void>;
+}
+
+/** The files of one repository in a checkout. */
+export interface Tree {
+  /** In the checkout; empty for its top. */
+  readonly path: string;
+  readonly directory: string;
+  /** Git's index file, which lists them. */
+  readonly index: string;
+}
+
+export interface TreeOptions {
+  /** Provides a commit. @param ref undefined for the default branch */
+  readonly open: (url: URL, ref: string | undefined, isSubmodule: boolean) => Promise<Revision>;
+  /** Gets the size of each file, and throws to refuse the checkout. */
+  readonly count: (size: number) => void;
+  /** An absolute directory that the caller removes. */
+  readonly scratch: string;
+  readonly signal: AbortSignal;
+}
+
+interface Entry {
+  readonly mode: string;
+  readonly object: string;
+  readonly size: number;
+  readonly path: string;
+}
+
+type Git = (args: string[], input?: string) => Promise<string>;
+
+/** Gathers what a recursive clone with Git LFS needs, without writing its files. Parents precede their submodules. */
+export async function readTrees(url: URL, ref: string | undefined, options: TreeOptions, path = ''): Promise<Tree[]> {
+  const { open, count, scratch, signal } = options;
+  const revision = await open(url, ref, path !== '');
+  const { directory, commit } = revision;
+  const index = join(scratch, randomUUID());
+  const git: Git = (args, input = '') => runGit(directory, args, { env: { GIT_INDEX_FILE: index }, input, signal });
+
+  const entries: Entry[] = [];
+  const listing = await git(['ls-tree', '-r', '-t', '-l', '-z', commit]);
+  for (const [, mode = '', object = '', size, name = ''] of listing.matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/g)) {
+    const entry = { mode, object, size: Number(size) || 0, path: name };
+    count(entry.size);
+    entries.push(entry);
+  }
+  await git(['read-tree', commit]);
+  await replacePointers(git, entries, revision, count);
+
+  const trees = [{ path, directory, index }];
+  for (const submodule of await listSubmodules(git, commit, entries)) {
+    try {
+      const place = posix.join(path, submodule.path);
+      trees.push(...(await readTrees(resolveSubmodule(submodule.address, url), submodule.object, options, place)));
+    } catch (error) {
+      if (!(error instanceof LarderError) || error.code === 'STORAGE') throw error;
+      throw new LarderError(error.code, `the submodule ${submodule.path}: ${error.message}`, error);
+    }
+  }
+  return trees;
+}
+
+/** Writes the files of trees into a new directory. */
+export async function writeTrees(trees: readonly Tree[], target: string, signal: AbortSignal): Promise<void> {
+  await mkdir(target);
+  const top = await realpath(target);
+  for (const { path, directory, index } of trees) {
+    const place = join(top, path);
+    if ((await realpath(place)) !== place)
+      throw new LarderError('UPSTREAM_INVALID', `the submodule ${path} is behind a link`);
+    const env = { GIT_INDEX_FILE: index, GIT_WORK_TREE: place };
+    await runGit(directory, ['checkout-index', '--all', '--force'], { env, signal });
+  }
+}
+
+/** Returns the commit that a ref means in a clone of a bare repository, where branches are also `origin/NAME`. */
+export async function findCommit(directory: string, ref = 'HEAD'): Promise<string | undefined> {
+  const branch = ref.replace(/^(?:refs\/)?(?:remotes\/)?origin\//, 'refs/heads/').replace('refs/heads/HEAD', 'HEAD');
+  return (await findObjects(directory, [`${ref}^{commit}`, `${branch}^{commit}`])).find(Boolean);
+}
+
+/** Puts large files into the index in place of their pointers. */
+async function replacePointers(
+  git: Git,
+  entries: Entry[],
+  revision: Revision,
+  count: TreeOptions['count'],
+): Promise<void> {
+  if (!entries.some(({ path }) => path.endsWith('.gitattributes'))) return;
+  const small = entries.filter(({ mode, size }) => mode.startsWith('100') && size < MAX_POINTER_BYTES);
+  const paths = small.map(({ path }) => path).join('\0');
+  const fields = (await git(['check-attr', '--cached', '-z', '--stdin', 'filter'], paths)).split('\0');
+  const large: (Entry & Pointer)[] = [];
+  // The fields are path, attribute and value for each file.
+  for (const entry of small.filter((_, index) => fields[3 * index + 2] === 'lfs')) {
+    const pointer = parsePointer(await git(['cat-file', 'blob', entry.object]));
+    if (pointer) large.push({ ...entry, ...pointer });
+  }
+  if (large.length === 0) return;
+  for (const { size } of large) count(size);
+  await revision.requireLargeFiles(large);
+  const blobs = await findObjects(revision.directory, large.map(refOf));
+  const lines = large.map(({ mode, path }, index) => `${mode} ${blobs[index]}\t${path}\0`);
+  await git(['update-index', '-z', '--index-info'], lines.join(''));
+}
+
+/** Lists the submodules that `git submodule update --init` fetches. */
+async function listSubmodules(git: Git, commit: string, entries: Entry[]): Promise<(Entry & { address: string })[]> {
+  const links = new Map(entries.filter(({ mode }) => mode === '160000').map((entry) => [entry.path, entry]));
+  if (links.size === 0 || !entries.some(({ path }) => path === '.gitmodules')) return [];
+  const text = await git(['config', '--null', '--no-includes', `--blob=${commit}:.gitmodules`, '--list']);
+  const settings = new Map(text.split('\0').map((line) => line.split('\n', 2) as [string, string]));
+  return [...settings].flatMap(([key, path]) => {
+    const read = (name: string): string | undefined => settings.get(key.replace(/path$/, name));
+    const [entry, address] = [key.endsWith('.path') && links.get(path), read('url')];
+    return entry && address && read('update') !== 'none' ? { ...entry, address } : [];
+  });
+}
+
+function resolveSubmodule(address: string, parent: URL): URL {
+  const absolute = /^\.\.?\//.test(address) ? new URL(address, parent.href.replace(/\/*$/, '/')).href : address;
+  const location = parseLocation(`git::${absolute}`, parent);
+  if ('source' in location && 'git' in location.source) return new URL(location.source.git);
+  throw new LarderError('UPSTREAM_INVALID', 'its address is not that of a git repository');
+}

@@ -1,0 +1,56 @@
+import { mkdtemp } from 'node:fs/promises';
+import { join } from 'node:path';
+import { hasCode, LarderError } from '../../errors.ts';
+import { findCommit, type Revision } from './checkout.ts';
+import { fetchLargeFiles } from './lfs.ts';
+import { runGit } from './process.ts';
+import { Remote, type RemoteOptions } from './remote.ts';
+
+/** Refs that a host may not know although a clone does: commits, `origin/main`, `v1~1`, and names by `git describe`. */
+const LOCAL_REF = /(?:^|-g)[0-9a-f]{4,40}$|(?:^|\/)origin\/|[~^]/i;
+
+/**
+ * Fetches one commit into a new repository in the scratch directory, without its history if the host allows that.
+ * @throws as `Remote.run`
+ */
+export async function fetchRevision(url: URL, ref: string | undefined, options: RemoteOptions): Promise<Revision> {
+  const remote = new Remote(url, options, ref);
+  const directory = await mkdtemp(join(options.scratch, 'git-'));
+  await remote.run(directory, 'init', '--quiet', '--template=');
+  let name = ref;
+  try {
+    await remote.run(directory, 'fetch', '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');
+    name = 'FETCH_HEAD';
+  } catch (error) {
+    const isMissing = hasCode(error, 'NOT_FOUND');
+    if (isMissing) await remote.requireRefs(directory);
+    const needsAll = isMissing ? LOCAL_REF.test(ref ?? '') : /support shallow|invalid refspec/.test(`${error}`);
+    if (!needsAll) throw error;
+    await fetchAll(remote, directory);
+  }
+  const commit = await findCommit(directory, name);
+  if (!commit)
+    throw new LarderError('NOT_FOUND', `git cannot fetch ${ref ?? 'HEAD'} of ${remote}: there is no such commit`);
+  return { directory, commit, requireLargeFiles: (pointers) => fetchLargeFiles(remote, directory, pointers) };
+}
+
+/**
+ * Brings a bare repository up to date with all branches and tags. Deleted tags stay, as stored versions do.
+ * @throws as `Remote.run`
+ */
+export async function fetchAll(remote: Remote, directory: string): Promise<void> {
+  const listed = await remote.run(directory, 'ls-remote', '--symref', 'origin', 'HEAD');
+  const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
+  if (!listed) await remote.requireRefs(directory);
+  await remote.run(
+    directory,
+    'fetch',
+    '--quiet',
+    '--force',
+    '--tags',
+    '--prune',
+    'origin',
+    'refs/heads/*:refs/heads/*',
+  );
+  if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
+}

@@ -1,0 +1,110 @@
+import { spawn } from 'node:child_process';
+import { setPriority } from 'node:os';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { LarderError } from '../../errors.ts';
+import { storageError } from '../../storage/files.ts';
+
+/** Longer than any git command that makes progress should take. */
+export const LONGEST_GIT_MS = 3_600_000;
+const MAX_OUTPUT_BYTES = 64e6;
+
+/** No prompts, and none of the machine's settings or credentials. */
+const ENVIRONMENT = {
+  LC_ALL: 'C',
+  HOME: '/dev/null', // or curl reads .netrc
+  GIT_ALLOW_PROTOCOL: 'https:ssh',
+  GIT_TERMINAL_PROMPT: '0',
+  GIT_CONFIG_NOSYSTEM: '1',
+  GIT_CONFIG_GLOBAL: '/dev/null',
+  GIT_ATTR_NOSYSTEM: '1',
+};
+
+export interface RunOptions {
+  readonly env?: NodeJS.ProcessEnv;
+  readonly input?: string | Buffer | AsyncIterable<Uint8Array>;
+  readonly signal?: AbortSignal;
+}
+
+/** A failed git command. What git has said may name local paths, so only the log gets it. */
+export class GitError extends LarderError {
+  readonly #stderr: string;
+
+  constructor(stderr: string) {
+    super('STORAGE', 'git cannot read the mirror of the repository', {
+      hint: 'see the log; an operator can remove a damaged mirror',
+      cause: new Error(stderr.slice(0, 300)),
+    });
+    this.#stderr = stderr;
+  }
+
+  get stderr(): string {
+    return this.#stderr;
+  }
+}
+
+/**
+ * Runs git in a bare repository and yields what it writes. Git and its helpers end when the caller stops reading.
+ * @throws GitError, STORAGE, and what the input throws
+ */
+export async function* streamGit(
+  directory: string,
+  args: readonly string[],
+  { env, input = '', signal }: RunOptions = {},
+): AsyncGenerator<Buffer, void> {
+  // Without --bare, git takes a repository around a damaged one for it.
+  const child = spawn('git', ['--bare', ...args], {
+    cwd: directory,
+    env: { PATH: process.env['PATH'], ...ENVIRONMENT, ...env },
+    detached: true, // in a process group of its own
+  });
+  const ended = new Promise((resolve) => child.once('error', resolve).once('close', resolve));
+  const { pid } = child;
+  if (!pid) throw new GitError(`${await ended}`);
+  setPriority(pid, 19); // other requests come first
+  let stderr = '';
+  child.stderr.setEncoding('utf8').on('data', (text) => {
+    stderr = (stderr + text).slice(-100_000);
+  });
+  const isStream = typeof input !== 'string' && !Buffer.isBuffer(input);
+  const written = pipeline(Readable.from(input), child.stdin).catch((error) => error);
+  const kill = (): void => {
+    try {
+      if (child.exitCode === null) process.kill(-pid, 'SIGKILL');
+    } catch {} // it has just ended
+  };
+  const timer = setTimeout(kill, LONGEST_GIT_MS);
+  signal?.addEventListener('abort', kill);
+  if (signal?.aborted) kill();
+  try {
+    yield* child.stdout;
+    const [status, inputError] = await Promise.all([ended, written]);
+    if (inputError && isStream && status === 0) throw inputError; // git takes it for the end of the input
+    if (/^(?:fatal|error): .*(?:No space left|quota exceeded)/m.test(stderr)) throw storageError({ code: 'ENOSPC' });
+    if (status !== 0) throw new GitError(status === null ? 'it takes too long' : stderr);
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', kill);
+    kill();
+  }
+}
+
+/** Runs git in a bare repository and returns what it writes, without the last line break. @throws as `streamGit` */
+export async function runGit(directory: string, args: readonly string[], options?: RunOptions): Promise<string> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of streamGit(directory, args, options)) {
+    bytes += chunk.length;
+    if (bytes > MAX_OUTPUT_BYTES)
+      throw new LarderError('UPSTREAM_INVALID', `git ${args[0]} lists more than ${MAX_OUTPUT_BYTES / 1e6} MB of names`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString().replace(/\n$/, '');
+}
+
+/** Returns the object that each name stands for; undefined for those that the repository lacks. */
+export async function findObjects(directory: string, names: readonly string[]): Promise<(string | undefined)[]> {
+  if (names.length === 0) return [];
+  const found = await runGit(directory, ['cat-file', '--batch-check'], { input: names.join('\n') });
+  return found.split('\n').map((line) => /^(\w+) \w+ \d+$/.exec(line)?.[1]);
+}

@@ -1,0 +1,220 @@
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { type Config, readToken } from '../../config.ts';
+import { LarderError } from '../../errors.ts';
+import { DiskFiles } from '../../storage/files.ts';
+import type { UpstreamClient } from '../client.ts';
+import { portOf, proxyFor } from '../proxy.ts';
+import { authorities, readAuthorities } from '../trust.ts';
+import type { Upstream } from '../upstream.ts';
+import { viaHeader } from '../via.ts';
+import { GitError, runGit } from './process.ts';
+
+const MAX_REDIRECTS = 10;
+
+export type GitHost = Partial<Config['git'][string]>;
+
+export interface RemoteOptions {
+  /** By hostname, with the port unless it is the usual one. */
+  readonly hosts: Readonly<Record<string, GitHost>>;
+  readonly client: UpstreamClient;
+  /** A directory for temporary files. */
+  readonly scratch: string;
+  /** Asked for each repository, submodule and redirect. */
+  readonly rightsFor: (url: URL) => Rights;
+  readonly signal: AbortSignal;
+}
+
+export interface Rights {
+  /** Whether the repository may be at a private address. */
+  readonly privateNetwork: boolean;
+  /** Set when the credentials of its host may not be used. Says how an operator can allow that. */
+  readonly withheld: string | undefined;
+}
+
+/** Who is asked for a repository, and how. */
+interface Connection {
+  readonly target: URL;
+  readonly host: GitHost;
+  readonly authorization: string | undefined;
+  /** For requests that the mirror sends itself. */
+  readonly upstream: Upstream;
+}
+
+/** A repository at its host. Git itself follows no redirect: each hop is admitted here and gets its own credentials. */
+export class Remote {
+  /** @param ref what is wanted, for error messages */
+  constructor(
+    private url: URL,
+    readonly options: RemoteOptions,
+    private readonly ref = 'HEAD',
+  ) {}
+
+  /**
+   * Runs git in a local repository, with this one as `origin`.
+   * @throws UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID, NOT_FOUND, SEALED, STORAGE
+   */
+  async run(directory: string, ...args: string[]): Promise<string> {
+    const { scratch, signal } = this.options;
+    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
+      const connection = await this.connect();
+      const env = await environmentOf(connection, scratch);
+      try {
+        return await runGit(directory, args, { env, signal });
+      } catch (error) {
+        if (!(error instanceof GitError)) throw error;
+        if (!/returned error: 30[12378]/.test(error.stderr)) throw this.failure(error.stderr);
+        this.url = await this.followRedirect(directory, connection, env);
+      }
+    }
+    throw this.invalid(`redirects more than ${MAX_REDIRECTS} times`);
+  }
+
+  /** Throws unless the repository has a branch or tag. Git mistakes some login pages for an empty repository. */
+  async requireRefs(directory: string): Promise<void> {
+    if (!(await this.run(directory, 'ls-remote', '--heads', '--tags', 'origin')))
+      throw this.invalid('is empty or is not a git repository');
+  }
+
+  /** Chooses the target and the credentials, and has the target admitted. */
+  async connect(): Promise<Connection> {
+    const { url, options } = this;
+    const { privateNetwork, withheld } = options.rightsFor(url);
+    const host = settingsOf(options.hosts, url);
+    // Ssh cannot ask anonymously, and it would try the keys of the machine.
+    const own = withheld ? overHttps(url) : url;
+    const target = host.url ? new URL(host.url + url.pathname) : own;
+    const token = withheld ? undefined : await readToken(host, url.host);
+    const authorization = token && `Basic ${Buffer.from(`${host.username ?? 'git'}:${token}`).toString('base64')}`;
+    const ca = await readTrusted(host, url);
+    const upstream: Upstream = {
+      hostname: 'git', // a label of metrics, and modules can name any host
+      token: async () => undefined,
+      forwardsToken: false,
+      certificates: () => ({ ca, cert: undefined, key: undefined }),
+      privateNetwork: privateNetwork || host.url !== undefined, // an operator has named it
+      signatures: 'ignore',
+    };
+    await options.client.admitProgram(upstream, target);
+    return { target, host, authorization, upstream };
+  }
+
+  toString(): string {
+    return this.url.host + this.url.pathname;
+  }
+
+  /** Returns the repository that a redirect leads to. Git tells that only in its trace. */
+  private async followRedirect(directory: string, { target, host }: Connection, env: NodeJS.ProcessEnv): Promise<URL> {
+    const tracing = { env: { ...env, GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' }, signal: this.options.signal };
+    const trace = await runGit(directory, ['ls-remote', 'origin', 'HEAD'], tracing).catch((error) => error.stderr);
+    const [, location] = /<= Recv header: location: *(\S+)/i.exec(trace) ?? [];
+    const next = location && URL.parse(location, `${target.href}/info/refs`);
+    if (!next) throw this.invalid('redirects without saying where');
+    if (next.protocol !== 'https:') throw this.invalid(`redirects from https to ${next.protocol}//${next.host}`);
+    if (!next.pathname.endsWith('/info/refs'))
+      throw this.invalid(`redirects to a page of ${next.host}, such as a login`);
+    const href = next.origin + next.pathname.slice(0, -'/info/refs'.length);
+    if (host.url && href.startsWith(`${host.url}/`))
+      return new URL(`https://${this.url.host}${href.slice(host.url.length)}`);
+    return new URL(href);
+  }
+
+  private invalid(what: string): LarderError {
+    return new LarderError('UPSTREAM_INVALID', `${this} ${what}`);
+  }
+
+  private failure(stderr: string): LarderError {
+    const { url, ref, options } = this;
+    const [meaning = 'UPSTREAM_UNREACHABLE', , fix] = MEANINGS.find(([, pattern]) => pattern.test(stderr)) ?? [];
+    // These errors mean "not found" only when the caller named the commit. Otherwise the host advertised it.
+    const code = /^[0-9a-f]{40}$/i.test(ref) && /not our ref|unadvertised object/.test(stderr) ? 'NOT_FOUND' : meaning;
+    const useless = /^(?:\s*$|fatal: Could not read from|Please make sure|and the repository)/;
+    const lines = stderr.split('\n').filter((line) => !useless.test(line));
+    const said = new Set([lines.find((line) => line.startsWith('remote: ')), lines.at(-1) ?? 'git does not say why']);
+    const reason = [...said]
+      .join(' ')
+      .trim()
+      .replace(/\/\/[^/@\s]*@/g, '//'); // without the password of a proxy
+    const withheld = code === 'UPSTREAM_REFUSED' ? options.rightsFor(url).withheld : undefined;
+    return new LarderError(code, `git cannot fetch ${ref} of ${this}: ${reason.slice(0, 400)}`, {
+      hint: withheld ?? fix?.replace('HOST', url.host),
+    });
+  }
+}
+
+const MEANINGS = [
+  [
+    'UPSTREAM_REFUSED',
+    /could not read Username|Authentication failed|error: 40[13]|Permission denied|Host key verif/,
+    'check the credentials configured for HOST under git',
+  ],
+  ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found/, undefined],
+  ['UPSTREAM_INVALID', /error: 508/, 'the request came back to a mirror that it had passed; check git.HOST.url'],
+  ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/, undefined],
+  ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the authority that the host, or your proxy, uses'],
+] as const;
+
+/** Returns the settings of a repository's host; none when it is not configured. */
+export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'host'>): GitHost {
+  return (Object.hasOwn(hosts, host) && hosts[host]) || {};
+}
+
+/** Returns the HTTPS address of a repository that may be named by its ssh address. */
+export function overHttps(url: URL): URL {
+  return url.protocol === 'ssh:' ? new URL(`https://${url.hostname}${url.pathname}`) : url;
+}
+
+/** Returns the authorities that git trusts beside the common ones, in PEM format. */
+async function readTrusted({ ca }: GitHost, { host }: URL): Promise<string> {
+  const fromEnvironment = readAuthorities(process.env['GIT_SSL_CAINFO'] ?? '');
+  try {
+    return [...fromEnvironment, ca ? await readFile(ca, 'utf8') : ''].join('\n');
+  } catch (cause) {
+    throw new LarderError('UPSTREAM_UNREACHABLE', `git.${host}.ca cannot be read`, { cause });
+  }
+}
+
+/** Returns the variables that tell git how to connect. Arguments would show secrets to other users of the machine. */
+async function environmentOf(connection: Connection, scratch: string): Promise<NodeJS.ProcessEnv> {
+  const { target, host, authorization, upstream } = connection;
+  const trusted = `${authorities(upstream.certificates().ca).join('\n')}\n`;
+  const name = `${createHash('sha256').update(trusted).digest('hex')}.pem`;
+  await new DiskFiles(scratch, scratch).writeText(name, trusted); // each time, because old files there are removed
+  const settings = [
+    ['remote.origin.url', target.href],
+    ['fetch.unpackLimit', '1'], // one file instead of one for each object
+    ['http.followRedirects', 'false'],
+    ['http.lowSpeedLimit', '1'], // less than a byte a second
+    ['http.lowSpeedTime', '60'], // for a minute
+    ['http.proxy', proxyOf(target)],
+    ['http.sslCAInfo', resolve(scratch, name)],
+    ['http.proxySSLCAInfo', resolve(scratch, name)],
+    ['http.extraHeader', `Via: ${viaHeader()}`],
+    ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),
+  ];
+  const variables = settings.flatMap(([key, value], index) => [
+    [`GIT_CONFIG_KEY_${index}`, key],
+    [`GIT_CONFIG_VALUE_${index}`, value],
+  ]);
+  const { sshKey, knownHosts } = host;
+  return {
+    ...Object.fromEntries(variables),
+    GIT_CONFIG_COUNT: `${settings.length}`,
+    GIT_SSH_COMMAND: [
+      'ssh -F none -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30',
+      ...(sshKey ? ['-o IdentitiesOnly=yes -i "$SSH_KEY"'] : []),
+      ...(knownHosts ? ['-o "UserKnownHostsFile=\\"$SSH_KNOWN_HOSTS\\""'] : []),
+    ].join(' '),
+    SSH_KEY: sshKey && resolve(sshKey),
+    SSH_KNOWN_HOSTS: knownHosts && resolve(knownHosts),
+  };
+}
+
+/** Spells the egress proxy for curl, which has other default ports and looks names up itself with `socks5:`. */
+function proxyOf(target: URL): string {
+  const proxy = proxyFor(target);
+  if (!proxy) return '';
+  const login = proxy.username && `${proxy.username}:${proxy.password}@`;
+  return `${proxy.protocol.replace('socks5:', 'socks5h:')}//${login}${proxy.hostname}:${portOf(proxy)}`;
+}

@@ -1,0 +1,149 @@
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject } from 'vitest';
+import { GitRepositories, movedTo } from '../support/git-host.ts';
+import { LARDER_ADMIN_TOKEN, type Larder, startLarder } from '../support/larder.ts';
+import { startRegistry } from '../support/registry.ts';
+import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { startS3 } from '../support/s3.ts';
+import { init } from '../support/terraform.ts';
+
+const test = testWith('git');
+const ca = join(inject('identity'), 'ca.pem');
+const registry = await startRegistry();
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+registry.on(' github.com/', repositories.serve);
+const config = { git: { 'github.com': { ca } }, freshness: { versions: '0s' } };
+const headers = { authorization: `Bearer ${LARDER_ADMIN_TOKEN}` };
+
+const atHost = (name: string, ...args: string[]) =>
+  execFileSync('git', args, { cwd: join(repositories.root, `acme/${name}.git`), stdio: 'pipe' });
+const listRefs = async (larder: Larder, name: string) =>
+  `${(await larder.get(`/git/github.com/acme/${name}/info/refs?service=git-upload-pack`)).body}`;
+const seal = (larder: Larder) => larder.admin('PUT', '/seal', { sealed: true });
+const call = (source: string) => `module "a" {\n  source = "${source}"\n}\n`;
+const findGaps = (larder: Larder, source: string) =>
+  larder.admin('POST', '/gaps', { client: 'terraform', files: [{ path: 'main.tf', text: call(source) }] });
+
+testWith(
+  'git',
+  'git-lfs',
+  'minio',
+  'terraform',
+)(
+  'a new replica of a sealed bucket has all that a clone needs: links, submodules and Git LFS',
+  async () => {
+    const s3 = await startS3();
+    const access = { anonymous: 'none', tokens: [{ name: 'ci', token: 'client-token' }] };
+    const options = { registry, config: { git: config.git, access, s3: s3.settings }, env: s3.env };
+    repositories.commit('acme/called.git', { 'main.tf': '' });
+    repositories.commit('acme/leaf.git', { 'a.txt': 'old' });
+    atHost('leaf', 'checkout', '--detach');
+    const inNoBranch = repositories.commit('acme/leaf.git', { 'a.txt': 'leaf' });
+    atHost('leaf', 'checkout', 'main');
+    repositories.commit('acme/super.git', {
+      '.gitattributes': 'common export-ignore\n*.bin filter=lfs -text\n',
+      'common/call.txt': call('github.com/acme/called'),
+      'main.tf': '-> common/call.txt',
+      'large.bin': repositories.pointer('large'),
+      leaf: `submodule ../leaf.git ${inNoBranch}`,
+    });
+    const first = await startLarder(options);
+    const warmed = await first.command(['warm', '--module', 'github.com/acme/super']);
+    expect(warmed.exitCode, warmed.output + first.output()).toBe(0);
+    await seal(first);
+    await first.stop();
+
+    const larder = await startLarder(options);
+    const asked = registry.requests.length;
+    expect(await findGaps(larder, 'github.com/acme/super')).toMatchObject({ missing: [], problems: [] });
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, 'main.tf'), call('github.com/acme/super'));
+    writeFileSync(
+      join(directory, '.gitconfig'),
+      `[url "${larder.url}/git/github.com/"]\ninsteadOf = https://github.com/
+      [http "${larder.url}/"]\nextraHeader = Authorization: Bearer client-token\nsslCAInfo = ${ca}\nproxy =
+      [filter "lfs"]\nprocess = env -u HTTPS_PROXY git-lfs filter-process\nrequired = true\n`,
+    );
+    const { exitCode, output } = await init({ door: 'host', larder, directory });
+    expect(exitCode, output + larder.output()).toBe(0);
+    const read = (path: string) => readFileSync(join(directory, '.terraform/modules/a', path), 'utf8');
+    expect([read('large.bin'), read('leaf/a.txt')]).toEqual(['large', 'leaf']);
+    expect(registry.requests).toHaveLength(asked);
+
+    await larder.admin('POST', '/purge', { patterns: ['github.com/acme/leaf'] });
+    expect(JSON.stringify(await findGaps(larder, 'github.com/acme/super'))).toMatch(/submodule leaf: .*has no github/);
+    expect(existsSync(join(larder.data, 'git/github.com/acme%2Fleaf.git'))).toBe(false);
+  },
+  120_000,
+);
+
+test('a mirror of 0.2 is stored whole while sealed, and imports add to it', async () => {
+  repositories.commit('acme/old.git', { 'a.tf': '' }, 'v1');
+  const older = atHost('old', 'bundle', 'create', '-', '--all');
+  repositories.commit('acme/old.git', { 'b.tf': '' }, 'v2');
+  atHost('old', 'branch', 'develop'); // the same commit as the default branch
+  const larder = await startLarder({ registry, config });
+  await seal(larder);
+  await larder.stop();
+  atHost('old', 'clone', '--bare', '.', join(larder.data, 'git/github.com/acme%2Fold.git'));
+  await larder.start();
+  expect(JSON.stringify(await larder.admin('GET', '/inventory'))).toContain('github.com/acme/old');
+  const refs = await listRefs(larder, 'old');
+  expect(refs).toMatch(/symref=HEAD:refs\/heads\/main.*develop.*v1.*v2/s);
+  rmSync(join(larder.data, 'git'), { recursive: true });
+  expect(await listRefs(larder, 'old')).toBe(refs);
+
+  const { body: newer } = await larder.get('/admin/files/repositories/github.com/acme/old.bundle', { headers });
+  const put = async (body: Buffer) =>
+    (await larder.get('/admin/files/repositories/github.com/acme/copy.bundle', { method: 'PUT', headers, body }))
+      .status;
+  for (const wrong of [newer.subarray(0, -30), Buffer.from('# v2 git bundle\n\n'), Buffer.from('text')])
+    expect(await put(wrong)).toBe(400);
+  expect(await listRefs(larder, 'copy')).toContain('sealed and has no');
+  for (const bundle of [older, newer, older]) expect(await put(bundle)).toBe(200);
+  rmSync(join(larder.data, 'git'), { recursive: true });
+  expect(await listRefs(larder, 'copy')).toBe(refs);
+
+  writeFileSync(join(larder.data, 'repositories/github.com/acme/old.bundle'), newer.subarray(0, -30));
+  expect(await listRefs(larder, 'old')).toContain('old.bundle is damaged in the store');
+  await larder.admin('PUT', '/seal', { sealed: false });
+  expect(await listRefs(larder, 'old')).toBe(refs);
+  await seal(larder);
+  rmSync(join(larder.data, 'git'), { recursive: true });
+  expect(await listRefs(larder, 'old')).toBe(refs);
+}, 60_000);
+
+test('a repository that does not fit into the store is served, but is a gap', async () => {
+  repositories.commit('acme/large.git', { 'main.tf': '' });
+  const larder = await startLarder({ registry, config: { ...config, limits: { disk: '100B' } } });
+  expect(await listRefs(larder, 'large')).toContain('refs/heads/main');
+  expect(JSON.stringify(await findGaps(larder, 'github.com/acme/large'))).toContain('limits.disk');
+});
+
+test('a mirror fetches through another one, follows renames, and finds a loop', async () => {
+  repositories.commit('acme/renamed.git', { 'main.tf': '' }, 'v1');
+  registry.on('github.com/acme/former', movedTo('/acme/renamed.git'));
+  const access = { anonymous: 'none', tokens: [{ name: 'inner', token: 'inner-token' }] };
+  const outer = await startLarder({
+    registry,
+    config: { access, git: { 'github.com': {} } },
+    env: { GIT_SSL_CAINFO: ca, HTTPS_PROXY: registry.proxy.replace('http://', ''), NO_PROXY: 'github.com:8443' },
+  });
+  const git = {
+    'github.com': { url: `${outer.url}/git/github.com`, token: 'inner-token', serve: ['*'] },
+    'git.example.test': { url: `https://${registry.host}/back` },
+  };
+  const inner = await startLarder({ registry, config: { git }, env: { SSL_CERT_FILE: ca } });
+  expect(await listRefs(inner, 'former')).toContain('refs/tags/v1');
+  expect(await listRefs(inner, 'absent')).toContain('not found');
+  expect(existsSync(join(outer.data, 'repositories/github.com/acme/former.bundle'))).toBe(true);
+
+  const path = '/git/git.example.test/acme/net/info/refs?service=git-upload-pack';
+  registry.on('/back/', async (req, res) => {
+    res.writeHead((await inner.get(path, { headers: { via: `${req.headers.via}` } })).status).end();
+  });
+  expect(`${(await inner.get(path)).body}`).toContain('check git.git.example.test.url');
+}, 60_000);
