@@ -10,11 +10,14 @@ export function mergeRelease(known: Release, later: Release): { release: Release
   const hasKeys = ({ signingKeys }: Release): boolean => signingKeys.gpg_public_keys.length > 0;
   const lacksShasums = known.shasums !== '' && later.shasums === '';
   const isPoorer = lacksShasums || (known.signature && !later.signature) || (hasKeys(known) && !hasKeys(later));
+  const isUnanswered = (platform: Platform): boolean => !later.packages[platform] && !!later.unanswered?.[platform];
   const changed = Object.entries(known.packages)
+    .filter(([platform]) => !isUnanswered(platform))
     .filter(([platform]) => !lacksShasums || later.packages[platform]) // some are known from SHA256SUMS alone
     .filter(([platform, { sha256 }]) => later.packages[platform]?.sha256 !== sha256)
     .map(([platform]) => platform);
-  if (isPoorer || changed.length > 0) return { release: known, changed };
+  if (isPoorer || changed.length > 0 || Object.keys(known.packages).some(isUnanswered))
+    return { release: known, changed };
 
   const packages = Object.entries(later.packages).map(([platform, archive]) => {
     const first = known.packages[platform];

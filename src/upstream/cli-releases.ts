@@ -24,6 +24,11 @@ const LAYOUTS = {
   },
 };
 
+/** Returns a URL of the host that has the files of a CLI. */
+export function filesUrl({ url }: Upstream, { type: cli }: Provider): URL {
+  return new URL(url ?? LAYOUTS[cli === 'tofu' ? cli : 'terraform'].files);
+}
+
 /** Reads the releases of a CLI from its publisher, as if this were a registry. */
 export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: cli }: Provider): ProviderSource {
   const { list, files, openpgp, cosign } = LAYOUTS[cli === 'tofu' ? cli : 'terraform'];
@@ -73,7 +78,7 @@ export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: 
     },
 
     async archiveSize(provider, listed, platform) {
-      return client.getSize(upstream, urlOf(provider, listed, platform));
+      return client.getSize(upstream, urlOf(provider, listed, platform), hasToken);
     },
   };
 }

@@ -4,11 +4,17 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, inject, test } from 'vitest';
 import { UpstreamClient } from '../../src/upstream/client.ts';
-import { cutAfter, type Handler, startRegistry, status } from '../support/registry.ts';
+import { cutAfter, type Handler, over, startRegistry, status } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';
 
 const registry = await startRegistry();
-const client = new UpstreamClient({ userAgent: 'Larder/test', timeoutMs: 5_000, downloads: 2, isSealed: () => false });
+const client = new UpstreamClient({
+  userAgent: 'Larder/test',
+  timeoutMs: 5_000,
+  stallMs: 500,
+  downloads: 2,
+  isSealed: () => false,
+});
 atEnd(() => client.close());
 const ca = readFileSync(join(inject('identity'), 'ca.pem'), 'utf8');
 const upstream = {
@@ -83,4 +89,29 @@ test.for(['gzip', 'GZIP'])('reads what a host has only compressed (%s)', async (
   expect((await get(`/${encoding}`)).json).toEqual({ found: true });
   const { body, size } = await client.open(upstream, new URL(url), 0, AbortSignal.timeout(5_000));
   expect([await text(body), size]).toEqual(['{"found":true}', undefined]);
+});
+
+test('ends a download that is slower than the minimum rate, and frees its slot', async () => {
+  const url = new URL(registry.serve(`${base}/slow`, Buffer.alloc(1_000)));
+  const download = async (): Promise<string> =>
+    text((await client.open(upstream, url, 0, AbortSignal.timeout(20_000))).body);
+  registry.on('/slow', over(20_000), 2);
+  const results = await Promise.allSettled([download(), download(), download()]);
+  const tooSlow = { reason: { code: 'UPSTREAM_UNREACHABLE', message: expect.stringContaining('bytes a second') } };
+  expect(results).toMatchObject([tooSlow, tooSlow, { status: 'fulfilled' }]);
+});
+
+test.for<[status: number, body: string, code: string, quoted: string]>([
+  [404, '<title>Page not found</title>', 'NOT_FOUND', 'Page not found'],
+  [404, '<title>Acme</title><h1>404</h1>', 'NOT_FOUND', 'Acme'],
+  [404, '<html><body>Blocked\n by\x1b policy</body></html>', 'UPSTREAM_INVALID', 'Blocked by policy'],
+  [200, '<title>Sign in</title>', 'UPSTREAM_INVALID', 'Sign in'],
+  [403, '<Error><Code>AccessDenied</Code></Error>', 'UPSTREAM_REFUSED', 'AccessDenied'],
+  [401, '{"errors":[{"title":"the token secret has expired"}]}', 'UPSTREAM_REFUSED', 'the token ... has expired'],
+  [400, 'bad signature 12345678', 'UPSTREAM_INVALID', 'bad signature ...'],
+])('quotes the reason in %i %j, without secrets', async ([status, body, code, quoted]) => {
+  registry.on('/quoted', (_req, res) => res.writeHead(status, { server: 'edge' }).end(body));
+  const error = await get(`/get/${'ticket'.repeat(20)}/quoted?signature=12345678`).catch((error) => error);
+  expect(error).toMatchObject({ code, message: expect.stringContaining(`: "${quoted}" (server: edge)`) });
+  expect(error.message).not.toMatch(/ticket|secret|12345678/);
 });

@@ -1,9 +1,14 @@
 import { IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
+import util from 'node:util';
 import type { Request, Response } from 'express';
 import type { PreparedRequest } from '../../upstream/client.ts';
 import { unreachable } from '../../upstream/failures.ts';
+import { hostOf, portOf } from '../../upstream/proxy.ts';
+
+// The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
+Object.assign(util, { _extend: Object.assign });
 
 /** Others could give a registry power over the mirror's own pages. */
 const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag', 'link', 'location', 'retry-after'];
@@ -14,7 +19,7 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
   const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
   await new Promise<void>((resolve, reject) => {
     const proxy = createProxyMiddleware({
-      target: url.origin,
+      target: { protocol: url.protocol, host: hostOf(url), port: portOf(url) },
       toProxy: true, // keeps the encoding of the path
       agent,
       headers: { ...headers, host: url.host },
