@@ -33,7 +33,6 @@ import type { Parts } from './mirror/mirrored.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { Jobs } from './operations/jobs.ts';
-import type { Mirror } from './operations/plan.ts';
 import { Retention, removeOld } from './operations/retention.ts';
 import { readStatus } from './operations/status.ts';
 import { shareTraffic } from './operations/traffic.ts';
@@ -190,12 +189,10 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const access = new Access(config.publicUrl, clients, new Tickets(config.access.links.lifetime, clients, files));
 
   const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
-  const readBlocks: Mirror['readBlocks'] = (file) => workers.run('readBlocks', file, { background: true });
-  const mirror = { ...mirrors.for(OPERATOR), readBlocks };
-  const sealedMirror = { ...mirrors.sealedFor(OPERATOR), readBlocks };
+  const mirror = mirrors.for(OPERATOR);
   const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
-    warm: (needs, progress, signal) => warm(needs, progress, { mirror, limit: half, signal }),
+    warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: half, signal }),
     verify: (_needs, progress, signal) =>
       verify(progress, { files, catalog, mirror: mirrors.forMaintenance(), signal }),
   });
@@ -209,7 +206,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const getStatus = () => readStatus(catalog, seal.value.sealed, config, upstreamClient, readTraffic);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
-    ...needsRoutes(jobs, sealedMirror),
+    ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
     ...lockRoutes(mirror),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),

@@ -196,6 +196,9 @@ export const schema = z.strictObject({
     ),
   }),
   warm: z.strictObject({
+    client: z.enum(['terraform', 'opentofu']).nullable(),
+    platforms: platforms.nullable(),
+    mirrorNames: z.array(hostname),
     concurrency: z.number().int().min(1).nullable(),
     schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
   }),

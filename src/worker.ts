@@ -9,6 +9,6 @@ const fsForGo = { constants: fs.constants, writeSync: (): never => process.exit(
 Object.defineProperty(globalThis, 'fs', { get: () => fsForGo, set: () => {} });
 
 export { hashZip } from './mirror/hash-zip.ts';
-export const readBlocks = async (file: ConfigFile) =>
-  (await import('./configuration/configuration.ts')).readBlocks(file);
+export const parseFile = async (file: ConfigFile) => (await import('./configuration/parse.ts')).parseFile(file);
+export const parseTemplate = async (text: string) => (await import('./configuration/parse.ts')).parseTemplate(text);
 export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);

@@ -2,13 +2,13 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, normalize } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { Piscina } from 'piscina';
 import { Header } from 'tar';
 import { expect, inject, test, vi } from 'vitest';
 import { Module, Provider, parseHostname, parsePlatform } from '../src/address/address.ts';
 import { canonicalVersion, newestOf } from '../src/address/version.ts';
-import { type ConfigFile, readModule } from '../src/configuration/configuration.ts';
+import { readModule } from '../src/configuration/configuration.ts';
 import { readLockFile } from '../src/configuration/lock-file.ts';
+import { Parser } from '../src/configuration/parser.ts';
 import { LarderError } from '../src/errors.ts';
 import { hashZip } from '../src/mirror/hash-zip.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
@@ -18,6 +18,7 @@ import { ModuleRegistry } from '../src/upstream/module-registry.ts';
 import { parseLocation } from '../src/upstream/module-source.ts';
 import { ProviderRegistry } from '../src/upstream/provider-registry.ts';
 import { repack } from '../src/upstream/repack.ts';
+import { Workers } from '../src/workers.ts';
 import { startLarder } from './support/larder.ts';
 import { startRegistry } from './support/registry.ts';
 import { atEnd, temporaryDirectory } from './support/resources.ts';
@@ -108,18 +109,17 @@ fuzz('lock files are read', like(LOCK), (text) => {
   for (const { line } of problems) expect(line).toBeLessThanOrEqual(text.split('\n').length);
 });
 
-const workers = new Piscina({ filename: join(import.meta.dirname, '../dist/worker.js'), maxThreads: 1 });
-atEnd(() => workers.destroy());
+const workers = new Workers(join(import.meta.dirname, '../dist/worker.js'));
+atEnd(() => workers.close());
 const CONFIGURATIONS = [
   'terraform {\n  required_providers {\n    aws = { source = "hashicorp/aws", version = "~> 5.0" }\n  }\n}\n',
   'resource "aws_vpc" "main" {\n  provider = aws.west\n}\nmodule "net" {\n  source = "acme/net/aws"\n}\n',
   '{"terraform": [{"required_providers": {"aws": {"source": "hashicorp/aws", "version": "~> 5.0"}}}]}',
 ];
 fuzz('configurations are read', like(...CONFIGURATIONS), async (text) => {
-  const readBlocks = (file: ConfigFile) => workers.run(file, { name: 'readBlocks' });
-  const files = ['main.tf', 'main.tf.json', 'a.tftest.hcl'].map((path) => ({ path, text }));
-  const { problems } = await readModule(files, { cli: 'terraform', tests: true, readBlocks });
-  for (const { message } of problems) expect(message).not.toContain('takes too long');
+  const files = new Map(['main.tf', 'main.tf.json', 'a.tftest.hcl'].map((path) => [path, { path, text }]));
+  const { problems } = await readModule(files, { cli: 'terraform', tests: true, parser: new Parser(workers) });
+  for (const { message } of problems) expect(message).not.toMatch(/it takes more than|Cannot read|not a function/);
 });
 
 const name = fc.oneof(fc.constantFrom('a', 'a/b', 'a/../../x', '/x', ''), piece);

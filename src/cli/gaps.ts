@@ -1,23 +1,63 @@
+import { createInterface } from 'node:readline';
+import { LarderError } from '../errors.ts';
 import type { Gaps } from '../operations/gaps.ts';
-import { describeProblems, serverCommand } from './command.ts';
-import { type NeedOptions, readNeeds, withNeeds } from './needs.ts';
+import { type Report, serverCommand, showProgress } from './command.ts';
+import { describeCoverage, describeUnchecked, type NeedOptions, readNeeds, withNeeds } from './needs.ts';
+import type { Server } from './server.ts';
+
+/** How often the progress is written where there is no terminal. */
+const LOG_EVERY_MS = 30_000;
 
 export const gapsCommand = withNeeds(
   serverCommand<NeedOptions>(
     'gaps [paths...]',
-    'say what would fail if every registry were unreachable now',
+    'say what would fail if every registry were unreachable now; needs only the role read',
     'larder gaps ./infrastructure --platform linux_amd64',
-    async (server, paths, options) => {
-      const needs = await readNeeds(paths, options);
-      const gaps = await server.json<Gaps>('/admin/gaps', 'POST', needs);
-      const missing = gaps.missing.map(({ item, reason }) => [item, reason]);
-      const advice = missing.length > 0 ? [[`\nThis brings all of it in:\n  ${warmInstead(process.argv)}`]] : [];
-      const rows = [...describeProblems(gaps.problems), ...missing, ...advice];
-      const isBad = rows.length > 0;
-      return { value: gaps, rows: isBad ? rows : [[`nothing is missing for ${needs.platforms.join(', ')}`]], isBad };
-    },
+    async (server, paths, options) => reportGaps(await askForGaps(server, await readNeeds(paths, options))),
   ),
 );
+
+/** Shows the progress until the answer comes. @throws UPSTREAM_UNREACHABLE when none does */
+async function askForGaps(server: Server, needs: unknown): Promise<Gaps> {
+  const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
+  const { body } = await server.send('/admin/gaps', { method: 'POST', headers, body: JSON.stringify(needs) });
+  let loggedAt = performance.now();
+  let cause: unknown;
+  try {
+    for await (const line of createInterface({ input: body })) {
+      if (!line.startsWith('data: ')) continue;
+      const event: { progress: string } | { gaps: Gaps } = JSON.parse(line.slice('data: '.length));
+      if ('gaps' in event) return event.gaps;
+      showProgress(event.progress);
+      if (process.stderr.isTTY || performance.now() - loggedAt < LOG_EVERY_MS) continue;
+      console.error(event.progress);
+      loggedAt = performance.now();
+    }
+  } catch (error) {
+    cause = error;
+  }
+  throw new LarderError('UPSTREAM_UNREACHABLE', 'the mirror ended before its answer', { cause, hint: 'see its log' });
+}
+
+function reportGaps(gaps: Gaps): Report {
+  const { missing, problems, present, notes } = gaps;
+  const isBad = missing.length > 0 || problems.length > 0;
+  const counts = `${present.archives + present.packages} there, ${missing.length} missing, ${problems.length} not checked`;
+  const rows = [
+    ...describeUnchecked(problems),
+    ...missing.map(({ item, reason, neededBy }) => [item, reason + describeRoots(neededBy)]),
+    [`${isBad ? counts : 'nothing is missing'} for ${describeCoverage(gaps)}`],
+    ...notes.map((note) => [`note: ${note}`]),
+  ];
+  if (missing.some(({ code }) => code === 'SEALED'))
+    rows.push([`\nThis fetches what is not stored:\n  ${warmInstead(process.argv)}`]);
+  return { value: gaps, rows, isBad };
+}
+
+function describeRoots(roots: readonly string[]): string {
+  if (roots.every((root) => root === '.')) return '';
+  return ` (needed by ${roots.slice(0, 3).join(', ')}${roots.length > 3 ? ' and others' : ''})`;
+}
 
 /** Returns this command line for `warm`, for a shell and without the token. */
 function warmInstead([, , ...args]: string[]): string {

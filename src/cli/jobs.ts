@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Job } from '../operations/jobs.ts';
 import { type Report, reportItems, showProgress } from './command.ts';
+import { describeCoverage, describeUnchecked } from './needs.ts';
 import type { Server } from './server.ts';
 
 const LOOK_EVERY_MS = 500;
@@ -9,10 +10,23 @@ const LOOK_EVERY_MS = 500;
 export async function runJob(server: Server, path: string, request?: unknown): Promise<Report> {
   const { job: id } = await server.json<{ job: string }>(path, 'POST', request);
   for (;;) {
-    const { state, items, problems } = await server.json<Job>(`/admin/jobs/${id}`);
-    const cancelled = { file: `job ${id}`, message: 'it was cancelled' };
-    if (state !== 'running') return reportItems(items, state === 'done' ? problems : [...problems, cancelled]);
+    const job = await server.json<Job>(`/admin/jobs/${id}`);
+    const { state, items } = job;
+    if (state !== 'running') return reportJob(job);
     showProgress(`${items.filter(({ state }) => state !== 'waiting').length} of ${items.length}`);
     await delay(LOOK_EVERY_MS);
   }
+}
+
+function reportJob({ id, state, items, problems, clients, platforms = [], notes = [] }: Job): Report {
+  const cancelled = { file: `job ${id}`, message: 'it was cancelled' };
+  const report = reportItems(items, state === 'done' ? problems : [...problems, cancelled]);
+  if (state !== 'done' || !clients) return report;
+  const rows = [
+    [`for ${describeCoverage({ clients, platforms })}`],
+    ...notes.map((note) => [`note: ${note}`]),
+    ...describeUnchecked(problems),
+    ...report.rows.slice(problems.length),
+  ];
+  return { ...report, value: { items, problems, clients, platforms, notes }, rows };
 }

@@ -1,9 +1,11 @@
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { join, relative, sep } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { type ConfigFile, isConfigFile } from '../configuration/configuration.ts';
-import { LarderError } from '../errors.ts';
-import type { Needs } from '../operations/plan.ts';
+import type { Problem } from '../configuration/configuration.ts';
+import { prepareFiles } from '../configuration/request.ts';
+import type { Coverage, Needs } from '../operations/plan.ts';
+import { decodeText } from '../text.ts';
+import { describeProblems } from './command.ts';
+import { findFiles } from './find-files.ts';
 
 export interface NeedOptions {
   readonly provider?: string[];
@@ -11,6 +13,8 @@ export interface NeedOptions {
   readonly cli?: string[];
   readonly platform?: string[];
   readonly client?: string;
+  readonly exclude?: string[];
+  readonly stdinName?: string;
 }
 
 /** The platform that this command runs on, in the names of Go. */
@@ -18,15 +22,16 @@ const THIS_PLATFORM = `${process.platform}_${process.arch}`
   .replace('win32', 'windows')
   .replace('x64', 'amd64')
   .replace('ia32', '386');
-const IN_HIDDEN_DIRECTORY = /(?:^|\/)\.[^/]+\//;
 
 /** Adds the options of the commands that need to know what is needed. */
 export function withNeeds(command: Command): Command {
-  return withPlatforms(command, THIS_PLATFORM)
+  return withPlatforms(command, "warm.platforms, or else this machine's")
     .option('--provider <source>', 'such as "hashicorp/aws ~> 5.0"; may be repeated', collect)
     .option('--module <source>', 'such as terraform-aws-modules/vpc/aws; may be repeated', collect)
     .option('--cli <version>', 'such as "terraform 1.11.4" or "tofu 1.12.6"; may be repeated', collect)
-    .option('--client <name>', 'terraform or opentofu: decides what hashicorp/aws means; by default, the files tell');
+    .option('--client <name>', 'terraform or opentofu; by default warm.client, what the files tell, or else both')
+    .option('--exclude <path>', 'leave out a file or a directory; may be repeated', collect)
+    .option('--stdin-name <name>', 'the file name of standard input, which the path - reads');
 }
 
 export function withPlatforms(command: Command, byDefault = 'all'): Command {
@@ -39,24 +44,21 @@ function collect(value: string, earlier: string[] = []): string[] {
 }
 
 /** Reads what is needed: the configurations and lock files below the paths, and what the options list. */
-export async function readNeeds(paths: string[], options: NeedOptions) {
-  const { provider: providers, module: modules, cli: clis, platform: platforms = [THIS_PLATFORM], client } = options;
-  const roots = paths.length === 0 && !providers && !modules && !clis ? ['.'] : paths;
-  const files = (await Promise.all(roots.map(readFiles))).flat();
-  return { files, providers, modules, clis, platforms, client } satisfies Record<keyof Needs, unknown>;
+export async function readNeeds(paths: string[], options: NeedOptions): Promise<Record<keyof Needs, unknown>> {
+  const { provider: providers, module: modules, cli: clis, platform: platforms, client, exclude = [] } = options;
+  const roots = paths.length === 0 && !providers && !modules && !clis ? ['.'] : paths.filter((path) => path !== '-');
+  const files = await findFiles(roots, exclude);
+  if (paths.includes('-'))
+    files.push({ path: options.stdinName ?? '-', text: decodeText(await buffer(process.stdin)), isNamed: true });
+  return { files: prepareFiles(files), providers, modules, clis, platforms, ownPlatform: THIS_PLATFORM, client };
 }
 
-async function readFiles(path: string): Promise<ConfigFile[]> {
-  const found = await stat(path).catch(({ code }) => {
-    const hint = 'name a file or a directory, or use --provider, --module or --cli';
-    throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${code}`, { hint });
-  });
-  if (!found.isDirectory()) return [await readConfigFile(path)];
-  const names = (await readdir(path, { recursive: true })).map((name) => name.replaceAll(sep, '/'));
-  const wanted = names.filter((name) => isConfigFile(name) && !IN_HIDDEN_DIRECTORY.test(name));
-  return Promise.all(wanted.map((name) => readConfigFile(join(path, name))));
+/** Says for whom an answer holds, such as `linux_amd64 with Terraform and OpenTofu`. */
+export function describeCoverage({ clients, platforms }: Pick<Coverage, 'clients' | 'platforms'>): string {
+  const names = clients.map((cli) => (cli === 'terraform' ? 'Terraform' : 'OpenTofu'));
+  return `${platforms.join(', ')} with ${names.join(' and ')}`;
 }
 
-export async function readConfigFile(file: string): Promise<ConfigFile> {
-  return { path: relative('', file).replaceAll(sep, '/'), text: await readFile(file, 'utf8') };
+export function describeUnchecked(problems: readonly Problem[]): string[][] {
+  return describeProblems(problems.map((problem) => ({ ...problem, message: `not checked: ${problem.message}` })));
 }

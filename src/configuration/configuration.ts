@@ -1,202 +1,152 @@
-import { Provider } from '../address/address.ts';
+import type { Provider } from '../address/address.ts';
 import { satisfies } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
-import { hclToJson } from './to-json.ts';
+import { explain } from '../errors.ts';
+import { type Block, type Body, OVERRIDE } from './blocks.ts';
+import { kindOf } from './file-kinds.ts';
+import type { Directory } from './file-tree.ts';
+import type { Parser } from './parser.ts';
+import { Scope } from './scope.ts';
+import { parseProviderSource } from './sources.ts';
+import { cannotEvaluate, force, knownText, lazy, objectOf } from './values.ts';
 
 /** A file with its path relative to the configuration, with `/`. */
 export interface ConfigFile {
   readonly path: string;
   readonly text: string;
+  /** Of a link to a directory: the real path of that directory. */
+  readonly link?: string | undefined;
+  /** Why the sender could not read it. */
+  readonly error?: string | undefined;
 }
 
+/** Something that may hold a need and was not checked. */
 export interface Problem {
   readonly file: string;
   readonly line?: number | undefined;
   readonly message: string;
 }
 
-export type CliName = 'terraform' | 'opentofu';
+export const CLI_NAMES = ['terraform', 'opentofu'] as const;
+export type CliName = (typeof CLI_NAMES)[number];
 
 /** What one directory of a configuration needs by itself. */
 export interface Requirements {
-  /** Each provider once; without constraints any version will do. */
-  readonly providers: readonly { readonly provider: Provider; readonly constraints: string }[];
-  /** The calls of modules: local ones such as `./net`, those of registries, and others. */
-  readonly modules: readonly { readonly source: string; readonly version: string; readonly name: string }[];
+  /** Without constraints any version will do. */
+  readonly providers: { readonly provider: Provider; readonly constraints: string }[];
+  readonly modules: ModuleCall[];
+  /** Whether it names a place for its state. */
+  readonly hasBackend: boolean;
+  readonly problems: Problem[];
 }
 
-/** What a block says about requirements. Those of override files change the block with the same key. */
-interface Block {
-  readonly kind: 'declaration' | 'use' | 'module';
-  /** The local name of a provider, or the name of a module. */
+/** The call of a module: a local one such as `./net`, one of a registry, or another. */
+export interface ModuleCall {
+  readonly file: string;
   readonly name: string;
-  /** Of a use: the `provider` argument, such as `aws.west`. */
-  readonly source?: unknown;
-  readonly version?: unknown;
+  readonly source: string;
+  readonly version: string;
+  readonly inputs: Inputs;
 }
 
-/**
- * Reads the files of one directory; with `tests` also its test files, which may be in its directory `tests`. Each file is
- * read on its own: what cannot be read is a problem, the rest counts.
- */
-export async function readModule(
-  files: readonly ConfigFile[],
-  { cli, tests, readBlocks }: { cli: CliName; tests: boolean; readBlocks: ReadBlocks },
-): Promise<{ requirements: Requirements; problems: Problem[] }> {
+/** Returns the value that a module is given for a variable; undefined when it is given none. */
+export type Inputs = (name: string) => Promise<unknown>;
+
+interface ReadOptions {
+  readonly cli: CliName;
+  /** Whether test files count, as they do in a root module. */
+  readonly tests: boolean;
+  readonly parser: Parser;
+  readonly inputs?: Inputs | undefined;
+}
+
+type Blocks = ReadonlyMap<string, Block & { readonly file: string }>;
+
+/** Reads a module. Each file and each block is read on its own: what cannot be read is a problem, the rest counts. */
+export async function readModule(files: Directory, options: ReadOptions): Promise<Requirements> {
   const problems: Problem[] = [];
-  const read = selectFiles(files, cli, tests).map(async (file) => {
-    try {
-      return Array.from(await readBlocks(file), ([key, block]) => [key, { ...block, path: file.path }] as const);
-    } catch (error) {
-      const [, line, message] = /^(?:(\d+): )?(.*)$/s.exec(error instanceof SyntaxError ? error.message : '') ?? [];
-      problems.push({
-        file: file.path,
-        line: line === undefined ? undefined : Number(line),
-        message: message || 'the file cannot be read: it is nested too deeply, or takes too long',
-      });
-      return [];
-    }
-  });
-  const blocks = new Map<string, Block & { path: string }>();
-  for (const [key, block] of (await Promise.all(read)).flat()) {
-    const changed = block.kind === 'declaration' ? undefined : blocks.get(key);
-    blocks.set(key, {
-      ...block,
-      source: block.source ?? changed?.source,
-      version: block.version ?? changed?.version,
-    });
-  }
+  const blocks = await mergeBlocks(files, options, problems);
+  const scope = scopeOf(blocks, options);
+  const requirements: Requirements = { providers: [], modules: [], hasBackend: blocks.has('backend'), problems };
+  const argument = async (body: Body | undefined, name: string, fallback?: string): Promise<string> =>
+    knownText((await force(scope.value(body?.[name]))) ?? fallback);
 
-  const providers = new Map<string, { provider: Provider; constraints: string }>();
-  const modules: Requirements['modules'][number][] = [];
-  for (const { path, kind, name, ...block } of blocks.values()) {
+  for (const { file, kind, name, body } of blocks.values()) {
     try {
-      const version = literal('version', block.version ?? '');
-      satisfies('0.0.0', version); // throws when it cannot be read
-      if (kind === 'module') {
-        // Of modules, unlike providers, `~> 1` also allows version 2.
-        modules.push({
-          source: literal('source', block.source),
-          version: version.replace(/~>(?= *\d+ *(?:,|$))/g, '>='),
-          name,
-        });
-        continue;
+      if (kind === 'unknown') {
+        problems.push({ file, message: `blocks of the type ${JSON.stringify(name)} are not known to this release` });
+      } else if (kind === 'module') {
+        const given = scope.value(body);
+        const inputs: Inputs = async (variable) => force((await objectOf(given))[variable]);
+        const [source, version] = [await argument(body, 'source'), await argument(body, 'version', '')];
+        requirements.modules.push({ file, name, source, version, inputs });
+      } else if (kind === 'declaration' || kind === 'use') {
+        const local = /[\w-]+/.exec(`${body['provider'] ?? name}`)?.[0] ?? name;
+        const declaration = blocks.get(`declaration ${local}`);
+        const constraints = await argument(body, 'version', '');
+        satisfies('0.0.0', constraints); // throws when they cannot be read
+        if (kind === 'use' && declaration && !constraints) continue;
+        const provider = parseProviderSource(await argument(declaration?.body, 'source', local), options.cli);
+        if (provider) requirements.providers.push({ provider, constraints });
       }
-      const local = kind === 'use' ? (/[\w-]+/.exec(`${block.source ?? name}`)?.[0] ?? name) : name;
-      const declaration = blocks.get(`declaration ${local}`);
-      if (kind === 'use' && declaration && !version) continue;
-      const provider = parseSource(literal('source', declaration?.source ?? local), cli);
-      if (!provider) continue;
-      const constraints = [providers.get(`${provider}`)?.constraints, version].filter(Boolean).join(', ');
-      providers.set(`${provider}`, { provider, constraints });
     } catch (error) {
-      if (!(error instanceof LarderError)) throw error;
-      problems.push({
-        file: path,
-        message: `${kind === 'module' ? 'module' : 'provider'} ${name}: ${error.message}`,
-      });
+      problems.push({ file, message: `${kind === 'module' ? 'module' : 'provider'} "${name}": ${explain(error)}` });
     }
   }
-  return { requirements: { providers: [...providers.values()], modules }, problems };
+  return requirements;
 }
 
-/** The registries of providers and modules without a hostname. */
-export const DEFAULT_HOSTS = { terraform: 'registry.terraform.io', opentofu: 'registry.opentofu.org' };
-
-/**
- * Reads the address of a provider as in `source` of `required_providers`, such as `aws`, `hashicorp/aws` or
- * `registry.example.com/acme/widget`. Returns undefined for the provider that is built into the CLIs.
- * @throws INVALID_ADDRESS
- */
-export function parseSource(source: string, cli: CliName): Provider | undefined {
-  if (source === 'terraform' || source === 'terraform.io/builtin/terraform') return undefined;
-  const [type = '', namespace = 'hashicorp', ...hostname] = source.split('/').reverse();
-  return Provider.parse(hostname.reverse().join('/') || DEFAULT_HOSTS[cli], namespace, type);
+/** Describes why a file could not be read. */
+export function problemOf(file: string, error: unknown): Problem {
+  const [, line, message = ''] = /^(?:(\d+): )?(.*)$/s.exec(explain(error)) ?? [];
+  return { file, line: line === undefined ? undefined : Number(line), message };
 }
 
-export const LOCK_FILE = '.terraform.lock.hcl';
-const FILE_NAME = /(?:^|\/)[^./][^/]*\.(tf|tofu)(|\.json|test\.hcl|test\.json)$/;
-/** Of those with a `FILE_NAME`. */
-export const TEST_FILE = /test\.(?:hcl|json)$/;
-const OVERRIDE = /(?:^|[/_])override\.(?:tf|tofu)(?:\.json)?$/;
-
-/** Returns whether a file may say what is needed: a configuration, a test or a lock file. */
-export function isConfigFile(path: string): boolean {
-  return FILE_NAME.test(path) || path.split('/').at(-1) === LOCK_FILE;
+async function mergeBlocks(
+  files: Directory,
+  { cli, tests, parser }: ReadOptions,
+  problems: Problem[],
+): Promise<Blocks> {
+  const merged = new Map<string, Block & { file: string }>();
+  for (const file of selectFiles(files, cli, tests)) {
+    const parsed = await parser.parseFile(file).catch((error) => void problems.push(problemOf(file.path, error)));
+    const isTerraformTest = cli === 'terraform' && kindOf(file.path) === 'test';
+    for (const [key, block] of parsed?.blocks ?? []) {
+      if (block.kind === 'use' && isTerraformTest) continue; // only OpenTofu installs what a test configures
+      const changed = block.kind === 'declaration' ? undefined : merged.get(key);
+      merged.set(key, { ...block, file: file.path, body: { ...changed?.body, ...block.body } });
+    }
+  }
+  return merged;
 }
 
 /** Returns the files that the CLI reads, in the order in which they apply: override files come last. */
-function selectFiles(files: readonly ConfigFile[], cli: CliName, tests: boolean): ConfigFile[] {
-  const paths = new Set(files.map(({ path }) => path));
-  const selected = files.filter(({ path }) => {
-    const [, language, rest = ''] = FILE_NAME.exec(path) ?? [];
-    if (language === undefined || (rest.startsWith('test') && !tests)) return false;
-    if (language === 'tofu') return cli === 'opentofu';
-    return cli === 'terraform' || !paths.has(`${path.slice(0, -`tf${rest}`.length)}tofu${rest}`);
+function selectFiles(files: Directory, cli: CliName, tests: boolean): ConfigFile[] {
+  const selected = [...files].filter(([name]) => {
+    const kind = kindOf(name);
+    if (kind !== 'module' && !(kind === 'test' && tests)) return false;
+    const forOpenTofu = name.replace(/\.tf(|\.json|test\.\w+)$/, '.tofu$1');
+    if (name === forOpenTofu) return cli === 'opentofu';
+    return cli === 'terraform' || !files.has(forOpenTofu);
   });
-  const rank = ({ path }: ConfigFile) => `${OVERRIDE.test(path) ? 1 : 0}${path}`;
-  return selected.sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
+  const rank = (name: string): string => `${OVERRIDE.test(name) ? 1 : 0}${name}`;
+  return selected.sort(([a], [b]) => (rank(a) < rank(b) ? -1 : 1)).map(([, file]) => file);
 }
 
-type Body = Readonly<Record<string, unknown>>;
-
-/**
- * Reads the blocks of a file that say something about requirements. Runs in a worker thread, because it may take seconds.
- * @throws SyntaxError with a message like `LINE: what is wrong`
- */
-export async function readBlocks(file: ConfigFile): Promise<ReadonlyMap<string, Block>> {
-  return new Map(blocksOf(file.path, await hclToJson(file)));
-}
-export type ReadBlocks = typeof readBlocks;
-
-function* blocksOf(path: string, json: unknown): Generator<[key: string, Block]> {
-  for (const [root] of blocksIn(json, 0)) {
-    for (const [run, name = ''] of blocksIn(root['run'], 1)) // of test files
-      for (const [{ source, version }] of blocksIn(run['module'], 0))
-        yield [`run ${path} ${name}`, { kind: 'module', name, source, version }];
-    if (TEST_FILE.test(path)) continue; // their `provider` blocks configure what the module needs anyway
-    for (const [terraform] of blocksIn(root['terraform'], 0))
-      for (const [required] of blocksIn(terraform['required_providers'], 0))
-        for (const [name, value] of Object.entries(required)) {
-          const { source, version } = isBody(value) ? value : { source: undefined, version: value };
-          if (name !== '//') yield [`declaration ${name}`, { kind: 'declaration', name, source, version }];
-        }
-    for (const [{ alias, version }, name = ''] of blocksIn(root['provider'], 1))
-      yield [`provider ${name} ${alias}`, { kind: 'use', name, version }];
-    for (const [{ to, provider }] of blocksIn(root['import'], 0)) {
-      const [type = 'module', name] = `${to}`.match(/[\w-]+/g) ?? [];
-      // The resource may be missing; the `provider` of one that follows counts.
-      if (type !== 'module')
-        yield [`resource ${type} ${name}`, { kind: 'use', name: type.replace(/_.*/, ''), source: provider }];
-    }
-    for (const kind of ['resource', 'data', 'ephemeral'])
-      for (const [{ provider }, type = '', name] of blocksIn(root[kind], 2)) {
-        const local = type.replace(/_.*/, '');
-        // There may be thousands that say the same.
-        const key = provider || OVERRIDE.test(path) ? `${kind} ${type} ${name}` : `implied ${local}`;
-        yield [key, { kind: 'use', name: local, source: provider }];
-      }
-    for (const [check] of blocksIn(root['check'], 1)) yield* blocksOf(path, { data: check['data'] });
-    for (const [{ source, version }, name = ''] of blocksIn(root['module'], 1))
-      yield [`module ${name}`, { kind: 'module', name, source, version }];
+/** Returns the scope of a module's locals and variables. */
+function scopeOf(blocks: Blocks, { parser, inputs }: ReadOptions): Scope {
+  const names = { local: Object.create(null), var: Object.create(null) };
+  const scope = new Scope(parser, names);
+  const readVariable = async (name: string, { default: fallback }: Body): Promise<unknown> => {
+    const given = await inputs?.(name);
+    // What null means depends on `nullable`, unless there is no other default.
+    if (given === null && (fallback ?? null) !== null) throw cannotEvaluate(`var.${name}, which is given null,`);
+    if (given !== undefined) return given;
+    if (fallback !== undefined) return force(scope.value(fallback));
+    throw cannotEvaluate(`var.${name}`, 'give it a default, or name a .tfvars file in the root module that sets it');
+  };
+  for (const { kind, name, body } of blocks.values()) {
+    if (kind === 'local') names.local[name] = scope.value(body['value']);
+    if (kind === 'variable') names.var[name] = lazy(() => readVariable(name, body));
   }
-}
-
-/** Yields the blocks at a position with their labels. One block and an array of one mean the same. */
-function* blocksIn(value: unknown, labels: number): Generator<[body: Body, ...labels: string[]]> {
-  if (Array.isArray(value)) for (const item of value) yield* blocksIn(item, labels);
-  else if (isBody(value) && labels === 0) yield [value];
-  else if (isBody(value))
-    for (const [label, inner] of Object.entries(value))
-      if (label !== '//') for (const [body, ...rest] of blocksIn(inner, labels - 1)) yield [body, label, ...rest];
-}
-
-function isBody(value: unknown): value is Body {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-/** @throws INVALID_ADDRESS for what is known only when the configuration runs */
-function literal(argument: string, value: unknown): string {
-  if (typeof value === 'string' && !value.includes('${')) return value;
-  throw new LarderError('INVALID_ADDRESS', `${argument} must be a text without expressions`);
+  return scope;
 }

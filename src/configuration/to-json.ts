@@ -1,7 +1,9 @@
 import type { ConfigFile } from './configuration.ts';
 
-/** A native file takes a thousand times its size in memory. */
-const MAX_LENGTH = 2 ** 20;
+// The converter takes about 1 KB for each token. These limits refuse at once what would exhaust a worker.
+const MAX_NATIVE_LENGTH = 2 ** 20;
+const MAX_PUNCTUATION = 250_000;
+const MAX_JSON_LENGTH = 16 * 2 ** 20;
 
 /**
  * Converts a file in native syntax into the shape of the JSON syntax, and reads one in JSON syntax. The converter
@@ -9,18 +11,28 @@ const MAX_LENGTH = 2 ** 20;
  * @throws SyntaxError with a message like `LINE: what is wrong`
  */
 export async function hclToJson({ path, text }: ConfigFile): Promise<unknown> {
-  if (text.length > MAX_LENGTH) throw new SyntaxError('the file is larger than 1 MiB');
+  if (/^\uFFFD{2}|^.?\0/s.test(text)) throw new SyntaxError('the file is in UTF-16; save it as UTF-8');
   if (!path.endsWith('.json')) return parseNative(path, text);
+  if (text.length > MAX_JSON_LENGTH) throw new SyntaxError('the file is over the limit of 16 MiB; split it');
+  if (text.startsWith('\uFEFF')) throw new SyntaxError('1: the CLIs refuse JSON with a byte order mark; remove it');
   try {
     return parseJson(text);
   } catch (error) {
     // JSON is also an expression of the native syntax, whose errors have a line.
-    if (error instanceof SyntaxError) await parseNative(path, `json = ${text}`);
+    if (error instanceof SyntaxError && !findExcess(text)) await parseNative(path, `json = ${text}`);
     throw error;
   }
 }
 
+/** Returns the limit of the native syntax that a text is over, if any. */
+export function findExcess(text: string): string | undefined {
+  if (text.length > MAX_NATIVE_LENGTH) return '1 MiB';
+  if (text.replace(/[\p{L}\w\s]+/gu, '').length > MAX_PUNCTUATION) return '250,000 punctuation marks';
+}
+
 async function parseNative(path: string, text: string): Promise<unknown> {
+  const excess = findExcess(text);
+  if (excess) throw new SyntaxError(`the file is over the limit of ${excess}; split it, or read its data with file()`);
   const { parse } = await import('@cdktn/hcl2json');
   try {
     return await parse(path, text);

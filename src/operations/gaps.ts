@@ -1,31 +1,62 @@
-import type { Problem } from '../configuration/configuration.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { type ErrorCode, explain, hasCode, LarderError } from '../errors.ts';
+import type { Mirror } from '../mirror/mirror.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
-import { type Item, type Mirror, type Needs, plan } from './plan.ts';
+import type { Item } from './plan/findings.ts';
+import { type Coverage, type Needs, type PlanOptions, plan } from './plan.ts';
 
-export interface Gaps {
-  readonly missing: readonly { readonly item: string; readonly reason: string }[];
-  readonly problems: readonly Problem[];
+export interface Gaps extends Coverage {
+  readonly missing: readonly Gap[];
+  /** How many items are there. */
+  readonly present: { readonly archives: number; readonly packages: number };
 }
 
-/** Finds what would fail if no upstream could be reached now. @param sealed a mirror that asks nobody */
-export async function findGaps(needs: Needs, sealed: Mirror): Promise<Gaps> {
-  const items: Item[] = [];
-  const withoutTokens: Mirror = {
+interface Gap {
+  readonly item: string;
+  readonly reason: string;
+  /** SEALED for what is merely not stored, so that `warm` can ask for it. */
+  readonly code: ErrorCode;
+  /** The first ten directories or files that need it. */
+  readonly neededBy: readonly string[];
+}
+
+/**
+ * Finds what would fail if no upstream could be reached now.
+ * @param options with a mirror that asks nobody
+ * @throws the reason of the signal
+ */
+export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps> {
+  const { mirror: sealed, onProgress, signal } = options;
+  const mirror: Mirror = {
     ...sealed,
     openProvider: (provider) => checkTokens(sealed.openProvider(provider)),
     openModule: (module) => checkTokens(sealed.openModule(module)),
   };
-  const problems = await plan(needs, withoutTokens, (item) => items.push(item));
-  const missing: { item: string; reason: string }[] = [];
-  for (const { name, find } of items) {
-    const reason = await find().then(
-      ({ size }) => (size === undefined ? NOT_STORED : undefined),
-      (error) => (hasCode(error, 'SEALED') ? NOT_STORED : explain(error)),
-    );
-    if (reason) missing.push({ item: name, reason });
+  const items: { item: Item; neededBy: ReadonlySet<string> }[] = [];
+  const coverage = await plan(needs, { ...options, mirror }, (item, neededBy) => items.push({ item, neededBy }));
+  const missing: Gap[] = [];
+  const present = { archives: 0, packages: 0 };
+  for (const [index, { item, neededBy }] of items.entries()) {
+    signal.throwIfAborted();
+    onProgress?.(`${index} of ${items.length} items checked`);
+    const cause = await findCause(item);
+    if (cause) missing.push({ item: item.name, ...cause, neededBy: [...neededBy] });
+    else present[item.isPackage ? 'packages' : 'archives'] += 1;
   }
-  return { missing, problems };
+  return { missing, present, ...coverage };
+}
+
+/** Returns why an item is missing; undefined when it is there. */
+async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> | undefined> {
+  const notStored = { reason: 'it is not stored', code: 'SEALED' } as const;
+  try {
+    return (await find()).size === undefined ? notStored : undefined;
+  } catch (error) {
+    if (hasCode(error, 'SEALED')) return notStored;
+    // A sealed mirror knows only what is stored, so the upstream may have it.
+    if (hasCode(error, 'NOT_FOUND')) return { ...notStored, reason: `in the store, ${explain(error)}` };
+    if (error instanceof LarderError) return { reason: explain(error), code: error.code };
+    throw error;
+  }
 }
 
 /** @throws NOT_ALLOWED for what nobody gets while its registry cannot decide */
@@ -34,5 +65,3 @@ function checkTokens<M extends Mirrored>(mirrored: M): M {
   if (!forwardsToken) return mirrored;
   throw new LarderError('NOT_ALLOWED', `${hostname} decides by each client's token, so clients need to reach it`);
 }
-
-const NOT_STORED = 'it is not stored';

@@ -4,10 +4,10 @@ import type { Problem } from '../configuration/configuration.ts';
 import { ignoreNotFound, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
-import type { Needs } from './plan.ts';
+import type { Coverage, Needs } from './plan.ts';
 
-/** How far a job is. */
-export interface Progress {
+/** How far a job is. One that warms has a coverage once it is planned. */
+export interface Progress extends Partial<Coverage> {
   items: readonly ItemProgress[];
   problems: readonly Problem[];
 }
@@ -21,6 +21,8 @@ export interface ItemProgress {
 export interface Job extends Progress {
   readonly id: string;
   readonly operation: 'warm' | 'verify';
+  /** What it fetches. Jobs of earlier releases have none. */
+  name?: string;
   state: 'running' | 'done' | 'cancelled';
   readonly startedAt: string;
   /** When it was written last: each second while somebody works on it. */
@@ -175,6 +177,7 @@ export class Jobs {
   }
 
   private write(job: Job): Promise<void> {
+    job.name = nameOf(job);
     job.updatedAt = new Date().toISOString();
     return this.files.writeText(`${JOBS}/${job.id}.json`, JSON.stringify(job));
   }
@@ -186,4 +189,13 @@ export class Jobs {
       await this.files.remove(`${NEEDS}/${id}.json`);
     }
   }
+}
+
+/** Returns a name such as `hashicorp/aws 5.1.0, acme/net/aws 1.2.0 and 3 more`. */
+function nameOf({ operation, state, items }: Job): string {
+  if (operation === 'verify') return 'all that is stored';
+  const shorten = ({ item }: ItemProgress): string => item.replace(/^[^/]+\/| [a-z\d]+_[a-z\d.]+$/g, '');
+  const names = [...new Set(items.map(shorten))];
+  if (names.length === 0) return state === 'running' ? 'nothing yet' : 'nothing';
+  return names.length <= 3 ? names.join(', ') : `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`;
 }

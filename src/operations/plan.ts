@@ -1,25 +1,17 @@
-import { posix } from 'node:path';
-import { list } from 'tar';
-import { CLIS, Module, type Platform, type Provider } from '../address/address.ts';
-import { newestOf, type Version } from '../address/version.ts';
-import {
-  type CliName,
-  type ConfigFile,
-  DEFAULT_HOSTS,
-  isConfigFile,
-  LOCK_FILE,
-  type Problem,
-  parseSource,
-  type ReadBlocks,
-  readModule,
-  TEST_FILE,
-} from '../configuration/configuration.ts';
-import { type LockEntry, readLockFile } from '../configuration/lock-file.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
-import type { Mirror as ClientMirror } from '../mirror/mirror.ts';
-import type { Download } from '../mirror/mirrored.ts';
-import type { OpenFile } from '../storage/files.ts';
-import { parseLocation } from '../upstream/module-source.ts';
+import { CLIS, type Platform, type Provider } from '../address/address.ts';
+import type { Config } from '../config.ts';
+import { CLI_NAMES, type CliName, type ConfigFile, type Problem, problemOf } from '../configuration/configuration.ts';
+import { LOCK_FILE } from '../configuration/file-kinds.ts';
+import { FileTree } from '../configuration/file-tree.ts';
+import { Parser, type Workers } from '../configuration/parser.ts';
+import { readCliVersion } from '../configuration/root-files.ts';
+import { filesOf, findRoots, findUnread } from '../configuration/roots.ts';
+import { DEFAULT_HOSTS, parseProviderSource } from '../configuration/sources.ts';
+import { explain, LarderError } from '../errors.ts';
+import type { Mirror } from '../mirror/mirror.ts';
+import { Findings, type OnItem } from './plan/findings.ts';
+import { Init, type InitContext } from './plan/init.ts';
+import { Resolver } from './plan/resolver.ts';
 
 /** What operators want to have: what configurations need, and what they list themselves. */
 export interface Needs {
@@ -30,319 +22,167 @@ export interface Needs {
   /** Such as `terraform 1.11.4` or `tofu ~> 1.12.0`. */
   readonly clis?: readonly string[] | undefined;
   readonly platforms?: readonly Platform[] | undefined;
-  /** Decides what `hashicorp/aws` means. By default, lock files and `.tofu` files tell. */
+  /** That of the sender, which counts when neither `platforms` nor the settings name one. */
+  readonly ownPlatform?: Platform | undefined;
+  /** Decides what `hashicorp/aws` means. By default the settings or the files tell, or else both are covered. */
   readonly client?: CliName | undefined;
 }
 
-/** A file that `init` downloads. */
-export interface Item {
-  /** Such as `registry.terraform.io/hashicorp/aws 5.1.0 linux_amd64`. */
-  readonly name: string;
-  /** Whether planning has stored it. */
-  readonly isNew?: boolean;
-  /** Rejects when the mirror cannot have it. */
-  find(): Promise<Download>;
+/** For whom a plan holds, and what it could not see. */
+export interface Coverage {
+  readonly clients: readonly CliName[];
+  readonly platforms: readonly Platform[];
+  /** What may hold a need and was not checked. */
+  readonly problems: readonly Problem[];
+  /** What the reader should know, but is no bad news. */
+  readonly notes: readonly string[];
 }
 
-export interface Mirror extends ClientMirror {
-  readonly readBlocks: ReadBlocks;
+/** What every plan of a server works with. */
+export interface Planning {
+  readonly workers: Workers;
+  readonly config: Pick<Config, 'warm' | 'upstreams' | 'publicUrl'>;
 }
 
-/** The files of a request or of a module's package, by directory. */
-type Directories = ReadonlyMap<string, readonly ConfigFile[]>;
-
-/** A root module and everything that it calls, for which `init` chooses one version of each provider. */
-interface Tree {
-  readonly client: CliName;
-  readonly providers: Map<string, { provider: Provider; constraints: Set<string> }>;
-  readonly visited: Set<string>;
+export interface PlanOptions extends Planning {
+  readonly mirror: Mirror;
+  readonly signal: AbortSignal;
+  /** Is told what is being done, such as `12 of 200 directories read`. */
+  readonly onProgress?: (text: string) => void;
 }
+
+const NOT_SEEN = 'remote state, -var and TF_VAR_ are not seen; a lock file covers the providers of a remote state';
+const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client or warm.client names one';
 
 /**
  * Finds what `init` would download, in the versions that it would choose. Fetches modules, to read what they need.
- * @param onItem is called once for each item, as soon as it is known
- * @returns what in the request cannot be read or served
+ * @param onItem is called for each item as soon as it is known
+ * @throws the reason of the signal
  */
-export async function plan(needs: Needs, mirror: Mirror, onItem: (item: Item) => void): Promise<Problem[]> {
-  const planner = new Planner(needs, mirror, onItem);
-  await planner.addFiles(groupFiles(needs.files ?? []));
-  await planner.addList('providers', needs.providers);
-  await planner.addList('modules', needs.modules);
-  await planner.addList('clis', needs.clis);
-  planner.expectItems();
-  return [...planner.problems.values()];
+export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): Promise<Coverage> {
+  const planner = new Planner(needs, options, new Findings(onItem));
+  const tree = new FileTree(needs.files ?? []);
+  await planner.addRoots(tree);
+  await planner.addSingleFiles(tree);
+  for (const kind of ['providers', 'modules', 'clis'] as const) await planner.addList(kind);
+  options.signal.throwIfAborted();
+  return planner.finish();
 }
 
 class Planner {
-  readonly problems = new Map<string, Problem>();
-  private readonly names = new Set<string>();
-  private readonly modules = new Map<string, ReturnType<typeof readModule>>();
+  private readonly clients = new Set<CliName>();
+  private readonly platforms: readonly Platform[];
+  private readonly context: InitContext;
 
   constructor(
     private readonly needs: Needs,
-    private readonly mirror: Mirror,
-    private readonly onItem: (item: Item) => void,
-  ) {}
+    private readonly options: PlanOptions,
+    private readonly findings: Findings,
+  ) {
+    const { config, mirror, signal, workers } = options;
+    const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
+    this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
+    const parser = new Parser(workers, signal);
+    const resolver = new Resolver(mirror, parser, this.platforms);
+    this.context = { parser, resolver, findings, registriesByName: registriesByName(config), reached: new Set() };
+  }
 
-  /** Adds what each root module needs: each directory with a lock file, or that no other one calls. */
-  async addFiles(directories: Directories): Promise<void> {
-    const called = new Set<string>();
-    const roots: { directory: string; client: CliName; locked: LockEntry[] | undefined }[] = [];
-    for (const [directory, files] of directories) {
-      const lockFile = files.find(({ path }) => posix.basename(path) === LOCK_FILE);
-      const { entries, problems } = readLockFile(lockFile?.text ?? '');
-      for (const problem of problems) this.report({ file: posix.join(directory, LOCK_FILE), ...problem });
-      const client = this.needs.client ?? guessClient(files, entries);
-      roots.push({ directory, client, locked: lockFile && entries });
-      const options = { tests: false }; // which may run an example that calls the module itself
-      const { requirements } = await this.read(directories, directory, client, options);
-      for (const { source } of requirements.modules) if (isLocal(source)) called.add(resolve(directory, source));
+  async addRoots(tree: FileTree): Promise<void> {
+    const { context, findings } = this;
+    const { onProgress } = this.options;
+    const onDirectory = (index: number): void => onProgress?.(`${index} of ${tree.directories.size} directories read`);
+    const roots = await findRoots(tree, context.parser, onDirectory);
+    for (const [index, { directory, clients, unit, isChild }] of roots.entries()) {
+      onProgress?.(`${index} of ${roots.length} modules followed`);
+      if (isChild && context.reached.has(directory)) continue;
+      for (const cli of this.chooseClients(clients)) await new Init(context, cli, directory).run(tree, unit);
     }
-    for (const { directory, client, locked } of roots) {
-      if (called.has(directory) && !locked) continue;
-      const tree = this.createTree(client);
-      for (const { provider, version } of locked ?? []) addRequirement(tree, provider, version);
-      await this.follow(tree, directories, directory);
-      await this.addProviders(tree);
+    findings.report(findUnread(tree, roots));
+    if (roots.length > 0) findings.notes.add(NOT_SEEN);
+  }
+
+  /** Adds what version files, and lock files under another name, say by themselves. */
+  async addSingleFiles(tree: FileTree): Promise<void> {
+    for (const files of tree.directories.values()) {
+      await this.context.parser.pause();
+      for (const file of filesOf(files, 'lock').filter((file) => file !== files.get(LOCK_FILE))) {
+        const told = CLI_NAMES.filter((cli) => file.text.includes(DEFAULT_HOSTS[cli]));
+        for (const cli of this.chooseClients(told)) await new Init(this.context, cli, file.path).addLocked(file, true);
+      }
+      for (const file of filesOf(files, 'cliVersion')) {
+        try {
+          const { provider, constraints } = readCliVersion(file);
+          await this.addCli(provider, constraints, file.path);
+        } catch (error) {
+          this.findings.report([problemOf(file.path, error)]);
+        }
+      }
     }
   }
 
   /** Adds what operators list themselves. */
-  async addList(kind: 'providers' | 'modules' | 'clis', lines: readonly string[] = []): Promise<void> {
-    for (const [index, line] of lines.entries()) {
+  async addList(kind: 'providers' | 'modules' | 'clis'): Promise<void> {
+    for (const [index, line] of (this.needs[kind] ?? []).entries()) {
+      await this.context.parser.pause();
       const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(line.trim()) ?? [];
-      const tree = this.createTree('terraform');
       try {
-        if (kind === 'modules') await this.addModule(tree, source, constraints);
-        else addRequirement(tree, kind === 'clis' ? parseCli(source) : parseSource(source, tree.client), constraints);
+        if (kind === 'clis') await this.addCli(parseCli(source), constraints);
+        else await this.addListed(kind, source, constraints);
       } catch (error) {
-        this.report({ file: kind, line: index + 1, message: explain(error) });
-      }
-      await this.addProviders(tree);
-    }
-  }
-
-  /** Reports a request that needs nothing, because it is rather a mistake. */
-  expectItems(): void {
-    if (this.names.size > 0 || this.problems.size > 0) return;
-    this.report({ file: '.', message: 'no provider and no module is needed here: are these the right files?' });
-  }
-
-  private createTree(guess: CliName): Tree {
-    return { client: this.needs.client ?? guess, providers: new Map(), visited: new Set() };
-  }
-
-  /**
-   * Collects what a module and all that it calls need.
-   * @param from the registry's module whose package it is in
-   * @throws NOT_FOUND when the directory has no configuration
-   */
-  private async follow(tree: Tree, directories: Directories, directory: string, from = ''): Promise<void> {
-    const place = posix.join(from, directory);
-    if (!directories.has(directory)) throw new LarderError('NOT_FOUND', `${place} is not among the files`);
-    if (tree.visited.has(place)) return;
-    tree.visited.add(place);
-    const { requirements, problems } = await this.read(directories, directory, tree.client, {
-      from,
-      tests: from === '',
-    });
-    for (const problem of problems) this.report({ ...problem, file: posix.join(from, problem.file) });
-    for (const { provider, constraints } of requirements.providers) addRequirement(tree, provider, constraints);
-    for (const { name, source, version } of requirements.modules) {
-      try {
-        if (isLocal(source)) await this.follow(tree, directories, resolve(directory, source), from);
-        else await this.addModule(tree, source, version);
-      } catch (error) {
-        this.report({ file: place, message: `module "${name}": ${explain(error)}` });
+        this.findings.report([{ file: kind, line: index + 1, message: explain(error) }]);
       }
     }
   }
 
-  /** Adds a module, and collects what it needs. @throws INVALID_ADDRESS or as `follow` */
-  private async addModule(tree: Tree, source: string, constraints: string): Promise<void> {
-    const parsed = parseModule(source, tree.client);
-    if (!parsed) {
-      const { name, directory, find } = findRepository(source, this.mirror);
-      return this.addPackage(tree, name, directory, find);
-    }
-    const { module, subdir } = parsed;
-    let name = `${module} ${constraints}`.trim();
-    let directory = '';
-    let find: Item['find'];
-    try {
-      const mirrored = this.mirror.openModule(module);
-      const version = choose(module, (await mirrored.versions()).value.versions, [constraints]);
-      name = `${module} ${version}`;
-      const found = await mirrored.locate(version);
-      if ('elsewhere' in found) throw new LarderError('NOT_FOUND', `no mirror can hold ${name}; clients fetch it`);
-      directory = resolve(found.subdir, subdir);
-      find = () => this.mirror.openModule(module).findVersion(version);
-    } catch (error) {
-      find = () => Promise.reject(error);
-    }
-    await this.addPackage(tree, name, directory, find);
+  finish(): Coverage {
+    const { findings, platforms } = this;
+    // A request that needs nothing is rather a mistake.
+    if (findings.isEmpty)
+      findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
+    if (this.clients.size === 0) this.chooseClients([]);
+    const clients = CLI_NAMES.filter((cli) => this.clients.has(cli));
+    return { clients, platforms, problems: findings.problems, notes: [...findings.notes] };
   }
 
-  /** Adds the files of a module, and collects what the module in a directory of them needs. @throws as `follow` */
-  private async addPackage(tree: Tree, name: string, directory: string, find: Item['find']): Promise<void> {
-    let directories: Directories;
-    try {
-      const download = await find();
-      await download.store(); // so that others with the same package find it stored
-      directories = await readPackage(await download.open());
-      this.add({ name, isNew: download.size === undefined, find });
-    } catch (error) {
-      this.add({ name, find: () => Promise.reject(error) });
-      return;
-    }
-    await this.follow(tree, directories, directory, name);
-  }
-
-  private async addProviders({ providers }: Tree): Promise<void> {
-    const platforms = this.needs.platforms?.length ? this.needs.platforms : ['linux_amd64'];
-    for (const { provider, constraints } of providers.values()) {
-      try {
-        const { value } = await this.mirror.openProvider(provider).versions();
-        const version = choose(provider, value.versions, [...constraints]);
-        for (const platform of platforms) {
-          const find = async () => {
-            const mirrored = this.mirror.openProvider(provider); // anew, because its answers have to come in time
-            await mirrored.release(version, platform); // which clients need as well
-            return mirrored.findArchive(version, platform);
-          };
-          this.add({ name: `${provider} ${version} ${platform}`, find });
-        }
-      } catch (error) {
-        this.add({ name: [`${provider}`, ...constraints].join(' '), find: () => Promise.reject(error) });
-      }
+  private async addListed(kind: 'providers' | 'modules', source: string, constraints: string): Promise<void> {
+    const told = CLI_NAMES.filter((cli) => source.startsWith(`${DEFAULT_HOSTS[cli]}/`));
+    for (const cli of this.chooseClients(told)) {
+      const init = new Init(this.context, cli);
+      const provider = kind === 'providers' && parseProviderSource(source, cli);
+      if (provider) init.providers.add(provider, constraints);
+      if (kind === 'modules') await init.addModule(source, constraints);
+      await init.addProviders();
     }
   }
 
-  private add(item: Item): void {
-    if (!this.names.has(item.name)) this.onItem(item);
-    this.names.add(item.name);
+  private async addCli(provider: Provider, constraints: string, file?: string): Promise<void> {
+    const cli = provider === CLIS.tofu ? 'opentofu' : 'terraform';
+    // Having a CLI does not mean that the configurations were checked for it.
+    if (this.clients.size === 0) this.clients.add(cli);
+    const init = new Init(this.context, cli, file);
+    init.providers.add(provider, constraints);
+    await init.addProviders();
   }
 
-  private report(problem: Problem): void {
-    this.problems.set(JSON.stringify(problem), problem);
-  }
-
-  /** Reads the module in a directory, each once. */
-  private read(
-    directories: Directories,
-    directory: string,
-    cli: CliName,
-    { from = '', tests }: { from?: string; tests: boolean },
-  ) {
-    const key = `${cli} ${tests} ${posix.join(from, directory)}`;
-    const options = { cli, tests, readBlocks: this.mirror.readBlocks };
-    const module = this.modules.get(key) ?? readModule(directories.get(directory) ?? [], options);
-    this.modules.set(key, module);
-    return module;
+  /** Returns the clients to cover, and records them for the answer. @param told those that files tell of */
+  private chooseClients(told: readonly CliName[]): readonly CliName[] {
+    const { warm, upstreams } = this.options.config;
+    const named = this.needs.client ?? warm.client;
+    const mirrored = CLI_NAMES.filter((cli) => Object.hasOwn(upstreams.hosts, DEFAULT_HOSTS[cli]));
+    const clients = named ? [named] : ([told, mirrored].find(({ length }) => length > 0) ?? CLI_NAMES);
+    if (clients !== told && clients.length > 1) this.findings.notes.add(BOTH_CLIENTS);
+    for (const cli of clients) this.clients.add(cli);
+    return clients;
   }
 }
 
-/** Guesses which CLI a root module is for. */
-function guessClient(files: readonly ConfigFile[], locked: readonly LockEntry[]): CliName {
-  const hostnames = locked.map(({ provider }) => provider.hostname);
-  if (hostnames.includes(DEFAULT_HOSTS.opentofu)) return 'opentofu';
-  if (hostnames.includes(DEFAULT_HOSTS.terraform)) return 'terraform';
-  return files.some(({ path }) => /\.tofu(?:|\.json|test\.\w+)$/.test(path)) ? 'opentofu' : 'terraform';
-}
-
-/** @param provider undefined for the one that is built into the CLIs */
-function addRequirement(tree: Tree, provider: Provider | undefined, constraints: string): void {
-  if (!provider) return;
-  const known = tree.providers.get(`${provider}`) ?? { provider, constraints: new Set() };
-  if (constraints) known.constraints.add(constraints);
-  tree.providers.set(`${provider}`, known);
-}
-
-/** @throws NOT_FOUND */
-function choose(address: Provider | Module, listed: readonly { version: Version }[], constraints: string[]): Version {
-  const wanted = constraints.filter(Boolean);
-  const version = newestOf(
-    listed.map(({ version }) => version),
-    wanted,
-  );
-  if (version !== undefined) return version;
-  throw new LarderError('NOT_FOUND', `there is no version of ${address} that satisfies ${wanted.join(', ') || 'all'}`);
+function registriesByName({ warm, upstreams, publicUrl }: Planning['config']): Map<string, string> {
+  const names = ['', ...warm.mirrorNames, ...(publicUrl ? [new URL(publicUrl).host] : [])];
+  return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : upstreams.default]));
 }
 
 /** @throws INVALID_ADDRESS */
 function parseCli(name: string): Provider {
   if (name === 'terraform' || name === 'tofu') return CLIS[name];
   throw new LarderError('INVALID_ADDRESS', `${name} is neither terraform nor tofu`);
-}
-
-function isLocal(source: string): boolean {
-  return /^\.\.?\//.test(source);
-}
-
-function resolve(directory: string, source: string): string {
-  return posix.join(directory, source).replace(/\/$/, '');
-}
-
-/** Reads `[HOSTNAME/]NAMESPACE/NAME/SYSTEM[//DIRECTORY]`. Returns undefined for modules that are in no registry. */
-function parseModule(source: string, client: CliName): { module: Module; subdir: string } | undefined {
-  const [, hostname = DEFAULT_HOSTS[client], namespace, name, system, subdir = ''] =
-    /^(?:(?!(?:github\.com|bitbucket\.org)\/)([^/]+)\/)?([^/.]+)\/([^/.]+)\/([^/.?]+)(?:\/\/(.*))?$/.exec(source) ?? [];
-  if (!namespace || !name || !system) return undefined;
-  return { module: Module.parse(hostname, namespace, name, system), subdir };
-}
-
-/** Finds a module in a git repository. @throws INVALID_ADDRESS for what clients fetch without the mirror */
-function findRepository(source: string, mirror: Mirror) {
-  let hint: string | undefined;
-  try {
-    const location = parseLocation(source, new URL('https://localhost'));
-    if ('source' in location && 'git' in location.source) {
-      const { git, ref } = location.source;
-      const repository = mirror.openRepository(new URL(git));
-      const name = [repository.address, ref].filter(Boolean).join(' ');
-      return { name, directory: resolve(location.subdir, ''), find: () => repository.find(ref) };
-    }
-  } catch (error) {
-    if (hasCode(error, 'NOT_ALLOWED')) hint = error.hint;
-  }
-  const shown = source.slice(source.lastIndexOf('@') + 1).replace(/\?.*/s, ''); // without secrets
-  throw new LarderError('INVALID_ADDRESS', `${shown} is in no registry, so clients fetch it without this mirror`, {
-    hint,
-  });
-}
-
-/** Groups the files that CLIs read by the module that they belong to. */
-function groupFiles(files: readonly ConfigFile[]): Directories {
-  const directories = new Map<string, ConfigFile[]>();
-  for (const file of files) {
-    const path = posix.normalize(file.path);
-    if (!isConfigFile(path) || path.split('/').includes('.terraform')) continue; // what an earlier `init` has fetched
-    const directory = TEST_FILE.test(path)
-      ? posix.dirname(path).replace(/(?:^|\/)tests$/, '') || '.'
-      : posix.dirname(path);
-    directories.set(directory, [...(directories.get(directory) ?? []), { ...file, path }]);
-  }
-  return directories;
-}
-
-/** Reads the configuration in a module's package. */
-async function readPackage(file: OpenFile): Promise<Directories> {
-  const files: ConfigFile[] = [];
-  const archive = list({
-    onReadEntry: (entry) => {
-      if (!isConfigFile(entry.path)) return;
-      const chunks: Buffer[] = [];
-      entry.on('data', (chunk) => chunks.push(chunk));
-      entry.on('end', () => files.push({ path: entry.path, text: Buffer.concat(chunks).toString() }));
-    },
-  });
-  try {
-    const ended = new Promise<void>((resolve, reject) => archive.on('end', resolve).on('error', reject));
-    for await (const chunk of file.read()) archive.write(Buffer.from(chunk));
-    archive.end();
-    await ended;
-  } finally {
-    await file.close();
-  }
-  return new Map([['.', []], ...groupFiles(files)]); // some packages have configurations only in directories
 }

@@ -1,14 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { IPolicy } from 'cockatiel';
 import { explain, hasCode } from '../errors.ts';
+import { countJob } from './job-metrics.ts';
 import type { ItemProgress, Progress } from './jobs.ts';
-import { type Item, type Mirror, type Needs, plan } from './plan.ts';
+import type { Item } from './plan/findings.ts';
+import { type Needs, type PlanOptions, plan } from './plan.ts';
 
-export interface WarmOptions {
-  readonly mirror: Mirror;
+export interface WarmOptions extends PlanOptions {
   /** Lets so many items be fetched at the same time. */
   readonly limit: IPolicy;
-  readonly signal: AbortSignal;
 }
 
 /** When to try again what failed because an upstream was unreachable. */
@@ -20,15 +20,18 @@ const PAUSES_MS = [10_000, 30_000];
  */
 export async function warm(needs: Needs, progress: Progress, options: WarmOptions): Promise<void> {
   const { signal } = options;
-  for (const pauseMs of [...PAUSES_MS, 0]) {
-    const isUnreachable = await fetchAll(needs, progress, options);
-    if (isUnreachable && pauseMs > 0) await delay(pauseMs, undefined, { signal }).catch(() => {});
-    if (!isUnreachable || signal.aborted) return;
-  }
+  await countJob(progress, signal, async () => {
+    for (const pauseMs of [...PAUSES_MS, 0]) {
+      const isUnreachable = await fetchAll(needs, progress, options);
+      if (isUnreachable && pauseMs > 0) await delay(pauseMs, undefined, { signal }).catch(() => {});
+      if (!isUnreachable || signal.aborted) return;
+    }
+  });
 }
 
 /** Returns whether something failed because an upstream was unreachable. */
-async function fetchAll(needs: Needs, progress: Progress, { mirror, limit, signal }: WarmOptions): Promise<boolean> {
+async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions): Promise<boolean> {
+  const { limit, signal } = options;
   let isUnreachable = false;
   const stored = new Set(progress.items.filter(({ state }) => state === 'stored').map(({ item }) => item));
   const items: ItemProgress[] = [];
@@ -47,18 +50,12 @@ async function fetchAll(needs: Needs, progress: Progress, { mirror, limit, signa
   };
   const planned: Item[] = [];
   const fetches: Promise<void>[] = [];
-  const stoppable: Mirror = {
-    ...mirror,
-    openModule: (module) => {
-      signal.throwIfAborted();
-      return mirror.openModule(module);
-    },
-  };
-  progress.problems = await plan(needs, stoppable, (item) => {
+  const coverage = await plan(needs, options, (item) => {
     const index = items.push({ item: item.name, state: 'waiting' }) - 1;
     planned.push(item);
     fetches.push(limit.execute(() => fetch(index, item)));
   });
+  Object.assign(progress, coverage);
   await Promise.all(fetches);
   // Later items may have taken the room of earlier ones.
   for (const [index, { name: item, find }] of planned.entries()) {

@@ -1,4 +1,4 @@
-import { DEFAULT_HOSTS } from '../configuration/configuration.ts';
+import { DEFAULT_HOSTS } from '../configuration/sources.ts';
 import { isTree, type Tree } from '../configuration/yaml.ts';
 
 type Report = (path: readonly string[], message: string) => void;

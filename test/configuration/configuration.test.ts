@@ -1,21 +1,24 @@
 import { join } from 'node:path';
-import { Piscina } from 'piscina';
 import { expect, test } from 'vitest';
-import { type CliName, type ConfigFile, readModule } from '../../src/configuration/configuration.ts';
+import { type CliName, readModule } from '../../src/configuration/configuration.ts';
+import { Parser } from '../../src/configuration/parser.ts';
+import { Workers } from '../../src/workers.ts';
 import { atEnd } from '../support/resources.ts';
 
-const workers = new Piscina({ filename: join(import.meta.dirname, '../../dist/worker.js'), maxThreads: 1 });
-atEnd(() => workers.destroy());
+const workers = new Workers(join(import.meta.dirname, '../../dist/worker.js'));
+atEnd(() => workers.close());
 
 /** Reads files and returns what they need, such as `hashicorp/aws ~> 5.0` and `net = ./net`, and problems. */
 async function read(texts: Record<string, string>, { cli = 'terraform' as CliName, tests = true } = {}) {
-  const files = Object.entries(texts).map(([path, text]) => ({ path, text }));
-  const readBlocks = (file: ConfigFile) => workers.run(file, { name: 'readBlocks' });
-  const { requirements, problems } = await readModule(files, { cli, tests, readBlocks });
+  const files = new Map(Object.entries(texts).map(([path, text]) => [path, { path, text }]));
+  const { problems, ...requirements } = await readModule(files, { cli, tests, parser: new Parser(workers) });
   const providers = requirements.providers.map(({ provider, constraints }) => `${provider} ${constraints}`);
   const modules = requirements.modules.map(({ name, source, version }) => `${name} = ${source} ${version}`);
   const needs = [...providers, ...modules].map((text) => text.replace('registry.terraform.io/', '').trim());
-  return { needs: needs.sort(), problems: problems.map(({ file, line, message }) => `${file}:${line}: ${message}`) };
+  return {
+    needs: [...new Set(needs)].sort(),
+    problems: problems.map(({ file, line, message }) => `${file}:${line}: ${message}`),
+  };
 }
 
 const required = (lines: string) => `terraform {\n  required_providers {\n    ${lines}\n  }\n}\n`;
@@ -66,7 +69,7 @@ const shapes: Record<string, [json: string, native: string, needs: string[]]> = 
   'configurations with versions': [
     '{"provider": {"aws": [{"version": ">= 1"}, {"alias": "b", "version": "< 3"}]}}',
     'provider "aws" {\n version = ">= 1"\n}\nprovider "aws" {\n alias = "b"\n version = "< 3"\n}',
-    ['hashicorp/aws >= 1, < 3'],
+    ['hashicorp/aws < 3', 'hashicorp/aws >= 1'],
   ],
   'resources and data sources': [
     '{"resource": {"random_id": {"a": {"byte_length": 1}}}, "data": {"http": {"b": [{"url": "c"}]}}}',
@@ -111,7 +114,7 @@ const shapes: Record<string, [json: string, native: string, needs: string[]]> = 
   'modules of registries': [
     '{"module": {"a": {"source": "acme/net/aws//sub", "version": "~> 1.2"}, "b": {"source": "x.test/acme/net/aws", "version": "~> 1"}}}',
     'module "a" {\n source = "acme/net/aws//sub"\n version = "~> 1.2"\n}\nmodule "b" {\n source = "x.test/acme/net/aws"\n version = "~> 1"\n}',
-    ['a = acme/net/aws//sub ~> 1.2', 'b = x.test/acme/net/aws >= 1'],
+    ['a = acme/net/aws//sub ~> 1.2', 'b = x.test/acme/net/aws ~> 1'],
   ],
   'nothing in blocks': ['{"terraform": null}', 'terraform {}', []],
   'an empty file': ['{}', '', []],
@@ -173,9 +176,54 @@ test('reports what it cannot read with its line, and reads the rest', async () =
   expect(problems.sort()).toEqual([
     expect.stringMatching(/^a.tf:4: Invalid expression/),
     expect.stringMatching(/^b.tf.json:2: Invalid expression/),
-    'c.tf:undefined: the file cannot be read: it is nested too deeply, or takes too long',
-    'd.tf:undefined: the file is larger than 1 MiB',
-    'e.tf:undefined: module e: source must be a text without expressions',
-    'e.tf:undefined: provider g: "^1" is not a version constraint',
+    expect.stringMatching(/^c.tf:undefined: .* or is nested too deeply/),
+    'd.tf:undefined: the file is over the limit of 1 MiB; split it, or read its data with file()',
+    'e.tf:undefined: module "e": "host" is not defined',
+    expect.stringContaining('e.tf:undefined: provider "g": "^1" is not a version constraint'),
   ]);
+});
+
+/** Evaluates an expression as the version of a module. `#{` stands for the start of an interpolation. */
+async function evaluate(expression: string): Promise<string | undefined> {
+  const doubled = Array.from({ length: 40 }, (_, index) => `d${index + 1} = "#{local.d${index}}#{local.d${index}}"`);
+  const text = `
+    variable "stage" { default = "prod" }
+    variable "nothing" { default = null }
+    variable "required" {}
+    locals {
+      versions = { prod = "2.0.0", "dev-ä" = "3.0.0", other = aws_vpc.main.id }
+      loop     = local.loop
+      d0       = "x"
+      ${doubled.join('\n')}
+    }
+    module "m" {
+      source  = "s"
+      version = ${expression}
+    }`;
+  const { needs, problems } = await read({ 'main.tf': text.replaceAll('#{', () => '${') });
+  return needs[0]?.slice('m = s '.length) ?? problems[0]?.replace(/^.*?"m": /, '');
+}
+
+test.for([
+  ['local.versions[var.stage]', '2.0.0'],
+  ['local.versions["dev-ä"]', '3.0.0'],
+  ['"~> #{local.versions.prod}"', '~> 2.0.0'],
+  ['var.nothing', ''],
+  ['(var.stage == "prod" && !false) ? "1" : local.versions.other', '1'],
+  ['"#{var.stage != "prod" || false ? "1" : "2"}.0"', '2.0'],
+  ['coalesce(var.nothing, "", "1")', '1'],
+  ['try(local.versions.absent, "1")', '1'],
+  ['lookup(merge(local.versions, { prod = "4", "b" = 5 }), var.stage, "0")', '4'],
+  ['format("%s.%d", lower(trimspace(" V1 ")), 2)', 'v1.2'],
+  ['join(".", [1, basename(dirname("a/2/b"))])', '1.2'],
+  ['try(local.versions.other, "1")', 'aws_vpc.main.id cannot be evaluated'],
+  ['var.required', expect.stringContaining('var.required cannot be evaluated; give it a default')],
+  ['timestamp()', 'timestamp() cannot be evaluated'],
+  ['[for v in ["1"] : v][0]', 'a for expression cannot be evaluated'],
+  ['"%{for v in ["1"]}#{v}%{endfor}"', 'a for expression cannot be evaluated'],
+  ['local.versions', 'a text is expected'],
+  ['local.loop', 'a value that refers to itself cannot be evaluated'],
+  ['local.d40', 'a text over the limit of 1 MiB cannot be evaluated'],
+])('evaluates %s, or says why not', async ([expression, expected]) => {
+  expect(await evaluate(expression)).toEqual(expected);
 });

@@ -97,6 +97,8 @@ test('after warming, two configurations can be used while every upstream is away
   const before = await larder.admin('POST', '/gaps', request);
   expect(before.missing).toContainEqual({
     item: 'registry.terraform.io/acme/listed ~> 1.0',
+    code: 'SEALED',
+    neededBy: ['json'],
     reason: 'it is not stored',
   });
   expect(registry.requests).toEqual([]);
@@ -115,7 +117,7 @@ test('after warming, two configurations can be used while every upstream is away
   const { length } = registry.requests;
   expect((await warm(larder, request)).states).toEqual(states('present'));
   expect(registry.requests).toHaveLength(length);
-  expect(await larder.admin('POST', '/gaps', request)).toEqual({ missing: [], problems: [] });
+  expect(await larder.admin('POST', '/gaps', request)).toMatchObject({ missing: [], problems: [] });
 
   await registry.stop();
   await larder.admin('PUT', '/seal', { sealed: true });
@@ -127,7 +129,7 @@ test('after warming, two configurations can be used while every upstream is away
   const listed = join(larder.data, 'providers/registry.terraform.io/acme/listed');
   for (const name of readdirSync(listed)) if (name.endsWith('.zip')) rmSync(join(listed, name));
   const { missing } = await larder.admin('POST', '/gaps', request);
-  expect(missing).toEqual([{ item: 'registry.terraform.io/acme/listed ~> 1.0', reason: 'it is not stored' }]);
+  expect(missing).toMatchObject([{ item: 'registry.terraform.io/acme/listed ~> 1.0', reason: 'it is not stored' }]);
   await delay(1_000); // small files stay in memory for so long
   rmSync(join(directory, 'json/.terraform'), { recursive: true });
   const { exitCode, output } = await install('json');
@@ -148,6 +150,7 @@ test('reports what is wrong and does the rest', async () => {
   ];
   const providers = [`${good} ~> 1.0`, 'acme/b?d', 'acme/good ~> 9.0', 'acme/absent', 'registry.other.test/acme/good'];
   const { items, problems, id } = await warm(larder, {
+    client: 'terraform',
     files,
     providers,
     modules: [
@@ -170,7 +173,7 @@ test('reports what is wrong and does the rest', async () => {
   });
   expect(problems).toEqual([
     {
-      file: '.',
+      file: 'main.tf',
       message: expect.stringMatching(/^module "vendored": git.example.test\/net.git is in no registry/),
     },
     { file: 'providers', line: 2, message: expect.stringContaining('"b?d" is not a valid provider type') },
@@ -199,7 +202,7 @@ test.for<[promise: string, texts: Record<string, string>, missing: string[], pro
       'tests/a.tftest.hcl': 'run "basic" {\n  module {\n    source = "./examples/basic"\n  }\n}',
       'examples/basic/main.tf': calls('../../'),
     },
-    ['registry.terraform.io/hashicorp/main'],
+    ['registry.terraform.io/hashicorp/main', 'registry.opentofu.org/hashicorp/main'],
   ],
   [
     'a root module for OpenTofu without a lock file',

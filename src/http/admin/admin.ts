@@ -1,12 +1,13 @@
-import express, { type RequestHandler, Router } from 'express';
+import { type RequestHandler, Router } from 'express';
 import { LarderError } from '../../errors.ts';
 import { clientOf } from '../access.ts';
+import { jsonBody } from './json-body.ts';
 import { isJson, type Route } from './route.ts';
 
 /** Serves the routes of the admin API to clients that have been identified. */
 export function admin(routes: readonly Route[]): Router {
   const router = Router();
-  const json = express.json({ limit: '32mb' });
+  const json = jsonBody();
   for (const { method, path, role, body, respond } of routes) {
     router[method](path, requireRole(role), isJson(body) ? json : [], respond);
   }

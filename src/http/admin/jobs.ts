@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Response } from 'express';
 import * as z from 'zod';
 import type { Job, Jobs } from '../../operations/jobs.ts';
+import { coverage } from './needs.ts';
 import { type Route, route } from './route.ts';
 import { problems, startedJob, time } from './schemas.ts';
 
@@ -16,6 +17,8 @@ const item = z.object({
 const job = z.object({
   id: z.string(),
   operation: z.enum(['warm', 'verify']),
+  name: z.string().optional().describe('What it fetches'),
+  ...coverage.partial().shape,
   state: z.enum(['running', 'done', 'cancelled']),
   startedAt: time,
   updatedAt: time,
@@ -75,7 +78,11 @@ export function jobRoutes(jobs: Jobs): Route[] {
   ];
 }
 
-function summarize({ items, problems, ...job }: Job): z.infer<typeof jobSummary> {
+function summarize({
+  items,
+  problems,
+  ...job
+}: Job): Omit<Job, 'items' | 'problems'> & { size: number; failures: number } {
   const failed = items.filter(({ state }) => state === 'failed');
   return { ...job, size: items.length, failures: failed.length + problems.length };
 }

@@ -1,21 +1,52 @@
+import { bulkhead } from 'cockatiel';
+import type { Response } from 'express';
 import * as z from 'zod';
-import { findGaps } from '../../operations/gaps.ts';
+import { CLI_NAMES } from '../../configuration/configuration.ts';
+import type { Mirrors } from '../../mirror/mirror.ts';
+import { findGaps, type Gaps } from '../../operations/gaps.ts';
 import type { Jobs } from '../../operations/jobs.ts';
-import type { Mirror } from '../../operations/plan.ts';
+import type { Planning } from '../../operations/plan.ts';
+import type { Catalog } from '../../storage/catalog.ts';
+import { clientOf } from '../access.ts';
 import { type Route, route } from './route.ts';
 import { file, platforms, problems, startedJob } from './schemas.ts';
 
+/** More requests for gaps wait. */
+const CONCURRENT_CHECKS = 4;
+const DEADLINE_MINUTES = 30;
+const PROGRESS_EVERY_MS = 1_000;
+/** Clients and proxies close a connection that is silent for long. */
+const KEEP_ALIVE_EVERY_MS = 15_000;
+
+const path = z.string().max(4_096);
+const configFile = file.extend({
+  path,
+  link: path.optional().describe('Of a link to a directory: the real path of that directory'),
+  error: z.string().optional().describe('Why the sender could not read the file'),
+});
 const needs = z.strictObject({
-  files: z.array(file).optional(),
+  files: z.array(configFile).max(100_000).optional(),
   providers: z.array(z.string()).optional(),
   modules: z.array(z.string()).optional(),
   clis: z.array(z.string()).optional(),
-  platforms: platforms.optional(),
-  client: z.enum(['terraform', 'opentofu']).optional(),
+  platforms: platforms.max(100).optional(),
+  ownPlatform: platforms.element.optional().describe('Counts when neither platforms nor warm.platforms names one'),
+  client: z.enum(CLI_NAMES).optional(),
+});
+export const coverage = z.object({
+  clients: z.array(z.enum(CLI_NAMES)),
+  platforms: z.array(z.string()),
+  notes: z.array(z.string()).describe('What the reader should know, but is no bad news'),
+});
+const gap = z.object({
+  item: z.string(),
+  reason: z.string(),
+  code: z.string().describe('SEALED for what is merely not stored; else a refusal such as BLOCKED'),
+  neededBy: z.array(z.string()).describe('The first ten directories or files that need it'),
 });
 
-/** @param sealedMirror asks no upstream */
-export function needsRoutes(jobs: Jobs, sealedMirror: Mirror): Route[] {
+export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, planning: Planning): Route[] {
+  const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
   return [
     route({
       method: 'post',
@@ -30,11 +61,66 @@ export function needsRoutes(jobs: Jobs, sealedMirror: Mirror): Route[] {
     route({
       method: 'post',
       path: '/gaps',
-      summary: 'Find what would fail if every upstream were unreachable',
-      role: 'admin',
+      summary: 'Find what would fail for this client if every upstream were unreachable',
+      role: 'read',
       body: needs,
-      answer: z.object({ missing: z.array(z.object({ item: z.string(), reason: z.string() })), problems }),
-      handle: ({ body }) => findGaps(body, sealedMirror),
+      answer: coverage.extend({
+        missing: z.array(gap),
+        problems: problems.describe('What was not checked'),
+        present: z.object({ archives: z.number(), packages: z.number() }).describe('How many items are there'),
+      }),
+      handle: ({ body, res }) => {
+        catalog.expire(); // so that changes by hand and by replicas count
+        const mirror = mirrors.sealedFor(clientOf(res));
+        return withProgress(res, (signal, onProgress) =>
+          queue.execute(() => findGaps(body, { ...planning, mirror, signal, onProgress })),
+        );
+      },
     }),
   ];
+}
+
+/**
+ * Runs a check until it is done or the client has left. Meanwhile, a client that accepts events gets the progress, and
+ * any other gets white space. An answer that has begun in this way is also ended here.
+ */
+async function withProgress(
+  res: Response,
+  check: (signal: AbortSignal, onProgress: (text: string) => void) => Promise<Gaps>,
+): Promise<Gaps> {
+  const type = res.req.accepts('application/json', 'text/event-stream') || 'application/json';
+  const hasEvents = type === 'text/event-stream';
+  const write = (event: object, plain: string): void => {
+    if (!res.headersSent) res.set({ 'Content-Type': type, 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' });
+    res.write(hasEvents ? `data: ${JSON.stringify(event)}\n\n` : plain);
+  };
+  let progress = 'waiting for other checks';
+  const ticker = setInterval(() => write({ progress }, '\n'), hasEvents ? PROGRESS_EVERY_MS : KEEP_ALIVE_EVERY_MS);
+  const ending = new AbortController();
+  const deadline = setTimeout(() => ending.abort(), DEADLINE_MINUTES * 60_000);
+  res.once('close', () => ending.abort());
+  try {
+    const gaps = await check(ending.signal, (text) => {
+      progress = text;
+    }).catch((error): Gaps => {
+      if (!ending.signal.aborted) throw error;
+      const message = `the check is over the limit of ${DEADLINE_MINUTES} minutes; check fewer directories at a time`;
+      return {
+        missing: [],
+        problems: [{ file: '.', message }],
+        present: { archives: 0, packages: 0 },
+        clients: [],
+        platforms: [],
+        notes: [],
+      };
+    });
+    if (hasEvents || res.headersSent) {
+      write({ gaps }, JSON.stringify(gaps));
+      res.end();
+    }
+    return gaps;
+  } finally {
+    clearInterval(ticker);
+    clearTimeout(deadline);
+  }
 }

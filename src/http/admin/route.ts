@@ -55,7 +55,7 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
     const body = parse('body', declared.body, req.body);
     const answer = await handle({ params, query, body, req, res });
     if (declared.isChange) req.app.locals.audit.recordChange(req, clientOf(res));
-    if (isJson(declared.answer)) res.status(declared.status ?? 200).json(answer);
+    if (isJson(declared.answer) && !res.headersSent) res.status(declared.status ?? 200).json(answer);
   };
   return { ...declared, respond };
 }

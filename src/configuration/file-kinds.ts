@@ -1,0 +1,40 @@
+/** What a file says about the needs of `init`, by its name. The first that matches counts. */
+const KINDS = [
+  ['lock', /\.lock\.hcl$/],
+  ['cliVersion', /^\.(?:terraform|opentofu)-version$/],
+  ['repository', /^\.git$/], // an empty entry that marks the top of a repository
+  ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
+  ['module', /\.(?:tf|tofu)(?:\.json)?$/],
+  ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
+  ['variables', /\.tfvars(?:\.json)?$/],
+  ['state', /\.tfstate$/],
+  ['stack', /\.tf(?:component|stack)\.(?:hcl|json)$|^terragrunt\.stack\.hcl$/],
+  ['unit', /^terragrunt\.hcl(?:\.json)?$/],
+  ['shared', /\.hcl(?:\.json)?$/], // what Terragrunt units may include or read
+] as const;
+
+export type FileKind = (typeof KINDS)[number][0];
+
+export const LOCK_FILE = '.terraform.lock.hcl';
+
+/** Directories that hold what tools have fetched. */
+const CACHES = new Set(['.git', '.terraform', '.terragrunt-cache', '.external_modules', '.infracost', 'node_modules']);
+
+export function kindOf(path: string): FileKind | undefined {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  return KINDS.find(([, pattern]) => pattern.test(name))?.[0];
+}
+
+export function isCache(directoryName: string): boolean {
+  return CACHES.has(directoryName);
+}
+
+/** Returns whether the CLIs read a file of variables without `-var-file`. */
+export function isLoadedAutomatically(path: string): boolean {
+  return /(?:(?:^|\/)terraform|\.auto)\.tfvars(?:\.json)?$/.test(path);
+}
+
+/** Returns whether a file of the kind `shared` has blocks with which Terragrunt needs something. */
+export function hasTerragruntNeeds(text: string): boolean {
+  return /^[ \t\uFEFF]*(?:terraform|generate|include)\b[^\n{]*\{|"(?:terraform|generate|include)"\s*:/m.test(text);
+}

@@ -1,0 +1,59 @@
+/** Chooses what the command line and the application send to the server. Runs in browsers, too. */
+import type { ConfigFile } from './configuration.ts';
+import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
+import { providersInState } from './state.ts';
+
+export interface ChosenFile extends ConfigFile {
+  /** Whether the user has chosen this very file, and not its directory. */
+  readonly isNamed?: boolean;
+}
+
+/** Returns whether a file that was found in a directory may say what is needed. */
+export function isWanted(path: string): boolean {
+  const kind = kindOf(path);
+  if (kind === undefined || kind === 'ignored' || path.split('/').slice(0, -1).some(isCache)) return false;
+  return kind !== 'variables' || isLoadedAutomatically(path);
+}
+
+/** Leaves out what may be secret and is not needed: the resources of states, values, and the files of other tools. */
+export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
+  const hasUnits = chosen.some(({ path }) => kindOf(path) === 'unit');
+  const variables = new Set(chosen.flatMap(({ text }) => text.match(/(?<=\bvar(?:\.|\[\\?"))[\p{L}\d_-]+/gu) ?? []));
+  return chosen.flatMap(({ isNamed, ...file }): ConfigFile[] => {
+    if (file.link !== undefined || file.error !== undefined) return [file];
+    switch (kindOf(file.path)) {
+      case 'repository':
+        return [{ ...file, text: '' }];
+      case 'ignored':
+        return [{ ...file, text: '', error: 'init does not read a file of this name' }];
+      case 'state':
+        return [withoutResources(file)];
+      case 'variables':
+        return [isNamed ? file : withoutValues(file, variables)];
+      case 'shared':
+        return isNamed || hasUnits || hasTerragruntNeeds(file.text) ? [file] : [];
+      default:
+        return [file];
+    }
+  });
+}
+
+function withoutResources({ path, text }: ConfigFile): ConfigFile {
+  try {
+    const resources = providersInState(text).map((source) => ({ provider: `provider["${source}"]` }));
+    return { path, text: JSON.stringify({ version: 4, resources }) };
+  } catch (error) {
+    return { path, text: '', error: (error as Error).message };
+  }
+}
+
+/** Stands for a value in a file of variables that was not sent. */
+export const NOT_SENT = '(not sent)';
+
+/** Keeps only which of the variables a file may set. */
+function withoutValues({ path, text }: ConfigFile, variables: ReadonlySet<string>): ConfigFile {
+  const assigned = new Set(text.match(/(?<![\p{L}\d_-])[\p{L}_][\p{L}\d_-]*(?="?\s*[=:])/gu));
+  const names = [...assigned].filter((name) => variables.has(name));
+  if (!path.endsWith('.json')) return { path, text: names.map((name) => `${name} = "${NOT_SENT}"\n`).join('') };
+  return { path, text: JSON.stringify(Object.fromEntries(names.map((name) => [name, NOT_SENT]))) };
+}

@@ -1,0 +1,107 @@
+/** What counts only where `init` runs: files of variables, the state, the lock file, and the version of the CLI. */
+import { CLIS, Provider } from '../address/address.ts';
+import { satisfies } from '../address/version.ts';
+import { LarderError } from '../errors.ts';
+import { type CliName, type ConfigFile, type Inputs, type Problem, problemOf } from './configuration.ts';
+import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
+import type { Directory } from './file-tree.ts';
+import { type LockEntry, readLockFile } from './lock-file.ts';
+import { type Parser, remember } from './parser.ts';
+import { NOT_SENT } from './request.ts';
+import { filesOf } from './roots.ts';
+import { Scope } from './scope.ts';
+import { DEFAULT_HOSTS, parseProviderSource } from './sources.ts';
+import { providersInState } from './state.ts';
+import type { Unit } from './terragrunt.ts';
+import { cannotEvaluate, force } from './values.ts';
+
+/** The providers of a root module and of all that it calls, for each of which `init` chooses one version. */
+export class RequiredProviders {
+  readonly byAddress = new Map<string, { readonly provider: Provider; readonly constraints: Set<string> }>();
+
+  constructor(private readonly cli: CliName) {}
+
+  add(provider: Provider, constraints = ''): void {
+    const entry = remember(this.byAddress, `${provider}`, () => ({ provider, constraints: new Set<string>() }));
+    if (constraints) entry.constraints.add(constraints);
+  }
+
+  /** Adds the providers of local states. Call it after those of the configuration have been added. */
+  addStates(files: Directory): Problem[] {
+    return filesOf(files, 'state').flatMap(({ path, text }) => {
+      try {
+        const providers = providersInState(text).flatMap((source) => parseProviderSource(source, this.cli) ?? []);
+        for (const provider of providers) this.add(this.migrate(provider));
+        return [];
+      } catch (error) {
+        return problemOf(path, error);
+      }
+    });
+  }
+
+  /** Holds the providers to their locked versions. Returns the entries that nothing requires. */
+  lock(file: ConfigFile | undefined): { unused: LockEntry[]; problems: Problem[] } {
+    const { entries, problems } = readLockFile(file?.text ?? '');
+    const locked = new Set(entries.map(({ provider }) => `${provider}`));
+    const unused: LockEntry[] = [];
+    for (const entry of entries) {
+      const provider = this.migrate(entry.provider);
+      const isMigrated = provider !== entry.provider;
+      if (isMigrated && locked.has(`${provider}`)) continue;
+      if (!this.byAddress.has(`${provider}`)) unused.push({ ...entry, provider });
+      // Of Terraform's choices, OpenTofu keeps those for the providers that it builds itself.
+      else if (!isMigrated || provider.namespace === 'hashicorp') this.add(provider, entry.version);
+    }
+    return { unused, problems: problems.map((problem) => ({ file: file?.path ?? LOCK_FILE, ...problem })) };
+  }
+
+  /** Returns what OpenTofu takes for a provider that Terraform has recorded, unless the configuration names that one. */
+  private migrate(provider: Provider): Provider {
+    const isForeign = this.cli === 'opentofu' && provider.hostname === DEFAULT_HOSTS.terraform;
+    if (!isForeign || this.byAddress.has(`${provider}`)) return provider;
+    return Provider.parse(DEFAULT_HOSTS.opentofu, provider.namespace, provider.type);
+  }
+}
+
+/** Returns the values of a root module's variables. A file that is not loaded automatically counts as a `-var-file`. */
+export function rootInputs(files: Directory, parser: Parser, unit: Unit | undefined): Inputs {
+  const rank = ({ path }: ConfigFile): string => {
+    if (!isLoadedAutomatically(path)) return '2';
+    return `${path.includes('.auto.tfvars') ? 1 : 0}${path.slice(path.lastIndexOf('/') + 1)}`;
+  };
+  const inOrder = filesOf(files, 'variables').sort((a, b) => Number(rank(a) > rank(b)) - Number(rank(a) < rank(b)));
+  return async (name) => {
+    if (unit?.setsVariables) throw cannotEvaluate(`var.${name}, which extra_arguments may set,`);
+    for (const file of inOrder.toReversed()) {
+      const { body } = await parser.parseFile(file).catch((error) => {
+        throw new LarderError('INVALID_REQUEST', `${file.path}: ${problemOf(file.path, error).message}`);
+      });
+      if (body[name] === NOT_SENT) throw cannotEvaluate(`var.${name}`, `name ${file.path} too, to send its values`);
+      if (Object.hasOwn(body, name)) return force(new Scope(parser).value(body[name]));
+    }
+    return unit?.inputs?.(name);
+  };
+}
+
+/** Reads `.terraform-version` or `.opentofu-version`. @throws INVALID_ADDRESS */
+export function readCliVersion({ path, text }: ConfigFile): { provider: Provider; constraints: string } {
+  const name = path.endsWith('.terraform-version') ? 'terraform' : 'tofu';
+  const wanted = text.replace(/#.*/g, '').trim().replace(/^v/, '');
+  if (/^latest(?:-stable)?$/.test(wanted)) return { provider: CLIS[name], constraints: '' };
+  if (!isConstraint(wanted)) {
+    throw new LarderError('INVALID_ADDRESS', 'it does not hold a version, a constraint or "latest" in UTF-8', {
+      hint: `name the version with --cli '${name} VERSION', and leave this file out with --exclude`,
+    });
+  }
+  // Version managers take `1.11` for its newest patch.
+  return { provider: CLIS[name], constraints: /^\d+(?:\.\d+)?$/.test(wanted) ? `~> ${wanted}.0` : wanted };
+}
+
+function isConstraint(text: string): boolean {
+  try {
+    satisfies('0.0.0', text);
+    return text !== '';
+  } catch {
+    return false;
+  }
+}

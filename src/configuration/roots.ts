@@ -1,0 +1,94 @@
+import { CLI_NAMES, type CliName, type ConfigFile, type Problem, readModule } from './configuration.ts';
+import { type FileKind, hasTerragruntNeeds, isLoadedAutomatically, kindOf, LOCK_FILE } from './file-kinds.ts';
+import type { Directory, FileTree } from './file-tree.ts';
+import type { Parser } from './parser.ts';
+import { DEFAULT_HOSTS, isLocal } from './sources.ts';
+import { readUnit, type Unit } from './terragrunt.ts';
+
+/** A directory in which `init` may run. */
+export interface Root {
+  readonly directory: string;
+  /** Those that its files tell of; maybe none. */
+  readonly clients: readonly CliName[];
+  readonly unit?: Unit | undefined;
+  /** Whether another directory calls it, and nothing suggests that it is used by itself. */
+  readonly isChild: boolean;
+}
+
+/** Lists the directories with a configuration, children last. @param onDirectory is called before each is read */
+export async function findRoots(tree: FileTree, parser: Parser, onDirectory: (index: number) => void): Promise<Root[]> {
+  const units = new Map<string, Unit>();
+  const called = new Set<string>();
+  const standalone = new Set<string>();
+  for (const [index, [directory, files]] of [...tree.directories].entries()) {
+    onDirectory(index);
+    await parser.pause();
+    const file = files.get('terragrunt.hcl.json') ?? files.get('terragrunt.hcl');
+    const unit = file && (await readUnit(tree, file, parser));
+    if (unit) units.set(directory, unit);
+    if (unit?.source && 'directory' in unit.source) called.add(unit.source.directory);
+    const { modules, hasBackend } = await readModule(files, { cli: 'opentofu', tests: true, parser });
+    for (const { source } of modules) if (isLocal(source)) called.add(tree.resolve(directory, source));
+    if (hasBackend || files.has(LOCK_FILE) || filesOf(files, 'test', 'state', 'variables').length > 0)
+      standalone.add(directory);
+  }
+  // A `terragrunt.hcl` that others include is no unit.
+  const included = new Set([...units.values()].flatMap((unit) => unit.included));
+  for (const [directory, { file }] of units) if (included.has(file)) units.delete(directory);
+
+  const roots: Root[] = [];
+  for (const [directory, files] of tree.directories) {
+    await parser.pause();
+    const unit = units.get(directory);
+    if (!unit && !files.has(LOCK_FILE) && filesOf(files, 'module', 'test', 'state').length === 0) continue;
+    const isChild = !unit && called.has(directory) && !standalone.has(directory);
+    roots.push({ directory, clients: clientsOf(tree, directory, unit), unit, isChild });
+  }
+  return roots.sort((a, b) => Number(a.isChild) - Number(b.isChild));
+}
+
+/** Lists the files that may hold a need, but belong to no root module. */
+export function findUnread(tree: FileTree, roots: readonly Root[]): Problem[] {
+  const opened = new Set(roots.flatMap(({ unit }) => unit?.opened ?? []));
+  const directories = new Set(roots.map(({ directory }) => directory));
+  const findReason = (directory: string, file: ConfigFile): string | undefined => {
+    if (file.error !== undefined || opened.has(file)) return file.error;
+    switch (kindOf(file.path)) {
+      case undefined:
+        return 'it is no configuration, lock file, state or Terragrunt file';
+      case 'stack':
+        return file.path.endsWith('terragrunt.stack.hcl')
+          ? 'stacks are not read; run `terragrunt stack generate`, and leave this file out with --exclude'
+          : 'stacks are not read; name their needs with --provider and --module, and leave this file out with --exclude';
+      case 'shared':
+        return opened.size === 0 || hasTerragruntNeeds(file.text) ? 'no terragrunt.hcl includes it' : undefined;
+      case 'variables':
+        return directories.has(directory) || isLoadedAutomatically(file.path) ? undefined : 'it is in no root module';
+    }
+  };
+  return [...tree.directories].flatMap(([directory, files]) =>
+    [...files.values()].flatMap((file) => {
+      const message = findReason(directory, file);
+      return message === undefined ? [] : { file: file.path, message };
+    }),
+  );
+}
+
+export function filesOf(files: Directory, ...kinds: (FileKind | undefined)[]): ConfigFile[] {
+  return [...files.values()].filter(({ path }) => kinds.includes(kindOf(path)));
+}
+
+/** Returns the CLIs that the lock file, the names of files and the nearest version files tell of. */
+function clientsOf(tree: FileTree, directory: string, unit: Unit | undefined): CliName[] {
+  if (unit?.cli) return [unit.cli];
+  const files = tree.filesIn(directory);
+  const hasTofuFiles = [...files.keys()].some((name) => /\.tofu(?:|\.json|test\.\w+)$/.test(name));
+  const told = CLI_NAMES.filter(
+    (cli) =>
+      files.get(LOCK_FILE)?.text.includes(`"${DEFAULT_HOSTS[cli]}/`) ||
+      tree.findNearest(directory, `.${cli}-version`) ||
+      (cli === 'opentofu' && hasTofuFiles),
+  );
+  // Terragrunt runs OpenTofu wherever that is installed.
+  return unit && !told.includes('opentofu') ? [] : told;
+}

@@ -1,0 +1,141 @@
+import { posix } from 'node:path';
+import { LarderError } from '../errors.ts';
+import { argumentsOf, type Body, blocksIn } from './blocks.ts';
+import { type ConfigFile, problemOf } from './configuration.ts';
+import { type FileTree, MAX_LEVELS } from './file-tree.ts';
+import { FUNCTIONS, type Functions } from './functions.ts';
+import type { Parser } from './parser.ts';
+import { Scope } from './scope.ts';
+import { cannotEvaluate, force, knownText, lazy, textOf, UNKNOWN, unknown } from './values.ts';
+
+/** A Terragrunt file as one unit sees it. */
+export interface TerragruntFile {
+  readonly file: ConfigFile;
+  readonly body: Body;
+  readonly scope: Scope;
+  /** What other files can refer to. */
+  readonly exposed: Body;
+  readonly includes: readonly Include[];
+}
+
+interface Include extends TerragruntFile {
+  readonly label: string;
+  readonly strategy: string;
+}
+
+interface Context {
+  readonly tree: FileTree;
+  readonly parser: Parser;
+  /** The directory of the unit. */
+  readonly unit: string;
+  /** Where relative paths begin: in the unit, or beside a file that `read_terragrunt_config` reads. */
+  readonly directory: string;
+  /** Collects the files that are opened for the unit. */
+  readonly opened: ConfigFile[];
+}
+
+/** Ends files that read each other. */
+const MAX_OPENED = 200;
+
+/** Stands for the sender's working directory, because Terragrunt's functions return absolute paths. */
+const WORKING_DIRECTORY = `/${UNKNOWN}`.repeat(MAX_LEVELS);
+
+/** Opens a file and those that it includes. @throws INVALID_REQUEST */
+export async function openFile(file: ConfigFile, context: Context, isIncluded = false): Promise<TerragruntFile> {
+  const { tree, parser, unit, directory, opened } = context;
+  if (opened.push(file) > MAX_OPENED) throw cannotEvaluate(`a unit over the limit of ${MAX_OPENED} files`);
+  const { body } = await parser.parseFile(file).catch((error) => {
+    const { line = 1, message } = problemOf(file.path, error);
+    throw file === opened[0] ? error : new LarderError('INVALID_REQUEST', `${file.path}:${line}: ${message}`);
+  });
+  const includes: Include[] = [];
+  const findParent = async (label: unknown): Promise<string> => {
+    const name = await force(label);
+    const parent = isIncluded ? undefined : includes.find((include) => name === undefined || include.label === name);
+    return absolute(posix.dirname((parent?.file ?? file).path));
+  };
+  const names: Record<string, unknown> = {};
+  const scope = new Scope(parser, names, { ...FUNCTIONS, ...functionsOf(context, findParent) });
+
+  const blocks = 'path' in argumentsOf(body['include']) ? blocksIn(body['include'], 0) : blocksIn(body['include'], 1);
+  for (const [{ path, merge_strategy: strategy = 'shallow' }, label = ''] of blocks) {
+    if (isIncluded) throw cannotEvaluate(`the include in ${file.path}, which is included itself,`);
+    const included = await openFile(await getFile(tree, directory, scope.value(path)), context, true);
+    includes.push({ ...included, label, strategy: await knownText(scope.value(strategy)) });
+  }
+  const byLabel = Object.fromEntries(includes.map(({ label, exposed }) => [label, exposed]));
+  names['include'] = byLabel[''] ?? byLabel;
+  names['local'] = scope.value(argumentsOf(body['locals']));
+  names['values'] = lazy(async () => {
+    const values = await parser.parseFile(await getFile(tree, unit, 'terragrunt.values.hcl'));
+    return scope.value(values.body);
+  });
+
+  const exposed: Record<string, unknown> = {};
+  for (const layer of [{ body }, ...includes])
+    for (const name of Object.keys(layer.body)) exposed[name] = unknown(`${name} of ${file.path}`);
+  exposed['locals'] = names['local'];
+  if (includes.length === 0) {
+    exposed['inputs'] = scope.value(body['inputs']);
+    exposed['terraform'] = scope.value(argumentsOf(body['terraform']));
+  }
+  return { file, body, scope, exposed, includes };
+}
+
+/** Returns the path among the files of a request that a path in a Terragrunt file stands for. */
+export function resolvePath(tree: FileTree, directory: string, path: string): string {
+  if (!posix.isAbsolute(path)) return tree.resolve(directory, path);
+  return path.includes(UNKNOWN) ? tree.resolve('.', posix.relative(WORKING_DIRECTORY, path)) : posix.normalize(path);
+}
+
+/** @param findParent returns the directory of an included file */
+function functionsOf(context: Context, findParent: (label: unknown) => Promise<string>): Functions {
+  const { tree, unit, directory } = context;
+  const here = absolute(directory);
+  const relative = (from: string, to: string): string => posix.relative(from, to) || '.';
+  const findRepository = (): string => {
+    const marker = tree.findNearest(directory, '.git');
+    if (!marker) throw notAmongFiles('the top of the repository');
+    return absolute(posix.dirname(marker.path));
+  };
+  // Fallbacks for absent files are not used: the file may exist without having been sent.
+  return {
+    get_terragrunt_dir: async () => here,
+    get_original_terragrunt_dir: async () => absolute(unit),
+    get_parent_terragrunt_dir: findParent,
+    path_relative_to_include: async (label) => relative(await findParent(label), here),
+    path_relative_from_include: async (label) => relative(here, await findParent(label)),
+    get_repo_root: async () => findRepository(),
+    get_path_to_repo_root: async () => relative(here, findRepository()),
+    get_path_from_repo_root: async () => relative(findRepository(), here),
+    file: async (path) => (await getFile(tree, directory, path)).text,
+
+    async find_in_parent_folders(name = 'terragrunt.hcl') {
+      const found = tree.findNearest(posix.join(directory, '..'), await knownText(name));
+      if (!found) throw notAmongFiles(await textOf(name));
+      return absolute(found.path);
+    },
+
+    async read_terragrunt_config(path) {
+      const file = await getFile(tree, directory, path);
+      return (await openFile(file, { ...context, directory: posix.dirname(file.path) })).exposed;
+    },
+  };
+}
+
+async function getFile(tree: FileTree, directory: string, path: unknown): Promise<ConfigFile> {
+  const resolved = resolvePath(tree, directory, await textOf(path));
+  const file = tree.find(resolved);
+  if (!file || file.error !== undefined) throw notAmongFiles(resolved);
+  return file;
+}
+
+function absolute(path: string): string {
+  return posix.resolve(WORKING_DIRECTORY, path);
+}
+
+export function notAmongFiles(what: string): LarderError {
+  return new LarderError('INVALID_REQUEST', `${what} is not among the files`, {
+    hint: 'check from the top of the repository',
+  });
+}

@@ -1,0 +1,141 @@
+import { posix } from 'node:path';
+import { explain, LarderError } from '../errors.ts';
+import { argumentsOf, type Body, blocksIn } from './blocks.ts';
+import { type CliName, type ConfigFile, type Inputs, type Problem, problemOf } from './configuration.ts';
+import { kindOf } from './file-kinds.ts';
+import type { Directory, FileTree, Place } from './file-tree.ts';
+import type { Parser } from './parser.ts';
+import type { Scope } from './scope.ts';
+import { notAmongFiles, openFile, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
+import { cannotEvaluate, force, isTrue, knownText, objectOf, textOf } from './values.ts';
+
+/** What Terragrunt prepares before it runs `init`. */
+export interface Unit {
+  readonly file: ConfigFile;
+  /** Its module: a directory among the files, or an address. Undefined when it is not known. */
+  source?: { readonly directory: string } | { readonly address: string };
+  readonly generated: { readonly name: string; readonly file: ConfigFile; readonly overwrites: boolean }[];
+  /** Those of `inputs`, which files of variables override. */
+  inputs?: Inputs;
+  /** Whether `extra_arguments` sets variables, which overrides everything. */
+  setsVariables?: boolean;
+  hasBackend?: boolean;
+  cli?: CliName | undefined;
+  readonly included: ConfigFile[];
+  /** Its own file, those that it includes and those that it has read. */
+  readonly opened: ConfigFile[];
+  readonly problems: Problem[];
+}
+
+/** Reads a `terragrunt.hcl`. What cannot be evaluated is a problem, the rest counts. */
+export async function readUnit(tree: FileTree, file: ConfigFile, parser: Parser): Promise<Unit> {
+  const directory = posix.dirname(file.path);
+  const unit: Unit = { file, generated: [], included: [], opened: [], problems: [] };
+  const own = await openFile(file, { tree, parser, unit: directory, directory, opened: unit.opened }).catch(
+    (error) => void unit.problems.push(problemOf(file.path, error)),
+  );
+  if (!own) return unit;
+  unit.included.push(...own.includes.map((include) => include.file));
+  /** The files that are merged, the one that wins first. */
+  const layers = [own, ...own.includes.filter(({ strategy }) => strategy !== 'no_merge').reverse()];
+  const report = (what: string, error: unknown): void => {
+    unit.problems.push({ file: file.path, message: `${what}: ${explain(error)}` });
+  };
+
+  try {
+    unit.source = await readSource(tree, directory, layers);
+  } catch (error) {
+    report('source', error);
+  }
+  const labels = new Set<string>();
+  for (const { body, scope } of layers) {
+    if (body['engine']) report('engine', new Error('Terragrunt fetches it without this mirror'));
+    if (hasComputedBlocks(body['generate'])) report('generate', cannotEvaluate('an expression in place of a block'));
+    for (const [block, label = ''] of blocksIn(body['generate'], 1)) {
+      if (!labels.has(label)) await generate(unit, block, scope).catch((error) => report(`generate "${label}"`, error));
+      labels.add(label);
+    }
+    for (const [block, label] of blocksIn(body['dependency'], 1))
+      await checkDependency(tree, directory, block, scope).catch((error) => report(`dependency "${label}"`, error));
+  }
+
+  const binary = await findSetting(layers, (body) => body['terraform_binary']).catch(() => undefined);
+  if (/terraform[^/]*$/.test(`${binary}`)) unit.cli = 'terraform';
+  if (/tofu[^/]*$/.test(`${binary}`)) unit.cli = 'opentofu';
+  unit.hasBackend = layers.some(({ body }) => body['remote_state']);
+  const extraArguments = layers.map(({ body }) => argumentsOf(body['terraform'])['extra_arguments']);
+  unit.setsVariables = /var/i.test(JSON.stringify(extraArguments));
+  const isDeep = own.includes.some(({ strategy }) => strategy === 'deep');
+  unit.inputs = (name) => findInput(layers, name, isDeep);
+  return unit;
+}
+
+/** Returns where Terragrunt runs `init`: in a copy of the module with the unit's files and the generated ones. */
+export function workingDirectory(unit: Unit, request: FileTree, { tree, directory: top }: Place): Place {
+  const filesIn = (directory: string): Directory => {
+    const below = posix.relative(top, directory);
+    if (below.split('/')[0] === '..') return tree.filesIn(directory);
+    const copied = request.filesIn(request.resolve(posix.dirname(unit.file.path), below));
+    const files = new Map([...tree.filesIn(directory), ...copied]);
+    for (const { name: path, file, overwrites } of unit.generated) {
+      const name = posix.basename(path);
+      if (posix.dirname(path) === (below || '.') && (overwrites || !files.has(name))) files.set(name, file);
+    }
+    return files;
+  };
+  return { tree: { name: tree.name, filesIn, resolve: tree.resolve.bind(tree) }, directory: top };
+}
+
+/** Reads `tfr://[HOSTNAME]/NAMESPACE/NAME/SYSTEM[//DIRECTORY]?version=VERSION`. @throws INVALID_ADDRESS */
+export function parseRegistrySource(address: string): { hostname: string; path: string; version: string } | undefined {
+  const [, hostname = '', path, query] = /^tfr:\/\/([^/]*)\/([^?]*)\??(.*)$/.exec(address) ?? [];
+  if (path === undefined) return undefined;
+  const version = new URLSearchParams(query).get('version');
+  if (!version) throw new LarderError('INVALID_ADDRESS', 'a tfr:// address needs ?version=');
+  return { hostname: hostname.toLowerCase(), path, version };
+}
+
+async function readSource(
+  tree: FileTree,
+  directory: string,
+  layers: readonly TerragruntFile[],
+): Promise<NonNullable<Unit['source']>> {
+  const source = await textOf((await findSetting(layers, (body) => argumentsOf(body['terraform'])['source'])) ?? '.');
+  const isAddress = /^\w[^/]*[:.]/.test(source); // a scheme or a hostname
+  return isAddress ? { address: await knownText(source) } : { directory: resolvePath(tree, directory, source) };
+}
+
+async function findSetting(layers: readonly TerragruntFile[], select: (body: Body) => unknown): Promise<unknown> {
+  for (const { body, scope } of layers) {
+    const value = await force(scope.value(select(body)));
+    if (value !== undefined && value !== null) return value;
+  }
+}
+
+async function findInput(layers: readonly TerragruntFile[], name: string, isDeep: boolean): Promise<unknown> {
+  for (const { body, scope } of layers) {
+    const value = await force((await objectOf(scope.value(body['inputs'])))[name]);
+    if (isDeep && typeof value === 'object') throw cannotEvaluate(`the deep merge of the input ${name}`);
+    if (value !== undefined) return value;
+  }
+}
+
+/** Returns whether blocks with a label are written as an argument with expressions, as in `generate = local.all`. */
+function hasComputedBlocks(blocks: unknown): boolean {
+  return [blocks, ...Object.values(argumentsOf(blocks))].some((value) => typeof value === 'string');
+}
+
+/** Adds the file of a `generate` block, if `init` reads it. */
+async function generate(unit: Unit, block: Body, scope: Scope): Promise<void> {
+  const name = posix.normalize(await knownText(scope.value(block['path'])));
+  if (kindOf(name) === undefined || (await isTrue(scope.value(block['disable'] ?? false)))) return;
+  const file = { path: `${unit.file.path}/${name}`, text: await scope.render(block['contents']) };
+  unit.generated.push({ name, file, overwrites: (await knownText(scope.value(block['if_exists'] ?? ''))) !== 'skip' });
+}
+
+/** Checks that a unit whose outputs are read is among the files, because Terragrunt runs `init` there, too. */
+async function checkDependency(tree: FileTree, directory: string, block: Body, scope: Scope): Promise<void> {
+  if (block['config_path'] === undefined || block['enabled'] === false || block['skip_outputs'] === true) return;
+  const path = resolvePath(tree, directory, await textOf(scope.value(block['config_path'])));
+  if (tree.filesIn(path).size === 0 && !tree.find(path)) throw notAmongFiles(path);
+}

@@ -1,0 +1,139 @@
+import type { Module, Platform, Provider } from '../../address/address.ts';
+import { newestOf, type Version } from '../../address/version.ts';
+import type { ConfigFile } from '../../configuration/configuration.ts';
+import { FileTree } from '../../configuration/file-tree.ts';
+import { type Parser, remember } from '../../configuration/parser.ts';
+import { newestModule } from '../../configuration/sources.ts';
+import { hasCode, LarderError } from '../../errors.ts';
+import type { Mirror } from '../../mirror/mirror.ts';
+import type { Offer } from '../../mirror/mirrored.ts';
+import { parseLocation } from '../../upstream/module-source.ts';
+import { type Item, unavailable } from './findings.ts';
+import { readPackage } from './read-package.ts';
+
+/** The package of a module. */
+export interface Package {
+  readonly item: Item;
+  /** The module's directory in it. */
+  readonly subdir: string;
+  /** Undefined when the mirror cannot have the package. */
+  readonly read?: () => Promise<FileTree>;
+}
+
+/** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
+export class Resolver {
+  private readonly offers = new Map<string, Promise<{ value: Offer }>>();
+  private readonly choices = new Map<string, Promise<Version>>();
+  private readonly packages = new Map<string, Promise<Package>>();
+  /** By package, which several modules may share. */
+  private readonly contents = new Map<string, Promise<ConfigFile[]>>();
+  private readonly trees = new Map<string, Promise<FileTree>>();
+
+  constructor(
+    private readonly mirror: Mirror,
+    private readonly parser: Parser,
+    private readonly platforms: readonly Platform[],
+  ) {}
+
+  /** Returns a provider's archive for each platform. @throws why no version can be chosen */
+  async archives(provider: Provider, constraints: readonly string[]): Promise<Item[]> {
+    const open = () => this.mirror.openProvider(provider); // anew each time, because its answers have to come in time
+    const pick = (versions: Version[]): Version | undefined => newestOf(versions, constraints);
+    const version = await this.choose(`${provider}`, constraints.join(', '), () => open().versions(), pick);
+    return this.platforms.map((platform) => ({
+      name: `${provider} ${version} ${platform}`,
+      find: async () => {
+        const mirrored = open();
+        await mirrored.release(version, platform); // which clients need as well
+        return mirrored.findArchive(version, platform);
+      },
+    }));
+  }
+
+  /** Fetches a module of a registry. @throws INVALID_ADDRESS for constraints that cannot be read */
+  async module(module: Module, constraints: string): Promise<Package> {
+    const open = () => this.mirror.openModule(module);
+    const pick = (versions: Version[]): Version | undefined => newestModule(versions, constraints);
+    pick([]);
+    let name = `${module} ${constraints}`.trim();
+    try {
+      const version = await this.choose(`${module}`, constraints, () => open().versions(), pick);
+      name = `${module} ${version}`;
+      return await remember(this.packages, `module ${name}`, async () => {
+        const found = await open().locate(version);
+        if ('elsewhere' in found) throw new LarderError('NOT_ALLOWED', `no mirror can hold ${name}; clients fetch it`);
+        const item = { name, find: () => open().findVersion(version) };
+        return { ...(await this.fetch(item, `${module.hostname}/${found.package}`)), subdir: found.subdir };
+      });
+    } catch (error) {
+      return { item: unavailable(name, error), subdir: '' };
+    }
+  }
+
+  /** Fetches a module in a git repository. @throws INVALID_ADDRESS for what clients fetch without the mirror */
+  async repository(source: string): Promise<Package> {
+    const { url, ref, subdir } = parseGitSource(source);
+    const nameOf = (address: string): string => [address, ref].filter(Boolean).join(' ');
+    try {
+      const repository = this.mirror.openRepository(url);
+      const item = { name: nameOf(repository.address), find: () => repository.find(ref) };
+      const key = `repository ${item.name}`;
+      return { ...(await remember(this.packages, key, () => this.fetch(item, key))), subdir };
+    } catch (error) {
+      if (hasCode(error, 'NOT_ALLOWED', 'INVALID_ADDRESS')) throw notMirrored(source, error.hint);
+      return { item: unavailable(nameOf(url.host + url.pathname.replace(/\.git$/, '')), error), subdir };
+    }
+  }
+
+  /** @throws NOT_FOUND, or why the only versions that fit are withheld */
+  private choose(
+    address: string,
+    constraints: string,
+    list: () => Promise<{ value: Offer }>,
+    pick: (versions: Version[]) => Version | undefined,
+  ): Promise<Version> {
+    return remember(this.choices, `${address} ${constraints}`, async () => {
+      const { versions, withheld } = (await remember(this.offers, address, list)).value;
+      const chosen = pick(versions.map(({ version }) => version));
+      if (chosen !== undefined) return chosen;
+      const refused = pick(withheld.map(({ version }) => version));
+      throw (
+        withheld.find(({ version }) => version === refused)?.refusal ??
+        new LarderError('NOT_FOUND', `there is no version of ${address} that satisfies ${constraints || 'all'}`)
+      );
+    });
+  }
+
+  private async fetch({ name, find }: Item, id: string): Promise<Package> {
+    try {
+      const download = await find();
+      await download.store(); // so that others with the same package find it stored
+      const readFiles = async (): Promise<ConfigFile[]> => readPackage(await download.open(), this.parser);
+      const readTree = async (): Promise<FileTree> => new FileTree(await remember(this.contents, id, readFiles), name);
+      const read = (): Promise<FileTree> => remember(this.trees, `${id} ${name}`, readTree);
+      return { item: { name, isPackage: true, isNew: download.size === undefined, find }, subdir: '', read };
+    } catch (error) {
+      return { item: unavailable(name, error), subdir: '' };
+    }
+  }
+}
+
+/** @throws INVALID_ADDRESS unless it is the address of a git repository */
+function parseGitSource(source: string): { url: URL; ref: string | undefined; subdir: string } {
+  try {
+    // In this short form, a directory may follow a single slash.
+    const explicit = source.replace(/^(github\.com\/[^/?]+\/[^/?]+)\/(?=[^/?])/, '$1//');
+    const location = parseLocation(explicit, new URL('https://localhost'));
+    if ('source' in location && 'git' in location.source)
+      return { url: new URL(location.source.git), ref: location.source.ref, subdir: location.subdir };
+  } catch (error) {
+    if (!hasCode(error, 'UPSTREAM_INVALID')) throw error;
+  }
+  throw notMirrored(source);
+}
+
+function notMirrored(source: string, hint?: string): LarderError {
+  const shown = source.slice(source.lastIndexOf('@') + 1).replace(/\?.*/s, ''); // without secrets
+  const message = `${shown} is in no registry, so clients fetch it without this mirror`;
+  return new LarderError('INVALID_ADDRESS', message, { hint });
+}
