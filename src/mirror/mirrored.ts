@@ -9,11 +9,12 @@ import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { Client } from '../policy/clients.ts';
+import { type Client, OPERATOR } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
+import { within } from '../storage/guard.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { Packer } from '../upstream/module-packer.ts';
@@ -22,6 +23,9 @@ import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import { type FirstSeen, noteFirstSeen } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import type { Repositories } from './repositories.ts';
+
+/** How long one request waits for the store in all. The registry needs the rest of the client's time. */
+const STORE_PATIENCE_MS = 3_000;
 
 /** What providers and modules are mirrored with. */
 export interface Parts {
@@ -89,6 +93,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   protected readonly startedAt = performance.now();
   /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
   private outage: LarderError | undefined;
+  private storePatienceMs = STORE_PATIENCE_MS;
   protected abstract readonly recordSchema: z.ZodType;
 
   /**
@@ -227,14 +232,21 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     return found;
   }
 
-  /** Resolves to undefined when the store fails and the registry can be asked instead. */
+  /**
+   * Resolves to undefined when the store fails or is slow, and the registry can be asked instead. Operations wait and
+   * get the error, because they report on the store.
+   */
   protected async withoutOutage<T>(reading: Promise<T>): Promise<T | undefined> {
+    if (this.parts.isSealed() || !this.client || this.client === OPERATOR) return reading;
+    const deadline = performance.now() + this.storePatienceMs;
     try {
-      return await reading;
+      return await within(this.storePatienceMs, reading, () => new LarderError('STORAGE', 'the store takes too long'));
     } catch (error) {
-      if (!hasCode(error, 'STORAGE') || this.parts.isSealed()) throw error;
+      if (!hasCode(error, 'STORAGE')) throw error;
       this.outage = error;
       this.validity.until(0);
+    } finally {
+      this.storePatienceMs = Math.max(0, deadline - performance.now());
     }
   }
 
@@ -280,9 +292,10 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   protected async writeRecord(name: string, value: unknown, directory: string = this.directory): Promise<void> {
     if (this.outage) return; // it might replace a record that could not be read
     const record = `${directory}/${name}`;
-    await this.parts.catalog.writeText(record, JSON.stringify(value)).catch((error) => {
+    const writing = this.parts.catalog.writeText(record, JSON.stringify(value)).catch((error) => {
       this.parts.logger.warn('a record could not be written', { record, error });
     });
+    await this.withoutOutage(writing);
   }
 
   /**
