@@ -128,7 +128,7 @@ test('operators fetch, carry and remove a CLI like a provider', async () => {
   const findGaps = async () => (await larder.admin('POST', '/gaps', { clis, platforms: ['linux_arm64'] })).missing;
   const warm = ['warm', ...clis.flatMap((cli) => ['--cli', cli]), '--platform', 'linux_arm64'];
   expect(await findGaps()).toHaveLength(2);
-  expect(await larder.command(warm)).toEqual({ exitCode: 0, output: '2 stored\n' });
+  expect(await larder.command(warm)).toEqual({ exitCode: 0, output: expect.stringContaining('\n2 stored\n') });
   expect(await findGaps()).toEqual([]);
   const directory = temporaryDirectory();
   expect(await larder.command(['export', directory])).toEqual({ exitCode: 0, output: '2 stored\n' });

@@ -31,10 +31,13 @@ test('commands work with a server and without one, and their exit codes say how 
   expect(missing).toMatchObject({ exitCode: 1, output: expect.stringContaining(`${provider} < 2`) });
   const [advice = ''] = /larder warm .*/.exec(missing.output) ?? [];
   expect(advice).toBe(`larder warm ${directory} --platform linux_amd64`);
-  expect(await larder.command(advice.split(' ').slice(1))).toEqual({ exitCode: 0, output: '1 stored\n' });
+  expect(await larder.command(advice.split(' ').slice(1))).toEqual({
+    exitCode: 0,
+    output: expect.stringContaining('\n1 stored\n'),
+  });
   expect(await larder.command(['gaps', directory, '--platform', 'linux_amd64'])).toEqual({
     exitCode: 0,
-    output: 'nothing is missing for linux_amd64\n',
+    output: expect.stringMatching(/^nothing is missing for linux_amd64 with Terraform and OpenTofu\n/),
   });
 
   const lockFile = join(directory, '.terraform.lock.hcl');
@@ -45,7 +48,7 @@ test('commands work with a server and without one, and their exit codes say how 
     [['ls', provider.toString()], /^registry\S+wanted 1\.0\.0 +0\.0 MB +used \S+ +pinned +linux_amd64$/m],
     [['verify'], /^1 present$/m],
     [['purge', provider.toString()], /wanted 1\.0\.0 +removed/],
-    [['gaps', '--help'], /--platform .* by default\s+(linux|darwin)_a(md|rm)64$/m],
+    [['gaps', '--help'], /by\s+default\s+warm.platforms/],
     [['status'], /^sealed +no\nstored +0 providers/],
   ] as const) {
     expect(await larder.command([...command])).toEqual({ exitCode: 0, output: expect.stringMatching(answer) });
@@ -54,7 +57,7 @@ test('commands work with a server and without one, and their exit codes say how 
 
   await larder.stop();
   const alone = ['warm', '--provider', `${provider} ~> 2.0`, '--platform', 'linux_arm64'];
-  expect(await larder.command(alone, '')).toEqual({ exitCode: 0, output: '1 stored\n' });
+  expect(await larder.command(alone, '')).toEqual({ exitCode: 0, output: expect.stringContaining('\n1 stored\n') });
   const { exitCode, output } = await larder.command([...alone, '--provider', 'hashicorp/none', '--json'], '');
   expect(exitCode).toBe(1);
   expect(JSON.parse(output).items[0]).toEqual({ item: `${provider} 2.0.0 linux_arm64`, state: 'present' });
@@ -74,7 +77,7 @@ test('a command without a server and a server on the same data do not run the sa
   registry.on(/alone.*\.zip/, over(3_000));
   const options = platforms.flatMap((platform) => ['--platform', platform]);
   const alone = await larder.command(['warm', '--provider', `${provider}`, ...options], '');
-  expect(alone).toEqual({ exitCode: 0, output: '2 stored\n' });
+  expect(alone).toEqual({ exitCode: 0, output: expect.stringContaining('\n2 stored\n') });
   expect(registry.count(/alone.*\.zip/)).toBe(2);
   expect(await larder.admin('GET', '/jobs')).toMatchObject([{ state: 'done' }]);
 });

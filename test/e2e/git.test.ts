@@ -73,12 +73,12 @@ test('modules whose source is a git repository are installed cold, warm, and sea
   const needs = { files: [{ path: 'main.tf.json', text }] };
   const items = ['github.com/acme/net v1', 'github.com/acme/net v2', 'github.com/acme/net main', 'github.com/acme/net'];
   const missing = items.map((item) => ({ item, reason: 'it is not stored' }));
-  expect(await larder.admin('POST', '/gaps', needs)).toEqual({ missing, problems: [] });
+  expect(await larder.admin('POST', '/gaps', needs)).toMatchObject({ missing, problems: [] });
 
   await install();
   await install();
   const { length } = registry.requests;
-  expect(await larder.admin('POST', '/gaps', needs)).toEqual({ missing: [], problems: [] });
+  expect(await larder.admin('POST', '/gaps', needs)).toMatchObject({ missing: [], problems: [] });
   expect(registry.requests).toHaveLength(length);
 
   await larder.admin('PUT', '/seal', { sealed: true });

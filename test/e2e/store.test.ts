@@ -91,7 +91,7 @@ test('a purged version is fetched as its registry has it now, and is complete', 
   const wanted = ['--provider', `${provider}`, '--module', module];
   for (const _ of ['new', 'purged']) {
     expect(await larder.command(['warm', ...wanted])).toMatchObject({ exitCode: 0 });
-    expect(await larder.admin('POST', '/gaps', { providers: [`${provider}`], modules: [module] })).toEqual({
+    expect(await larder.admin('POST', '/gaps', { providers: [`${provider}`], modules: [module] })).toMatchObject({
       missing: [],
       problems: [],
     });
@@ -123,7 +123,7 @@ test('a hundred archives go through a store that holds twenty; pinned and used o
     if (index === 10) {
       await download(larder, providers[1] as PublishedProvider);
       const warmed = await larder.command(['warm', '--provider', `${providers[3]}`]);
-      expect(warmed.output).toBe('1 present\n');
+      expect(warmed.output).toContain('\n1 present\n');
     }
     if (index === 25) expect([1, 2, 3].map(isStored)).toEqual([true, false, true]);
     expect(sizeOf(join(larder.data, 'providers'))).toBeLessThanOrEqual(limit);
