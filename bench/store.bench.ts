@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { traceInit, traceModules } from '../test/support/bucket-requests.ts';
@@ -53,15 +53,17 @@ test('50,000 archives', async () => {
   report('50,000 archives: peak memory of the server, MB', results.memory);
 });
 
-/** Writes 250 providers of 50 versions and 4 platforms. Only names, sizes and times matter for listing. */
+/** Writes 250 providers of 50 versions and 4 platforms. Those of a provider are hard links, which are quick to make. */
 function writeArchives(data: string): void {
   for (let index = 0; index < 250; index += 1) {
     const directory = join(data, `providers/registry.terraform.io/acme/p${index}`);
     mkdirSync(directory, { recursive: true });
+    const source = join(data, `../p${index}`);
+    writeFileSync(source, 'listing reads no content');
     for (let minor = 0; minor < 50; minor += 1) {
       const archives = PLATFORMS.map((platform) => `terraform-provider-p${index}_1.${minor}.0_${platform}.zip`);
       const names = [`1.${minor}.0.release.json`, ...archives, ...archives.map((name) => `${name}.h1`)];
-      for (const name of names) writeFileSync(join(directory, name), name);
+      for (const name of names) linkSync(source, join(directory, name));
     }
   }
 }

@@ -41,7 +41,7 @@ export async function purge(catalog: Catalog, pins: readonly string[], request: 
     (platform === undefined || archive?.platform.replace('.tar.gz', '') === platform.replace('.tar.gz', '')) &&
     (unused === undefined || usedAt <= Date.now() - unused);
 
-  catalog.expire(); // for what was copied in, and for the latest uses at other replicas
+  catalog.expireAll(); // for what was copied in, and for the latest uses at other replicas
   const meant = (await listStoredFiles(catalog)).filter(isMeant);
   const named = isWhole ? (await listRecords(catalog)).filter(isNamed) : [];
   const files = meant.filter(({ contents }) => !contents.some(isSpared));

@@ -13,7 +13,7 @@ interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
 
 /** Reads every stored archive, package and bundle again. Moves what is damaged to `damaged/` and fetches it again. */
 export async function verify(progress: Progress, options: VerifyOptions): Promise<void> {
-  options.catalog.expire();
+  options.catalog.expireAll();
   const stored = await listStoredFiles(options.catalog);
   const items: ItemProgress[] = stored.map(({ path }) => ({ item: path, state: 'waiting' }));
   progress.items = items;
@@ -42,10 +42,9 @@ async function verifyFile(file: StoredFile, options: VerifyOptions): Promise<'pr
   let state = await examine(file, options);
   if (state === 'damaged' && !file.archive) state = await examine(file, options); // it may just have been replaced
   if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
-  if (state === 'damaged') {
-    await catalog.remove(file.hashPath); // nothing that takes its place has been verified
-    await catalog.setAside(file.path);
-  }
+  // A package or bundle without a hash may be arriving, and get it any moment.
+  if (state === 'damaged' || file.archive) await catalog.remove(file.hashPath);
+  if (state === 'damaged') await catalog.setAside(file.path);
   try {
     await (await find(file, mirror)).store();
   } catch (error) {
@@ -64,7 +63,8 @@ async function examine(
   const hash = await files.readText(file.hashPath);
   const expected = file.archive ? (await find(file, mirror)).sha256 : hash;
   if (expected !== undefined && actual !== expected) return 'damaged';
-  return hash === undefined ? 'unverified' : 'intact';
+  const isGarbled = file.archive && !/^(?:h1:\S{44}|zh:\S{64})$/.test(hash?.trim() ?? '');
+  return hash === undefined || isGarbled ? 'unverified' : 'intact';
 }
 
 function find({ path, archive, contents: [content] }: StoredFile, mirror: Mirror): Promise<Download> {

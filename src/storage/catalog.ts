@@ -79,6 +79,7 @@ export class Catalog {
   private readonly changes: Changes;
   private readonly packages: PackageIndex;
   private expiredAt = NEVER;
+  private scanExpiredAt = NEVER;
   private scannedAt = NEVER;
   private scanning: Promise<void> | undefined;
 
@@ -95,7 +96,7 @@ export class Catalog {
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });
     this.packages = new PackageIndex(files, (path) => this.readText(path));
     const onChange = (directory: string): void => void this.outdated.set(directory, performance.now());
-    this.changes = new Changes(files, onChange, () => this.expire());
+    this.changes = new Changes(files, onChange, () => this.expireAll());
   }
 
   /** Begins to follow other processes, and to scan the store in the background. */
@@ -110,9 +111,15 @@ export class Catalog {
     await Promise.all([this.packages.save(), this.changes.close()]);
   }
 
-  /** Has every listing read again before its next use. */
+  /** Makes `list` ask the store again, once for each directory. */
   expire(): void {
     this.expiredAt = performance.now();
+  }
+
+  /** Also makes the next `survey` scan the store. */
+  expireAll(): void {
+    this.expire();
+    this.scanExpiredAt = this.expiredAt;
   }
 
   /** Returns a function that is true while nothing that is read about the directory from now on can have changed. */
@@ -150,7 +157,7 @@ export class Catalog {
   /** Lists a directory as `survey` has counted it, which may lack what was changed by hand since the last scan. */
   async recall(path: string): Promise<Listing> {
     const directory = this.directories.get(path);
-    if (directory?.listing && directory.listedAt > this.validFrom(path)) return directory.listing;
+    if (directory?.listing && !this.outdated.has(path)) return directory.listing;
     return this.load(path).done;
   }
 
@@ -196,7 +203,7 @@ export class Catalog {
   async survey(): Promise<{ bytes: number; directories: ReadonlyMap<string, Summary> }> {
     await this.changes.exchange();
     const oldest = this.total.files < FEW_FILES ? performance.now() - this.maxAgeMs : NEVER;
-    const validFrom = Math.max(this.expiredAt, oldest);
+    const validFrom = Math.max(this.scanExpiredAt, oldest);
     while (this.scannedAt <= validFrom) await this.scan();
     await Promise.all(Array.from(this.outdated.keys(), (path) => this.load(path).done));
     return { bytes: this.total.bytes, directories: this.summaries };

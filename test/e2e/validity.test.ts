@@ -57,6 +57,16 @@ test.for([0, 100])('an archive that is cut to %i bytes is fetched again', async 
   expect((await larder.get(pathOf(provider))).body).toEqual(bytes);
 });
 
+test('verify computes a damaged hash again, without the registry', async () => {
+  const provider = registry.provider('acme/garbled');
+  await store(pathOf(provider));
+  write(`${pathOf(provider)}.h1`, 'h1:cut');
+  await seal();
+  const { job } = await larder.admin('POST', '/verify');
+  await expect.poll(() => larder.admin('GET', `/jobs/${job}`), PATIENT).toMatchObject({ state: 'done' });
+  expect(`${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`).toMatch(/"h1:.{43}="/);
+});
+
 test('an emptied package is made again', async () => {
   const location = registry.serve('https://files.example.test/emptied.zip', zip({ 'main.tf': '' }));
   const file = `modules/${registry.module('acme/emptied/aws', { '1.0.0': location })}/1.0.0.tar.gz`;

@@ -16,7 +16,7 @@ function createFiles(): DiskFiles {
 }
 
 async function startCatalog(files: DiskFiles, maxAgeMs = HOUR_MS, maxFiles?: number): Promise<Catalog> {
-  const catalog = new Catalog(files, maxAgeMs, maxFiles);
+  const catalog = new Catalog(files, maxAgeMs, undefined, maxFiles);
   await catalog.start();
   await catalog.survey();
   atEnd(() => catalog.close());
@@ -72,7 +72,7 @@ test('a slow listing does not undo what was changed meanwhile', async () => {
     await catalog.writeText(`${DIRECTORY}/new`, 'x');
   });
   catalog.expire();
-  expect([...(await catalog.recall(DIRECTORY)).keys()]).toEqual(['new']);
+  expect([...(await catalog.list(DIRECTORY)).keys()]).toEqual(['new']);
 });
 
 test('a store that does not fit into memory is listed whole, in the order of versions', async () => {
