@@ -225,7 +225,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const file = await packer.pack(
       nameOf(location.source),
       (workspace) => fetchModule(location, { ...options, ...workspace }),
-      signal,
+      { signal },
     );
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }

@@ -10,6 +10,7 @@ import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
 import { Remote, type Rights, settingsOf } from '../upstream/git/remote.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
+import type { Layout } from '../upstream/repack.ts';
 import { createCounter } from '../upstream/unpack.ts';
 import type { Download, Parts } from './mirrored.ts';
 
@@ -96,7 +97,10 @@ export class MirroredRepository {
     if (await this.has(pointers.map(refOf))) return;
     if (this.parts.isSealed())
       throw new LarderError('SEALED', `the mirror is sealed and lacks a Git LFS file of ${this.address}`);
-    await this.fetch((remote, directory) => fetchLargeFiles(remote, directory, pointers));
+    await this.fetch(async (remote, directory) => {
+      await remote.requireRefs(directory); // follows a rename
+      await fetchLargeFiles(remote, directory, pointers);
+    });
   }
 
   readLargeFile(pointer: Pointer): AsyncIterable<Buffer> {
@@ -104,7 +108,7 @@ export class MirroredRepository {
   }
 
   /** Returns the files of a branch, tag or commit as a tar.gz, as a clone with its submodules and Git LFS has them. */
-  async find(ref?: string): Promise<Download> {
+  async find(ref?: string, signal?: AbortSignal): Promise<Download> {
     const { packer, isSealed } = this.parts;
     const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
       const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
@@ -112,19 +116,23 @@ export class MirroredRepository {
       return readTrees(this.url, ref, { open, count: createCounter(limits), scratch, signal });
     };
     const store = async (parts = this.parts): Promise<void> => {
-      await packer.work(this.address, (workspace) => gather(parts, workspace));
+      await packer.work(this.address, (workspace) => gather(parts, workspace), signal);
     };
     const open = async (): Promise<OpenFile> => {
-      const file = await packer.pack(this.address, async (workspace) => {
+      const checkOut = async (workspace: Workspace): Promise<Layout> => {
         await writeTrees(await gather(this.parts, workspace), join(workspace.scratch, 'files'), workspace.signal);
         return { subdir: '', stripTop: false };
-      });
+      };
+      const file = await packer.pack(this.address, checkOut, { signal, background: true });
       const { size } = await file.stat();
       return { size, read: (range) => readChunks(file, range, async () => size), close: () => file.close() };
     };
     const lack = await store({ ...this.parts, isSealed: () => true }).catch((error: Error) => error);
-    // With the commit at hand, "not stored" would not tell what is missing.
-    if (lack && isSealed() && (!hasCode(lack, 'SEALED') || (await this.has([ref ?? 'HEAD'])))) throw lack;
+    if (lack && isSealed()) {
+      if (!hasCode(lack, 'SEALED')) throw lack;
+      // With the commit at hand, "not stored" would not tell what is missing.
+      if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { cause: lack });
+    }
     return { size: lack ? undefined : 0, sha256: undefined, open, store: () => store() };
   }
 

@@ -51,7 +51,8 @@ async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> |
   try {
     return (await find()).size === undefined ? notStored : undefined;
   } catch (error) {
-    if (hasCode(error, 'SEALED')) return notStored;
+    // With a cause, only a part is missing, such as a submodule.
+    if (hasCode(error, 'SEALED')) return error.cause ? { ...notStored, reason: error.message } : notStored;
     // A sealed mirror knows only what is stored, so the upstream may have it.
     if (hasCode(error, 'NOT_FOUND')) return { ...notStored, reason: `in the store, ${explain(error)}` };
     if (error instanceof LarderError) return { reason: explain(error), code: error.code };

@@ -19,9 +19,9 @@ registry.on(/ (?:github\.com|git\.example\.test)\//, repositories.serve);
 registry.on('/private/', (req, res, next) =>
   req.headers.authorization === `Basic ${btoa('git:git-token')}` ? next() : res.writeHead(401).end(),
 );
-registry.on('/acme/moved', movedTo(SECRET));
-registry.on('/acme/left', movedTo('https://github.com/acme/open.git'));
-registry.on('/acme/inward', movedTo(`https://${registry.host}/acme/open.git`));
+registry.on('/acme/moved.git', movedTo(SECRET));
+registry.on('/acme/left.git', movedTo('https://github.com/acme/open.git'));
+registry.on('/acme/inward.git', movedTo(`https://${registry.host}/acme/open.git`));
 const commit = repositories.commit('private/net.git', { 'main.tf': '# confidential' });
 repositories.commit('acme/super.git', { sub: `submodule ${SECRET} ${commit}` });
 for (const name of ['open', 'deleted']) repositories.commit(`acme/${name}.git`, { 'main.tf': '# for all' });
@@ -72,7 +72,8 @@ test('a redirect takes no token along and reaches no private address', async () 
 });
 
 test('a redirect opens no repository that clients may not clone', async () => {
-  const read = async (path: string) => `${(await larder.get(`/git/${path}/info/refs?service=git-upload-pack`)).body}`;
+  const read = async (path: string) =>
+    `${(await larder.get(`/git/${path}.git/info/refs?service=git-upload-pack`)).body}`;
   expect(await read('git.example.test/acme/moved')).toContain('only if git.git.example.test.serve names it');
   expect(await read('github.com/acme/inward')).toContain('private address');
 });

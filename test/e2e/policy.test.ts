@@ -22,6 +22,8 @@ const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
 registry.on(' git.example.test/', repositories.serve);
 repositories.commit('acme/net.git', { 'main.tf': '' }, 'v2.0.0');
+const lfs = '/git/git.example.test/acme/net.git/info/lfs/objects';
+const [oid] = /\w{64}/.exec(repositories.pointer('large')) ?? [];
 registry.serve(`https://${HOST}/v1/modules/acme/net/aws/2.0.0`, {});
 
 async function publish(...versions) {
@@ -75,6 +77,8 @@ const DOORS = {
   '/git/:hostname': {
     '/*path/info/refs': { repository: '/git/git.example.test/acme/net.git/info/refs?service=git-upload-pack' },
     '/*path/git-upload-pack': { repository: '/git/git.example.test/acme/net.git/git-upload-pack', body: '0000' },
+    '/*path/info/lfs/objects/batch': { repository: `${lfs}/batch`, body: '{"operation":"download","objects":[]}' },
+    '/*path/info/lfs/objects/:oid/:size': { repository: `${lfs}/${oid}/5` },
   },
   '/v2': {
     '/': null,

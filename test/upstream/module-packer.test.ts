@@ -55,7 +55,7 @@ async function pack(source: ModuleSource, subdir = '', more = {}) {
   const file = await new Packer(all).pack(
     nameOf(source),
     (workspace) => fetchModule({ source, subdir }, { ...all, ...workspace }),
-    all.signal,
+    all,
   );
   const bytes = await file.readFile();
   await file.close();

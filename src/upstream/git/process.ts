@@ -61,7 +61,7 @@ export async function* streamGit(
   const ended = new Promise((resolve) => child.once('error', resolve).once('close', resolve));
   const { pid } = child;
   if (!pid) throw new GitError(`${await ended}`);
-  setPriority(pid, 19); // other requests come first
+  setPriority(pid, 10); // other requests come first
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text) => {
     stderr = (stderr + text).slice(-100_000);
