@@ -71,6 +71,7 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
     knownText((await force(scope.value(body?.[name]))) ?? fallback);
 
   for (const { file, kind, name, body } of blocks.values()) {
+    await options.parser.pause();
     try {
       if (kind === 'unknown') {
         problems.push({ file, message: `blocks of the type ${JSON.stringify(name)} are not known to this release` });

@@ -36,5 +36,7 @@ export function isLoadedAutomatically(path: string): boolean {
 
 /** Returns whether a file of the kind `shared` has blocks with which Terragrunt needs something. */
 export function hasTerragruntNeeds(text: string): boolean {
-  return /^[ \t\uFEFF]*(?:terraform|generate|include)\b[^\n{]*\{|"(?:terraform|generate|include)"\s*:/m.test(text);
+  return /^[ \t\uFEFF]*(?:terraform|generate|include)\b[^\n{]{0,200}\{|"(?:terraform|generate|include)"\s*:/m.test(
+    text,
+  );
 }

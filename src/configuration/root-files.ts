@@ -15,6 +15,9 @@ import { providersInState } from './state.ts';
 import type { Unit } from './terragrunt.ts';
 import { cannotEvaluate, force } from './values.ts';
 
+/** Lock files are read in the main thread. */
+const MAX_LOCK_LENGTH = 2 ** 20;
+
 /** The providers of a root module and of all that it calls, for each of which `init` chooses one version. */
 export class RequiredProviders {
   readonly byAddress = new Map<string, { readonly provider: Provider; readonly constraints: Set<string> }>();
@@ -41,6 +44,8 @@ export class RequiredProviders {
 
   /** Holds the providers to their locked versions. Returns the entries that nothing requires. */
   lock(file: ConfigFile | undefined): { unused: LockEntry[]; problems: Problem[] } {
+    if (file && file.text.length > MAX_LOCK_LENGTH)
+      return { unused: [], problems: [{ file: file.path, message: 'the file is over the limit of 1 MiB' }] };
     const { entries, problems } = readLockFile(file?.text ?? '');
     const locked = new Set(entries.map(({ provider }) => `${provider}`));
     const unused: LockEntry[] = [];
@@ -98,9 +103,10 @@ export function readCliVersion({ path, text }: ConfigFile): { provider: Provider
 }
 
 function isConstraint(text: string): boolean {
+  if (!/^.{1,200}$/.test(text)) return false;
   try {
     satisfies('0.0.0', text);
-    return text !== '';
+    return true;
   } catch {
     return false;
   }

@@ -28,7 +28,10 @@ export async function findRoots(tree: FileTree, parser: Parser, onDirectory: (in
     if (unit) units.set(directory, unit);
     if (unit?.source && 'directory' in unit.source) called.add(unit.source.directory);
     const { modules, hasBackend } = await readModule(files, { cli: 'opentofu', tests: true, parser });
-    for (const { source } of modules) if (isLocal(source)) called.add(tree.resolve(directory, source));
+    for (const { source } of modules) {
+      await parser.pause();
+      if (isLocal(source)) called.add(tree.resolve(directory, source));
+    }
     if (hasBackend || files.has(LOCK_FILE) || filesOf(files, 'test', 'state', 'variables').length > 0)
       standalone.add(directory);
   }

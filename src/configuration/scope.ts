@@ -101,7 +101,7 @@ export class Scope {
         return this.functions[meta.name]?.(...operands);
       default:
         if (!type && operands.length === 1) return first; // parentheses
-        throw cannotEvaluate(`a ${type} expression`);
+        throw cannotEvaluate(`a ${type === 'splat' ? type : 'for'} expression`);
     }
   }
 }

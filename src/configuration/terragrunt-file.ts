@@ -6,7 +6,7 @@ import { type FileTree, MAX_LEVELS } from './file-tree.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
 import type { Parser } from './parser.ts';
 import { Scope } from './scope.ts';
-import { cannotEvaluate, force, knownText, lazy, textOf, UNKNOWN, unknown } from './values.ts';
+import { cannotEvaluate, force, knownText, lazy, shortText, UNKNOWN, unknown } from './values.ts';
 
 /** A Terragrunt file as one unit sees it. */
 export interface TerragruntFile {
@@ -112,7 +112,7 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
 
     async find_in_parent_folders(name = 'terragrunt.hcl') {
       const found = tree.findNearest(posix.join(directory, '..'), await knownText(name));
-      if (!found) throw notAmongFiles(await textOf(name));
+      if (!found) throw notAmongFiles(await shortText(name));
       return absolute(found.path);
     },
 
@@ -124,7 +124,7 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
 }
 
 async function getFile(tree: FileTree, directory: string, path: unknown): Promise<ConfigFile> {
-  const resolved = resolvePath(tree, directory, await textOf(path));
+  const resolved = resolvePath(tree, directory, await shortText(path));
   const file = tree.find(resolved);
   if (!file || file.error !== undefined) throw notAmongFiles(resolved);
   return file;

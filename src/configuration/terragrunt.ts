@@ -7,7 +7,7 @@ import type { Directory, FileTree, Place } from './file-tree.ts';
 import type { Parser } from './parser.ts';
 import type { Scope } from './scope.ts';
 import { notAmongFiles, openFile, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
-import { cannotEvaluate, force, isTrue, knownText, objectOf, textOf } from './values.ts';
+import { cannotEvaluate, force, isTrue, knownText, objectOf, shortText } from './values.ts';
 
 /** What Terragrunt prepares before it runs `init`. */
 export interface Unit {
@@ -52,16 +52,21 @@ export async function readUnit(tree: FileTree, file: ConfigFile, parser: Parser)
     if (body['engine']) report('engine', new Error('Terragrunt fetches it without this mirror'));
     if (hasComputedBlocks(body['generate'])) report('generate', cannotEvaluate('an expression in place of a block'));
     for (const [block, label = ''] of blocksIn(body['generate'], 1)) {
+      await parser.pause();
       if (!labels.has(label)) await generate(unit, block, scope).catch((error) => report(`generate "${label}"`, error));
       labels.add(label);
     }
-    for (const [block, label] of blocksIn(body['dependency'], 1))
+    for (const [block, label] of blocksIn(body['dependency'], 1)) {
+      await parser.pause();
       await checkDependency(tree, directory, block, scope).catch((error) => report(`dependency "${label}"`, error));
+    }
   }
 
-  const binary = await findSetting(layers, (body) => body['terraform_binary']).catch(() => undefined);
-  if (/terraform[^/]*$/.test(`${binary}`)) unit.cli = 'terraform';
-  if (/tofu[^/]*$/.test(`${binary}`)) unit.cli = 'opentofu';
+  const binary = await findSetting(layers, (body) => body['terraform_binary'])
+    .then(shortText)
+    .catch(() => '');
+  if (/terraform[^/]*$/.test(binary)) unit.cli = 'terraform';
+  if (/tofu[^/]*$/.test(binary)) unit.cli = 'opentofu';
   unit.hasBackend = layers.some(({ body }) => body['remote_state']);
   const extraArguments = layers.map(({ body }) => argumentsOf(body['terraform'])['extra_arguments']);
   unit.setsVariables = /var/i.test(JSON.stringify(extraArguments));
@@ -100,7 +105,9 @@ async function readSource(
   directory: string,
   layers: readonly TerragruntFile[],
 ): Promise<NonNullable<Unit['source']>> {
-  const source = await textOf((await findSetting(layers, (body) => argumentsOf(body['terraform'])['source'])) ?? '.');
+  const source = await shortText(
+    (await findSetting(layers, (body) => argumentsOf(body['terraform'])['source'])) ?? '.',
+  );
   const isAddress = /^\w[^/]*[:.]/.test(source); // a scheme or a hostname
   return isAddress ? { address: await knownText(source) } : { directory: resolvePath(tree, directory, source) };
 }
@@ -136,6 +143,6 @@ async function generate(unit: Unit, block: Body, scope: Scope): Promise<void> {
 /** Checks that a unit whose outputs are read is among the files, because Terragrunt runs `init` there, too. */
 async function checkDependency(tree: FileTree, directory: string, block: Body, scope: Scope): Promise<void> {
   if (block['config_path'] === undefined || block['enabled'] === false || block['skip_outputs'] === true) return;
-  const path = resolvePath(tree, directory, await textOf(scope.value(block['config_path'])));
+  const path = resolvePath(tree, directory, await shortText(scope.value(block['config_path'])));
   if (tree.filesIn(path).size === 0 && !tree.find(path)) throw notAmongFiles(path);
 }

@@ -11,6 +11,7 @@ export type Lazy = () => Promise<unknown>;
 export const UNKNOWN = '__unknown__';
 
 const MAX_TEXT_LENGTH = 2 ** 20;
+const MAX_ARGUMENT_LENGTH = 2_000;
 
 /** Returns a value that is computed at its first use. Uses must not overlap. */
 export function lazy(compute: Lazy): Lazy {
@@ -51,9 +52,16 @@ export async function textOf(value: unknown): Promise<string> {
   throw new LarderError('INVALID_REQUEST', 'a text is expected');
 }
 
-/** @throws INVALID_REQUEST */
+/** Converts a value to a text such as a path, which may have unknown parts. @throws INVALID_REQUEST */
+export async function shortText(value: unknown): Promise<string> {
+  const text = await textOf(value);
+  if (text.length > MAX_ARGUMENT_LENGTH) throw cannotEvaluate('an argument over the limit of 2,000 characters');
+  return text;
+}
+
+/** Converts a value to a text such as a source or a version. @throws INVALID_REQUEST */
 export async function knownText(value: unknown): Promise<string> {
-  return textOf(await known(value));
+  return shortText(await known(value));
 }
 
 /** @throws INVALID_REQUEST */

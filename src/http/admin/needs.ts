@@ -26,9 +26,9 @@ const configFile = file.extend({
 });
 const needs = z.strictObject({
   files: z.array(configFile).max(100_000).optional(),
-  providers: z.array(z.string()).optional(),
-  modules: z.array(z.string()).optional(),
-  clis: z.array(z.string()).optional(),
+  providers: z.array(z.string().max(2_000)).optional(),
+  modules: z.array(z.string().max(2_000)).optional(),
+  clis: z.array(z.string().max(2_000)).optional(),
   platforms: platforms.max(100).optional(),
   ownPlatform: platforms.element.optional().describe('Counts when neither platforms nor warm.platforms names one'),
   client: z.enum(CLI_NAMES).optional(),

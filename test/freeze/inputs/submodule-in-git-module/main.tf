@@ -1,0 +1,3 @@
+module "net" {
+  source  = "git::https://git.example.test/acme/super.git?ref=v1"
+}

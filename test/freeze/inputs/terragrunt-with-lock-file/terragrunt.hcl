@@ -1,0 +1,3 @@
+terraform {
+  source = "git::https://git.example.test/acme/leaf.git//.?ref=v1"
+}

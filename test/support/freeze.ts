@@ -1,0 +1,152 @@
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { create } from 'tar';
+import { inject } from 'vitest';
+import { type NeedOptions, readNeeds } from '../../src/cli/needs.ts';
+import { DEFAULT_HOSTS } from '../../src/configuration/sources.ts';
+import type { Gaps } from '../../src/operations/gaps.ts';
+import type { Job } from '../../src/operations/jobs.ts';
+import { GitRepositories } from './git-host.ts';
+import type { Larder } from './larder.ts';
+import { type Registry, startRegistry } from './registry.ts';
+import { atEnd, start, temporaryDirectory } from './resources.ts';
+
+export type Texts = Record<string, string>;
+
+export const VERSIONS = ['1.0.0', '1.1.0', '2.0.0'];
+export const HOSTS = Object.values(DEFAULT_HOSTS);
+export const GIT = 'https://git.example.test';
+
+const ca = join(inject('identity'), 'ca.pem');
+
+/**
+ * Starts both default registries with `null`, `random`, `tls` and `acme/net/aws`, and a git host with `acme/leaf`.
+ * `config` lets a mirror reach them.
+ */
+export async function startUpstreams() {
+  const registry = await startRegistry();
+  const repositories = new GitRepositories();
+  atEnd(() => repositories.remove());
+  registry.on(/ git\.example\.test\//, repositories.serve);
+  for (const host of HOSTS)
+    for (const type of ['null', 'random', 'tls'])
+      registry.provider(`${host}/hashicorp/${type}`, { versions: VERSIONS });
+  publishModule(registry, 'acme/net/aws', Object.fromEntries(VERSIONS.map((version) => [version, { 'main.tf': '' }])));
+  const leaf = repositories.commit('acme/leaf.git', { 'main.tf': 'resource "tls_private_key" "a" {}' }, 'v1');
+  const publisher = { ca, key: join(inject('identity'), 'key.asc') };
+  const clis = { 'releases.hashicorp.com': publisher, 'get.opentofu.org': publisher };
+  return { registry, repositories, leaf, config: { git: { 'git.example.test': { ca } }, clis } };
+}
+
+/** Publishes the files of each version at both default registries. */
+export function publishModule(registry: Registry, path: string, versions: Record<string, Texts>): void {
+  const locations = Object.entries(versions).map(([version, texts], index) => {
+    const archive = create({ gzip: true, sync: true, cwd: writeFiles(texts) }, Object.keys(texts)).read() as Buffer;
+    return [version, registry.serve(`https://files.example.test/${path}/${index}.tar.gz`, archive)];
+  });
+  for (const host of HOSTS) registry.module(`${host}/${path}`, Object.fromEntries(locations));
+}
+
+/** Writes files into a new directory, and returns it. `#{` stands for the start of an interpolation. */
+export function writeFiles(texts: Texts): string {
+  const directory = temporaryDirectory();
+  for (const [path, text] of Object.entries(texts)) {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text.split('#{').join('${'));
+  }
+  return directory;
+}
+
+/** Returns the request that the commands send from a directory. */
+export async function needsIn(directory: string, paths = ['.'], options: NeedOptions = {}): Promise<unknown> {
+  const before = process.cwd();
+  process.chdir(directory);
+  return readNeeds(paths, options).finally(() => process.chdir(before));
+}
+
+export async function warm(larder: Larder, needs: unknown): Promise<Job> {
+  const { job: id } = await larder.admin('POST', '/warm', needs);
+  for (;;) {
+    const job: Job = await larder.admin('GET', `/jobs/${id}`);
+    if (job.state !== 'running') return job;
+    await delay(50);
+  }
+}
+
+export function gaps(larder: Larder, needs: unknown): Promise<Gaps> {
+  return larder.admin('POST', '/gaps', needs);
+}
+
+/** Empties the store, warms it, asks for gaps, and seals the mirror. */
+export async function freeze(larder: Larder, needs: unknown): Promise<{ job: Job; answer: Gaps }> {
+  await larder.admin('PUT', '/seal', { sealed: false });
+  await larder.admin('POST', '/purge', { patterns: ['*'] });
+  const job = await warm(larder, needs);
+  const answer = await gaps(larder, needs);
+  await larder.admin('PUT', '/seal', { sealed: true });
+  return { job, answer };
+}
+
+/** Runs the real `init` where nothing can be reached but a mirror, or else the upstreams themselves. */
+export async function initWith(program: string, directory: string, through: Larder | Registry) {
+  const isMirror = 'url' in through;
+  const home = writeFiles(isMirror ? clientSettings(through.url) : { 'cli.tfrc': '' });
+  const { exited, output } = start(program, ['init', '-no-color', '-input=false'], {
+    cwd: directory,
+    timeout: 120_000,
+    env: {
+      PATH: process.env['PATH'],
+      HOME: home,
+      CHECKPOINT_DISABLE: '1',
+      SSL_CERT_FILE: ca,
+      GIT_SSL_CAINFO: ca,
+      TF_CLI_CONFIG_FILE: join(home, 'cli.tfrc'),
+      TF_REGISTRY_DISCOVERY_RETRY: '0',
+      TG_NON_INTERACTIVE: 'true',
+      HTTPS_PROXY: isMirror ? await startClosedProxy() : through.proxy,
+      NO_PROXY: 'localhost',
+      ...(isMirror && { TG_TF_DEFAULT_REGISTRY_HOST: through.host }),
+    },
+  });
+  return { exitCode: await exited, output: output() };
+}
+
+/** Starts a proxy that refuses everything, and returns its URL. */
+async function startClosedProxy(): Promise<string> {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  atEnd(() => server.close());
+  await once(server, 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function clientSettings(url: string): Texts {
+  const hostBlock = (host: string): string => `host "${host}" {
+    services = {
+      "modules.v1"   = "${url}/registry/${host}/v1/modules/"
+      "providers.v1" = "${url}/registry/${host}/v1/providers/"
+    }
+  }\n`;
+  return {
+    'cli.tfrc': HOSTS.map(hostBlock).join(''),
+    '.gitconfig': `[url "${url}/git/git.example.test/"]\n  insteadOf = ${GIT}/\n`,
+  };
+}
+
+/** Writes a constraint for a provider of `hashicorp`. */
+export function requires(type: string, version: string): string {
+  return `terraform {\n  required_providers {\n    ${type} = { version = "${version}" }\n  }\n}\n`;
+}
+
+/** Shortens the names of items to `tf:null 2.0.0` and the like, and sorts them. */
+export function shortNames(items: readonly { item: string }[]): string[] {
+  const shorten = ({ item }: { item: string }): string =>
+    item
+      .replace(`${DEFAULT_HOSTS.terraform}/`, 'tf:')
+      .replace(`${DEFAULT_HOSTS.opentofu}/`, 'tofu:')
+      .replace('git.example.test/', 'git:')
+      .replace(/(?<=:)(?:hashicorp|acme)\/| [a-z]+_[a-z\d]+$/g, '');
+  return items.map(shorten).sort();
+}
