@@ -83,7 +83,7 @@ class Planner {
     const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
     this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
     const parser = new Parser(workers, signal);
-    const resolver = new Resolver(mirror, parser, this.platforms);
+    const resolver = new Resolver(mirror, parser, this.platforms, signal);
     this.context = { parser, resolver, findings, registriesByName: registriesByName(config), reached: new Set() };
   }
 

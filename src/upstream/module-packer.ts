@@ -77,6 +77,7 @@ export class Packer {
     try {
       return await use({ scratch, limits, signal: stopping ? AbortSignal.any([stopping, deadline]) : deadline });
     } catch (error) {
+      stopping?.throwIfAborted();
       if (deadline.aborted) {
         const message = `${name} cannot be packed within ${limits.time / 1_000} s (modules.limits.time)`;
         throw new LarderError('UPSTREAM_UNREACHABLE', message);

@@ -201,8 +201,7 @@ test('says why a package cannot be made, at the URL that the client shows', asyn
   const reasons = {
     [`${git}/bad.git?ref=v9`]:
       "git cannot fetch v9 of git.example.test/acme/bad.git: fatal: couldn't find remote ref v9",
-    [`${git}/bad.git?ref=v1`]:
-      'git.example.test/acme/bad.git cannot be packed: the link main.tf leads out of the module',
+    [`${git}/bad.git?ref=v1`]: 'git.example.test/acme/bad.git cannot be packed: there are no files',
     [`${git}/private.git?ref=v1`]: 'git cannot fetch v1 of git.example.test/acme/private.git',
     [`${FILES}/damaged.zip`]: 'files.example.test/damaged.zip cannot be packed',
     [`${FILES}/missing.zip`]: 'files.example.test answered 404 for /missing.zip',

@@ -33,6 +33,7 @@ export class Resolver {
     private readonly mirror: Mirror,
     private readonly parser: Parser,
     private readonly platforms: readonly Platform[],
+    private readonly signal: AbortSignal,
   ) {}
 
   /** Returns a provider's archive for each platform. @throws why no version can be chosen */
@@ -76,7 +77,7 @@ export class Resolver {
     const nameOf = (address: string): string => [address, ref].filter(Boolean).join(' ');
     try {
       const repository = this.mirror.openRepository(url);
-      const item = { name: nameOf(repository.address), find: () => repository.find(ref) };
+      const item = { name: nameOf(repository.address), find: () => repository.find(ref, this.signal) };
       const key = `repository ${item.name}`;
       return { ...(await remember(this.packages, key, () => this.fetch(item, key))), subdir };
     } catch (error) {
