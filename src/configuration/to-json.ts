@@ -18,6 +18,8 @@ export async function hclToJson({ path, text }: ConfigFile): Promise<unknown> {
   try {
     return parseJson(text);
   } catch (error) {
+    const comment = text.split('\n').findIndex((line) => /^\s*(?:\/[/*]|#)/.test(line));
+    if (comment >= 0) throw new SyntaxError(`${comment + 1}: JSON has no comments; use a property named "//"`);
     // JSON is also an expression of the native syntax, whose errors have a line.
     if (error instanceof SyntaxError && !findExcess(text)) await parseNative(path, `json = ${text}`);
     throw error;

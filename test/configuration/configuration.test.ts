@@ -183,6 +183,21 @@ test('reports what it cannot read with its line, and reads the rest', async () =
   ]);
 });
 
+test('reads files as editors save them, or names the cause', async () => {
+  const { needs, problems } = await read({
+    'a.tf': '\uFEFFprovider "a" {}',
+    'b.tf': Buffer.from('\uFEFFprovider "b" {}', 'utf16le').toString(),
+    'c.tf.json': '\uFEFF{}',
+    'd.tf.json': '{\n  // a comment\n}',
+  });
+  expect(needs).toEqual(['hashicorp/a']);
+  expect(problems).toEqual([
+    'b.tf:undefined: the file is in UTF-16; save it as UTF-8',
+    'c.tf.json:1: the CLIs refuse JSON with a byte order mark; remove it',
+    'd.tf.json:2: JSON has no comments; use a property named "//"',
+  ]);
+});
+
 /** Evaluates an expression as the version of a module. `#{` stands for the start of an interpolation. */
 async function evaluate(expression: string): Promise<string | undefined> {
   const doubled = Array.from({ length: 40 }, (_, index) => `d${index + 1} = "#{local.d${index}}#{local.d${index}}"`);
