@@ -42,7 +42,8 @@ export class Server {
 
   /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
   async send(path: string, { method = 'GET', headers, body = null }: RequestOptions = {}) {
-    const response = await request(this.url + encodeURI(path), {
+    const encoded = path.replace(/^[^?]*/, encodeURI); // a query is encoded already
+    const response = await request(this.url + encoded, {
       method,
       headers: { ...headers, ...(this.token && { authorization: `Bearer ${this.token}` }) },
       body,

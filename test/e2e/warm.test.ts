@@ -135,7 +135,7 @@ test('after warming, two configurations can be used while every upstream is away
   const { exitCode, output } = await install('json');
   expect(exitCode).toBe(1);
   expect(output).toContain('acme/listed');
-  expect(output).not.toContain('acme/shared:');
+  expect(output).toContain('Installed acme/shared');
   await registry.start();
   await larder.admin('PUT', '/seal', { sealed: false });
 });
