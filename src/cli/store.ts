@@ -52,9 +52,9 @@ export const purgeCommand = serverCommand<{ platform?: string; unused?: string; 
   .option('--no-pinned', 'keep what is pinned')
   .option('--dry-run', 'show what would be removed, and remove nothing');
 
-export const verifyCommand = serverCommand(
+export const verifyCommand = serverCommand<{ heal: boolean }>(
   'verify',
   'read all that is stored again, and replace what is damaged',
   'larder verify',
-  (server) => runJob(server, '/admin/verify'),
-);
+  (server, _args, { heal }) => runJob(server, '/admin/verify', { heal }),
+).option('--no-heal', 'only report what is damaged');

@@ -21,6 +21,8 @@ export interface ItemProgress {
 export interface Job extends Progress {
   readonly id: string;
   readonly operation: 'warm' | 'verify';
+  /** Of verify: false to only report what is damaged. */
+  readonly heal?: boolean | undefined;
   /** What it fetches. Jobs of earlier releases have none. */
   name?: string;
   state: 'running' | 'done' | 'cancelled';
@@ -30,7 +32,7 @@ export interface Job extends Progress {
 }
 
 /** Updates the progress until everything is done or the signal aborts. */
-type Operation = (needs: Needs, progress: Progress, signal: AbortSignal) => Promise<void>;
+type Operation = (needs: Needs, progress: Job, signal: AbortSignal) => Promise<void>;
 
 /** Holds each job without its needs, which may be large and are removed when there is nothing to retry. */
 const JOBS = 'state/jobs';
@@ -69,11 +71,11 @@ export class Jobs {
   }
 
   /** Starts a job and returns its ID. */
-  async start(operation: Job['operation'], needs: Needs): Promise<string> {
+  async start(operation: Job['operation'], needs: Needs, heal?: boolean): Promise<string> {
     const startedAt = new Date().toISOString();
     const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // sorted by time
     await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify(needs));
-    await this.run({ id, operation, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
+    await this.run({ id, operation, heal, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
     await this.removeOld();
     return id;
   }

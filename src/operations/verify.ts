@@ -3,7 +3,7 @@ import { explain } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Download, Parts } from '../mirror/mirrored.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
-import type { ItemProgress, Progress } from './jobs.ts';
+import type { ItemProgress, Job } from './jobs.ts';
 import { listStoredFiles, type StoredFile } from './stored-files.ts';
 
 interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
@@ -12,16 +12,16 @@ interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
 }
 
 /** Reads every stored archive, package and bundle again. Moves what is damaged to `damaged/` and fetches it again. */
-export async function verify(progress: Progress, options: VerifyOptions): Promise<void> {
+export async function verify(job: Job, options: VerifyOptions): Promise<void> {
   options.catalog.expireAll();
   const stored = await listStoredFiles(options.catalog);
   const items: ItemProgress[] = stored.map(({ path }) => ({ item: path, state: 'waiting' }));
-  progress.items = items;
+  job.items = items;
   for (const [index, file] of stored.entries()) {
     if (options.signal.aborted) return;
     const item = file.path;
     try {
-      items[index] = { item, state: await verifyFile(file, options) };
+      items[index] = { item, state: await verifyFile(file, job.heal ?? true, options) };
     } catch (error) {
       items[index] = { item, state: 'failed', reason: explain(error) };
     }
@@ -37,11 +37,12 @@ export async function listDamaged(files: Files): Promise<{ id: string; file: str
   return damaged;
 }
 
-async function verifyFile(file: StoredFile, options: VerifyOptions): Promise<'present' | 'stored'> {
+async function verifyFile(file: StoredFile, heal: boolean, options: VerifyOptions): Promise<'present' | 'stored'> {
   const { catalog, mirror } = options;
   let state = await examine(file, options);
   if (state === 'damaged' && !file.archive) state = await examine(file, options); // it may just have been replaced
   if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
+  if (!heal) throw new Error(`it is ${state}`);
   // A package or bundle without a hash may be arriving, and get it any moment.
   if (state === 'damaged' || file.archive) await catalog.remove(file.hashPath);
   if (state === 'damaged') await catalog.setAside(file.path);

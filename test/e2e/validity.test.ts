@@ -62,6 +62,8 @@ test('verify computes a damaged hash again, without the registry', async () => {
   await store(pathOf(provider));
   write(`${pathOf(provider)}.h1`, 'h1:cut');
   await seal();
+  const reported = await larder.command(['verify', '--no-heal']);
+  expect(reported).toMatchObject({ exitCode: 1, output: expect.stringMatching(/garbled.* it is unverified/) });
   const { job } = await larder.admin('POST', '/verify');
   await expect.poll(() => larder.admin('GET', `/jobs/${job}`), PATIENT).toMatchObject({ state: 'done' });
   expect(`${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`).toMatch(/"h1:.{43}="/);

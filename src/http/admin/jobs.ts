@@ -17,6 +17,7 @@ const item = z.object({
 const job = z.object({
   id: z.string(),
   operation: z.enum(['warm', 'verify']),
+  heal: z.boolean().optional(),
   name: z.string().optional().describe('What it fetches'),
   ...coverage.partial().shape,
   state: z.enum(['running', 'done', 'cancelled']),

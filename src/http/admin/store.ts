@@ -80,8 +80,9 @@ export function storeRoutes(
       summary: 'Start a job that checks every stored file',
       role: 'admin',
       status: 202,
+      body: z.object({ heal: z.boolean().default(true).describe('Replace what is damaged') }).prefault({}),
       answer: startedJob,
-      handle: async () => ({ job: await jobs.start('verify', {}) }),
+      handle: async ({ body }) => ({ job: await jobs.start('verify', {}, body.heal) }),
     }),
   ];
 }
