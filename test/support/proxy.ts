@@ -31,7 +31,10 @@ export function startProxy(target: Target, { login = '', isSecure = false } = {}
     client.on('error', () => {});
     const isAllowed = !login || headers['proxy-authorization'] === `Basic ${btoa(login)}`;
     if (isAllowed) relay(client, target, 'HTTP/1.1 200 OK\r\n\r\n');
-    else client.end('HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n');
+    else
+      client.end(
+        'HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic\r\nConnection: close\r\nContent-Length: 0\r\n\r\n',
+      );
   });
   return listen(server);
 }
