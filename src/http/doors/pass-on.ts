@@ -20,6 +20,9 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
   await new Promise<void>((resolve, reject) => {
     const proxy = createProxyMiddleware({
       target: { protocol: url.protocol, host: hostOf(url), port: portOf(url) },
+      // The request has no path before this. The filter would read one with `url.parse`, which is deprecated, too.
+      pathFilter: () => true,
+      pathRewrite: () => url.pathname + url.search,
       toProxy: true, // keeps the encoding of the path
       agent,
       headers: { ...headers, host: url.host },
@@ -37,17 +40,16 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
         error: reject,
       },
     });
-    proxy(bareRequest(req, url), res, reject);
+    proxy(bareRequest(req), res, reject);
   }).catch((error) => Promise.reject(unreachable(url, error)));
 }
 
 /** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */
-function bareRequest({ method, headers }: Request, url: URL): IncomingMessage {
+function bareRequest({ method, headers }: Request): IncomingMessage {
   const { accept = '*/*', 'accept-encoding': encoding = 'identity' } = headers;
   const bare = new IncomingMessage(new Socket());
   bare.push(null);
-  const path = url.pathname + url.search;
-  return Object.assign(bare, { method, url: path, headers: { accept, 'accept-encoding': encoding }, complete: true });
+  return Object.assign(bare, { method, headers: { accept, 'accept-encoding': encoding }, complete: true });
 }
 
 async function relay(answer: IncomingMessage, res: Response): Promise<void> {
