@@ -1,3 +1,4 @@
+import './upgrade/metrics.ts';
 import { access as checkAccess, constants, mkdir } from 'node:fs/promises';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
@@ -12,8 +13,10 @@ import { admin } from './http/admin/admin.ts';
 import { blockRoutes } from './http/admin/blocks.ts';
 import { fileRoutes } from './http/admin/files.ts';
 import { jobRoutes } from './http/admin/jobs.ts';
+import { linkRoutes } from './http/admin/links.ts';
 import { lockRoutes } from './http/admin/lock.ts';
 import { needsRoutes } from './http/admin/needs.ts';
+import { withOpenApi } from './http/admin/openapi.ts';
 import { pinRoutes } from './http/admin/pins.ts';
 import { repositoryRoutes } from './http/admin/repositories.ts';
 import { sealRoutes } from './http/admin/seal.ts';
@@ -27,13 +30,15 @@ import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
 import { createServer } from './http/server.ts';
 import { createLogger, type Logger } from './logger.ts';
-import { storedLimit } from './metrics.ts';
+import { info, storedLimit } from './metrics.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { Jobs } from './operations/jobs.ts';
 import { Retention, removeOld } from './operations/retention.ts';
+import { Schedules } from './operations/schedules.ts';
+import { Seal } from './operations/seal.ts';
 import { readStatus } from './operations/status.ts';
 import { shareTraffic } from './operations/traffic.ts';
 import { verify } from './operations/verify.ts';
@@ -48,10 +53,12 @@ import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
+import { upgradePaths } from './upgrade/paths.ts';
 import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
 import { uploadRoutes } from './upgrade/uploads.ts';
+import { CliCredentials } from './upstream/cli-credentials.ts';
 import { UpstreamClient } from './upstream/client.ts';
 import { discover } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
@@ -59,8 +66,8 @@ import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
 import { Workers } from './workers.ts';
 
-/** JSON answers take at most 8 s, because clients give up after 10 s. Upstreams get this much of it. */
-const METADATA_DEADLINE_MS = 7_000;
+/** How much of `limits.metadataDeadline` an upstream gets. */
+const UPSTREAM_SHARE = 7 / 8;
 
 /** How long an upstream may take when an old answer can stand in. */
 const PATIENCE_MS = 1_500;
@@ -76,6 +83,7 @@ const CLEAN_EVERY_MS = 3_600_000;
 export interface App {
   readonly server: Server;
   readonly jobs: Jobs;
+  readonly schedules: Schedules;
   /** The token in the store, when the configuration has none for operators. */
   readonly adminToken: { readonly token: string; readonly isNew: boolean } | undefined;
   /** Finishes requests under way, then releases everything. */
@@ -105,18 +113,22 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
-  const timing = { deadlineMs: METADATA_DEADLINE_MS, patienceMs: PATIENCE_MS, absentMs, keepMs };
+  const deadlineMs = Math.ceil(config.limits.metadataDeadline * UPSTREAM_SHARE);
+  const timing = { deadlineMs, patienceMs: Math.min(PATIENCE_MS, deadlineMs), absentMs, keepMs };
   const metadata = new MetadataCache(documents, timing);
 
-  const seal = new State(files, 'state/seal.json', { sealed: false });
+  const sealState = new State(files, 'state/seal.json', { sealed: false });
+  const seal = new Seal(sealState, config.sealed);
+  const { isSealed } = seal;
   const pins = new State<readonly string[]>(files, 'state/pins.json', []);
   const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
-  await Promise.all([seal.read(), pins.read(), blocks.read()]);
+  await Promise.all([sealState.read(), pins.read(), blocks.read()]);
   const policy = new Policy(readRules(config), new Blocks(config, blocks));
   const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
   await catalog.start();
-  const retention = new Retention(catalog, config.limits.disk, pins, () => seal.value.sealed);
+  const retention = new Retention(catalog, config.limits.disk, pins, isSealed);
   const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
+  info.set({ version }, 1);
   storedLimit.set(config.limits.disk ?? 0);
   const repositories = new Repositories(
     join(config.data, 'git'),
@@ -132,10 +144,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
   clean();
   setInterval(clean, CLEAN_EVERY_MS).unref();
 
-  const isSealed = () => seal.value.sealed;
   const upstreamClient = new UpstreamClient({
     userAgent: `Larder/${version}`,
-    timeoutMs: METADATA_DEADLINE_MS,
+    timeoutMs: deadlineMs,
     downloads: config.limits.downloads,
     isSealed,
   });
@@ -177,7 +188,14 @@ export async function createApp(config: Config, version: string, logger: Logger)
     logger,
   };
 
-  const upstreams = new Upstreams({ ...config.clis, ...config.upstreams.hosts });
+  const { cliConfig, hosts } = config.upstreams;
+  const cliCredentials = cliConfig
+    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
+    : undefined;
+  await cliCredentials?.read();
+  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
+    hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
+  );
   const privatePackages = new PrivatePackages(
     parts,
     Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
@@ -186,24 +204,28 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const adminToken = await addAdminToken(config.access, files);
   const clients = new Clients(config.access);
   await clients.start();
-  const access = new Access(config.publicUrl, clients, new Tickets(config.access.links.lifetime, clients, files));
+  const tickets = new Tickets(config.access.links.lifetime, clients, files);
+  const access = new Access(config.publicUrl, clients, tickets);
 
   const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
   const mirror = mirrors.for(OPERATOR);
-  const half = bulkhead(Math.ceil(config.limits.downloads / 2), Number.POSITIVE_INFINITY);
+  const { downloads } = config.limits;
+  const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
+  const jobLimit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
-    warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: half, signal }),
+    warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: jobLimit, signal }),
     verify: (_needs, progress, signal) =>
       verify(progress, { files, catalog, mirror: mirrors.forMaintenance(), signal }),
   });
+  const schedules = new Schedules(files, jobs, isSealed, logger);
 
   const app = express().disable('x-powered-by').disable('etag');
   app.locals.audit = new Audit(config.log.audit, logger);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
-  app.use(healthRoutes);
+  app.use(upgradePaths, healthRoutes);
   const readTraffic = shareTraffic(files);
-  const getStatus = () => readStatus(catalog, seal.value.sealed, config, upstreamClient, readTraffic);
+  const getStatus = () => readStatus(catalog, isSealed(), config, upstreamClient, readTraffic);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
     ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
@@ -212,13 +234,14 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...statusRoutes(getStatus),
     ...storeRoutes(parts, pins, jobs),
     ...sealRoutes(seal),
+    ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
     ...repositoryRoutes(mirrors.forMaintenance(), repositories),
     ...fileRoutes(transfer),
     ...uploadRoutes(transfer, scratch),
   ];
-  app.use('/admin', access.identify, admin(adminRoutes));
+  app.use('/admin', access.identify, admin(withOpenApi(adminRoutes, version)));
   const defaultRegistry = config.upstreams.default;
   app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
   app.use(application(config, access));
@@ -231,6 +254,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const { server, close: closeServer } = await createServer(config, files, local, logger, app);
   const close = async () => {
+    schedules.close();
     await leave();
     jobs.close();
     await closeServer();
@@ -242,5 +266,5 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await documents.close();
     redis?.close();
   };
-  return { server, jobs, adminToken, close };
+  return { server, jobs, schedules, adminToken, close };
 }

@@ -18,6 +18,7 @@ export type ErrorCode =
   | 'INTEGRITY' // a digest, size or signature does not match; nothing is kept
   | 'LOOP' // the mirror asked itself
   | 'SEALED' // not stored, and the mirror is sealed
+  | 'SEALED_BY_CONFIGURATION' // it cannot be unsealed while it runs
   | 'UNAUTHENTICATED'
   | 'FORBIDDEN'
   | 'STORAGE'; // the disk, the bucket or Redis failed

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Counter, Gauge } from 'prom-client';
+import { Counter, Gauge, Histogram } from 'prom-client';
 import { LarderError } from './errors.ts';
 
 const requests = new Counter({
@@ -11,6 +11,28 @@ const requests = new Counter({
   labelNames: ['door', 'outcome'],
 });
 const servedBytes = new Counter({ name: 'larder_served_bytes_total', help: 'Sent to clients.' });
+const responseBytes = new Counter({
+  name: 'larder_response_bytes_total',
+  help: 'Sent to clients.',
+  labelNames: ['door'],
+});
+const requestSeconds = new Histogram({
+  name: 'larder_request_seconds',
+  help: 'From a request to the end of its answer. Answers that are ready in memory are not timed.',
+  labelNames: ['door'],
+  buckets: [0.005, 0.025, 0.1, 0.5, 2, 10, 60],
+});
+const authFailures = new Counter({
+  name: 'larder_auth_failures_total',
+  help: 'kind: unauthenticated for 401, forbidden for 403.',
+  labelNames: ['kind'],
+});
+export const cacheLookups = new Counter({
+  name: 'larder_cache_lookups_total',
+  help: 'cache: metadata, archives or packages. result: hit or miss.',
+  labelNames: ['cache', 'result'],
+});
+export const info = new Gauge({ name: 'larder_info', help: 'Always 1.', labelNames: ['version'] });
 const fetchedBytes = new Counter({ name: 'larder_fetched_bytes_total', help: 'Of archives and packages.' });
 export const upstreamRequests = new Counter({
   name: 'larder_upstream_requests_total',
@@ -57,7 +79,11 @@ export function codeOf(error: unknown): string {
 /** Counts a request when its answer ends. */
 export function countRequest({ url = '', socket }: IncomingMessage, res: ServerResponse): void {
   const before = socket.bytesWritten;
+  const stopTimer = requestSeconds.startTimer({ door: doorOf(url) });
   res.once('close', () => {
+    stopTimer();
+    if (res.statusCode === 401) authFailures.inc({ kind: 'unauthenticated' });
+    if (res.statusCode === 403) authFailures.inc({ kind: 'forbidden' });
     countAnswers(1, doorOf(url), res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
   });
 }
@@ -66,6 +92,10 @@ export function countRequest({ url = '', socket }: IncomingMessage, res: ServerR
 export function countAnswers(answers: number, door: string, outcome: string, bytes: number): void {
   requests.inc({ door, outcome }, answers);
   servedBytes.inc(bytes);
+  responseBytes.inc({ door }, bytes);
+  if (outcome === 'hit' || outcome === 'miss') {
+    cacheLookups.inc({ cache: door === 'modules' ? 'packages' : 'archives', result: outcome }, answers);
+  }
   if (door === 'other') return; // such as a health check
   count('served', bytes);
   count(outcome, answers);

@@ -12,3 +12,4 @@ export { hashZip } from './mirror/hash-zip.ts';
 export const parseFile = async (file: ConfigFile) => (await import('./configuration/parse.ts')).parseFile(file);
 export const parseTemplate = async (text: string) => (await import('./configuration/parse.ts')).parseTemplate(text);
 export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);
+export const hclToJson = async (file: ConfigFile) => (await import('./configuration/to-json.ts')).hclToJson(file);

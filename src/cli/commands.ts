@@ -4,6 +4,7 @@ import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';
 import { importCommand } from './import.ts';
+import { rotateLinksCommand } from './links.ts';
 import { lockCommand } from './lock.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
 import { sealCommand } from './seal.ts';
@@ -27,4 +28,5 @@ export const commands: readonly Command[] = [
   purgeCommand,
   verifyCommand,
   statusCommand,
+  rotateLinksCommand,
 ];

@@ -35,6 +35,7 @@ export class Access {
     res.locals.hasLinks = true;
     if (client.id === '') return encodeURI(path);
     res.locals.mirrored?.validity.until(Date.now() + this.tickets.reuseMs);
+    res.locals.mirrored?.validity.while(this.tickets.watch());
     return `/get/${await this.tickets.issue(client, path)}${encodeURI(path)}`;
   }
 }

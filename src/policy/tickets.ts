@@ -3,9 +3,17 @@ import { EncryptJWT, jwtDecrypt } from 'jose';
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../errors.ts';
 import type { Files } from '../storage/files.ts';
+import { State } from '../storage/state.ts';
 import { type Client, type Clients, EVERYTHING } from './clients.ts';
 
 const KEY_FILE = 'state/ticket-key';
+
+interface Key {
+  /** In base64url. */
+  readonly secret: string;
+  /** When the last ticket of a replaced key expires, in milliseconds since the epoch. */
+  readonly until?: number;
+}
 
 /**
  * The CLIs send no token when they download files, so they get links with a ticket. A ticket says who the client is. It
@@ -16,7 +24,9 @@ export class Tickets {
   readonly reuseMs: number;
   /** Clients download a module again when its URL has changed. */
   private readonly issued: LRUCache<string, string>;
-  private key: Promise<Uint8Array> | undefined;
+  /** The newest first. Empty until the first key is replaced. */
+  private readonly rotated: State<readonly Key[]>;
+  private firstKey: Promise<string> | undefined;
 
   constructor(
     private readonly lifetimeMs: number,
@@ -25,45 +35,87 @@ export class Tickets {
   ) {
     this.reuseMs = Math.ceil(lifetimeMs / 4);
     this.issued = new LRUCache({ max: 10_000, ttl: this.reuseMs });
+    this.rotated = new State<readonly Key[]>(files, 'state/ticket-keys.json', []);
+  }
+
+  /** Returns a function that tells whether the key is still the same. */
+  watch(): () => boolean {
+    const { value } = this.rotated;
+    return () => this.rotated.value === value;
+  }
+
+  /** Replaces the key for all replicas. @param revoke whether to refuse the tickets of earlier keys */
+  async rotate(revoke: boolean): Promise<void> {
+    const first = await this.readFirstKey();
+    const until = Date.now() + this.lifetimeMs;
+    await this.rotated.update((keys) => {
+      const earlier = keys.length > 0 ? keys.filter(isValid) : [{ secret: first }];
+      return [{ secret: createSecret() }, ...(revoke ? [] : earlier.map((key) => ({ until, ...key })))];
+    });
   }
 
   /** @throws STORAGE */
   async issue({ name, id, token }: Client, path: string): Promise<string> {
-    const known = this.issued.get(`${id} ${path}`);
+    const [secret = ''] = await this.readSecrets();
+    const known = this.issued.get(`${secret} ${id} ${path}`);
     if (known) return known;
     const ticket = await new EncryptJWT({ token, id: this.clients.find(id)?.id })
       .setProtectedHeader({ alg: 'dir', enc: 'A256GCM' })
       .setSubject(name)
       .setAudience(path)
       .setExpirationTime(new Date(Date.now() + this.lifetimeMs))
-      .encrypt(await this.readKey());
-    this.issued.set(`${id} ${path}`, ticket);
+      .encrypt(Buffer.from(secret, 'base64url'));
+    this.issued.set(`${secret} ${id} ${path}`, ticket);
     return ticket;
   }
 
   /** Returns the client that got the ticket. @throws FORBIDDEN, STORAGE */
   async redeem(ticket: string, path: string): Promise<Client> {
-    const key = await this.readKey();
-    const { payload } = await jwtDecrypt<{ token?: string; id?: string }>(ticket, key, { audience: path }).catch(() => {
-      throw new LarderError('FORBIDDEN', 'this download link has expired or is for another file', {
-        hint: 'links are good for a while only; run the command again',
+    const decrypt = (secrets: string[]) =>
+      Promise.any(
+        secrets.map((secret) =>
+          jwtDecrypt<{ token?: string; id?: string }>(ticket, Buffer.from(secret, 'base64url'), { audience: path }),
+        ),
+      );
+    const { payload } = await decrypt(await this.readSecrets())
+      .catch(async () => {
+        await this.rotated.read(); // another replica may just have made a new key
+        return decrypt(await this.readSecrets());
+      })
+      .catch(() => {
+        throw new LarderError('FORBIDDEN', 'this download link has expired or is for another file', {
+          hint: 'links are good for a while only; run the command again',
+        });
       });
-    });
     const { sub: name = '', id, token } = payload;
     const client = id ? this.clients.find(id) : { name, id: '', token, addresses: EVERYTHING };
     if (!client) throw new LarderError('FORBIDDEN', 'the token that got this download link has been revoked');
     return { ...client, hasTicket: true };
   }
 
+  private async readSecrets(): Promise<string[]> {
+    const first = await this.readFirstKey();
+    const { value: keys } = this.rotated;
+    return keys.length > 0 ? keys.filter(isValid).map(({ secret }) => secret) : [first];
+  }
+
   /** All replicas use one key, which the first of them creates. */
-  private readKey(): Promise<Uint8Array> {
-    this.key ??= this.files.createText(KEY_FILE, randomBytes(32).toString('base64url')).then(
-      (key) => Buffer.from(key, 'base64url'),
+  private readFirstKey(): Promise<string> {
+    this.firstKey ??= Promise.all([this.files.createText(KEY_FILE, createSecret()), this.rotated.read()]).then(
+      ([secret]) => secret,
       (error) => {
-        this.key = undefined;
+        this.firstKey = undefined;
         throw error;
       },
     );
-    return this.key;
+    return this.firstKey;
   }
+}
+
+function createSecret(): string {
+  return randomBytes(32).toString('base64url');
+}
+
+function isValid({ until }: Key): boolean {
+  return until === undefined || until > Date.now();
 }

@@ -53,7 +53,7 @@ test('replicas without a common disk have one store', async () => {
   await expect.poll(() => second.admin('GET', `/jobs/${job}`)).toMatchObject({ state: 'done' });
   await first.admin('PUT', '/pins', { patterns: [`${provider}`] });
   await first.admin('PUT', '/seal', { sealed: true });
-  await expect.poll(() => second.admin('GET', '/seal')).toEqual({ sealed: true });
+  await expect.poll(() => second.admin('GET', '/seal')).toMatchObject({ sealed: true });
   await expect
     .poll(() => second.admin('GET', '/inventory'))
     .toContainEqual(expect.objectContaining({ address: `${provider}`, pinned: true }));
@@ -61,7 +61,7 @@ test('replicas without a common disk have one store', async () => {
     purged: [`${provider} 1.0.0`],
   });
   expect(await first.command(['seal', '--off'], '')).toMatchObject({ exitCode: 0 }); // by itself, on the same store
-  await expect.poll(() => first.admin('GET', '/seal')).toEqual({ sealed: false });
+  await expect.poll(() => first.admin('GET', '/seal')).toMatchObject({ sealed: false });
 });
 
 // The last test, because replicas that it restarts end with it.

@@ -16,10 +16,10 @@ test('a sealed mirror asks nobody, ends what it was downloading, and has what is
   await first.get(`/providers/${provider}/2.0.0.json`);
   registry.on(name, over(1_000));
   const arriving = await first.open(`/providers/${provider}/${name}`);
-  expect(await first.admin('PUT', '/seal', { sealed: true })).toEqual({ sealed: true });
+  expect(await first.admin('PUT', '/seal', { sealed: true })).toMatchObject({ sealed: true });
   const asked = registry.requests.length;
   expect(Buffer.concat(await arriving.toArray()).equals(bytes)).toBe(true);
-  await expect.poll(() => second.admin('GET', '/seal')).toEqual({ sealed: true });
+  await expect.poll(() => second.admin('GET', '/seal')).toMatchObject({ sealed: true });
   await first.restart();
 
   const use = async (door: 'host' | 'mirror', larder: Larder) => {

@@ -1,18 +1,25 @@
 import * as z from 'zod';
-import type { State } from '../../storage/state.ts';
+import type { Seal } from '../../operations/seal.ts';
+import { clientOf } from '../access.ts';
 import { type Route, route } from './route.ts';
+import { time } from './schemas.ts';
 
-const sealState = z.strictObject({ sealed: z.boolean() });
+const answer = z.object({
+  sealed: z.boolean(),
+  configured: z.boolean().describe('Whether the settings seal it'),
+  by: z.string().optional(),
+  changedAt: time.optional(),
+});
 
-export function sealRoutes(seal: State<{ sealed: boolean }>): Route[] {
+export function sealRoutes(seal: Seal): Route[] {
   return [
     route({
       method: 'get',
       path: '/seal',
       summary: 'Tell whether the mirror is sealed',
       role: 'admin',
-      answer: sealState,
-      handle: () => seal.value,
+      answer,
+      handle: () => seal.describe(),
     }),
     route({
       method: 'put',
@@ -20,11 +27,11 @@ export function sealRoutes(seal: State<{ sealed: boolean }>): Route[] {
       summary: 'Seal or unseal the mirror',
       role: 'admin',
       isChange: true,
-      body: sealState,
-      answer: sealState,
-      handle: async ({ body }) => {
-        await seal.update(() => body);
-        return seal.value;
+      body: z.strictObject({ sealed: z.boolean() }),
+      answer,
+      handle: async ({ body, res }) => {
+        await seal.set(body.sealed, clientOf(res).name);
+        return seal.describe();
       },
     }),
   ];
