@@ -52,6 +52,7 @@ import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { State } from './storage/state.ts';
+import { upgradeRoutes } from './upgrade/api.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
 import { upgradePaths } from './upgrade/paths.ts';
 import { PrivatePackages } from './upgrade/private-packages.ts';
@@ -241,7 +242,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...fileRoutes(transfer),
     ...uploadRoutes(transfer, scratch),
   ];
-  app.use('/admin', access.identify, admin(withOpenApi(adminRoutes, version)));
+  app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   const defaultRegistry = config.upstreams.default;
   app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
   app.use(application(config, access));

@@ -13,3 +13,5 @@ export const parseFile = async (file: ConfigFile) => (await import('./configurat
 export const parseTemplate = async (text: string) => (await import('./configuration/parse.ts')).parseTemplate(text);
 export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);
 export const hclToJson = async (file: ConfigFile) => (await import('./configuration/to-json.ts')).hclToJson(file);
+export const readWarmList = async (file: ConfigFile) =>
+  (await import('./configuration/warm-list.ts')).readWarmList(file);

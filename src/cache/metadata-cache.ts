@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import { hasCode, LarderError } from '../errors.ts';
+import { cacheLookups } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
 import { within } from '../storage/guard.ts';
 import type { Validity } from './validity.ts';
@@ -88,7 +89,9 @@ export class MetadataCache {
     const known = await this.documents.get<Answer<T>>(key);
     const maxAgeMs = known && isComplete(known.value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);
     // The time is in the future when the clock has been wrong.
-    if (known && Math.abs(Date.now() - known.fetchedAt) < maxAgeMs) return known;
+    const isFresh = known && Math.abs(Date.now() - known.fetchedAt) < maxAgeMs;
+    cacheLookups.inc({ cache: 'metadata', result: isFresh ? 'hit' : 'miss' });
+    if (isFresh) return known;
     const { answer, since } = this.load(key, load);
     const [, address] = key.split(' ');
     const tooLate = () =>

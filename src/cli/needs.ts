@@ -2,6 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
 import { prepareFiles } from '../configuration/request.ts';
+import { guessName } from '../configuration/warm-list.ts';
 import type { Coverage, Needs } from '../operations/plan.ts';
 import { decodeText } from '../text.ts';
 import { describeProblems } from './command.ts';
@@ -48,8 +49,10 @@ export async function readNeeds(paths: string[], options: NeedOptions): Promise<
   const { provider: providers, module: modules, cli: clis, platform: platforms, client, exclude = [] } = options;
   const roots = paths.length === 0 && !providers && !modules && !clis ? ['.'] : paths.filter((path) => path !== '-');
   const files = await findFiles(roots, exclude);
-  if (paths.includes('-'))
-    files.push({ path: options.stdinName ?? '-', text: decodeText(await buffer(process.stdin)), isNamed: true });
+  if (paths.includes('-')) {
+    const text = decodeText(await buffer(process.stdin));
+    files.push({ path: options.stdinName ?? guessName(text), text, isNamed: true });
+  }
   return { files: prepareFiles(files), providers, modules, clis, platforms, ownPlatform: THIS_PLATFORM, client };
 }
 

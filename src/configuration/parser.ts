@@ -5,11 +5,13 @@ import { OVERRIDE } from './blocks.ts';
 import type { ConfigFile } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Expression, ParsedFile } from './parse.ts';
+import type { WarmList } from './warm-list.ts';
 
 type TaskOptions = { readonly signal: AbortSignal | undefined; readonly background: true };
 
 /** Runs the functions of `parse.ts` in other threads. */
 export interface Workers {
+  run(name: 'readWarmList', file: ConfigFile, options: TaskOptions): Promise<WarmList>;
   run(name: 'parseFile', file: ConfigFile, options: TaskOptions): Promise<ParsedFile>;
   run(name: 'parseTemplate', text: string, options: TaskOptions): Promise<Expression[] | undefined>;
 }

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
 import { explain } from '../errors.ts';
 import type { ConfigFile, Problem } from './configuration.ts';
+import { kindOf } from './file-kinds.ts';
 import { isTree, YamlFile } from './yaml.ts';
 
 export interface WarmList {
@@ -29,8 +30,8 @@ const entry = z.union([
     .transform(({ source, version }) => `${source} ${version}`),
 ]);
 
-export function isWarmList(path: string): boolean {
-  return /(?:\.ya?ml|\.txt|(?<!\.(?:tf|tofu|tftest|tofutest|tfvars|hcl))\.json)$/i.test(path);
+export function isWarmList({ path, link, error }: ConfigFile): boolean {
+  return /\.(?:ya?ml|txt|json)$/i.test(path) && !kindOf(path) && link === undefined && error === undefined;
 }
 
 /** Returns a file name for a text that has none, by what it holds. */

@@ -7,6 +7,7 @@ import { Parser, type Workers } from '../configuration/parser.ts';
 import { readCliVersion } from '../configuration/root-files.ts';
 import { filesOf, findRoots, findUnread } from '../configuration/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../configuration/sources.ts';
+import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../configuration/warm-list.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import { Findings, type OnItem } from './plan/findings.ts';
@@ -60,13 +61,37 @@ const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client
  * @throws the reason of the signal
  */
 export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): Promise<Coverage> {
-  const planner = new Planner(needs, options, new Findings(onItem));
-  const tree = new FileTree(needs.files ?? []);
+  const findings = new Findings(onItem);
+  const lists = await readLists(needs, options);
+  const platforms = needs.platforms?.length ? needs.platforms : lists.flatMap((list) => list.platforms);
+  const planner = new Planner({ ...needs, platforms }, options, findings);
+  const tree = new FileTree(needs.files?.filter((file) => !isWarmList(file)) ?? []);
   await planner.addRoots(tree);
   await planner.addSingleFiles(tree);
-  for (const kind of ['providers', 'modules', 'clis'] as const) await planner.addList(kind);
+  for (const { entries, problems } of lists) {
+    findings.report(problems);
+    await planner.addList(entries);
+  }
   options.signal.throwIfAborted();
   return planner.finish();
+}
+
+/** Reads the lists in the request itself, and those among its files. */
+async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<WarmList[]> {
+  const entries = (['providers', 'modules', 'clis'] as const).flatMap((kind) =>
+    (needs[kind] ?? []).map((text, index) => ({ kind, text: normalizeEntry(text), file: kind, line: index + 1 })),
+  );
+  const own: WarmList = { entries, platforms: [], problems: [] };
+  const lists = [own];
+  for (const file of needs.files?.filter(isWarmList) ?? []) {
+    try {
+      lists.push(await workers.run('readWarmList', file, { signal, background: true }));
+    } catch (error) {
+      signal.throwIfAborted();
+      own.problems.push(problemOf(file.path, error));
+    }
+  }
+  return lists;
 }
 
 class Planner {
@@ -121,15 +146,15 @@ class Planner {
   }
 
   /** Adds what operators list themselves. */
-  async addList(kind: 'providers' | 'modules' | 'clis'): Promise<void> {
-    for (const [index, line] of (this.needs[kind] ?? []).entries()) {
+  async addList(entries: readonly ListEntry[]): Promise<void> {
+    for (const { kind, text, file, line } of entries) {
       await this.context.parser.pause();
-      const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(line.trim()) ?? [];
+      const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
       try {
         if (kind === 'clis') await this.addCli(parseCli(source), constraints);
         else await this.addListed(kind, source, constraints);
       } catch (error) {
-        this.findings.report([{ file: kind, line: index + 1, message: explain(error) }]);
+        this.findings.report([{ file, line, message: explain(error) }]);
       }
     }
   }

@@ -59,6 +59,10 @@ export function loadConfig(
   if (config.tls.mode === 'off' && config.publicUrl === null) {
     warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
   }
+  for (const [index, { roles, addresses }] of config.access.tokens.entries()) {
+    if (!addresses || !roles.includes('admin')) continue;
+    warn(['access', 'tokens', index], 'addresses limit only reading; with the role admin it can change everything');
+  }
   addTokens(config, env, onWarning);
   return config;
 }

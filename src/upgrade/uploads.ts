@@ -256,10 +256,10 @@ function refuseSignature(error: unknown): never {
 }
 
 function withRefusals(declared: Route): Route {
-  const respond: Route['respond'] = (req, res) =>
-    declared.respond(req, res).catch((error) => {
+  const run: Route['run'] = (input) =>
+    declared.run(input).catch((error) => {
       if (!(error instanceof Refusal)) throw error;
-      res.status(STATUS[error.code]).json({ errors: [error.message], code: error.code });
+      input.res.status(STATUS[error.code]).json({ errors: [error.message], code: error.code });
     });
-  return { ...declared, respond };
+  return { ...declared, run };
 }

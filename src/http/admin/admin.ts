@@ -7,11 +7,23 @@ import { isJson, type Route } from './route.ts';
 /** Serves the routes of the admin API to clients that have been identified. */
 export function admin(routes: readonly Route[]): Router {
   const router = Router();
-  const json = jsonBody();
-  for (const { method, path, role, body, respond } of routes) {
-    router[method](path, requireRole(role), isJson(body) ? json : [], respond);
+  const readBody = jsonBody();
+  for (const route of routes) {
+    const { method, path, role, body, takesBytes = false } = route;
+    router[method](path, requireRole(role), isJson(body) ? readBody(takesBytes) : [], respond(route));
   }
   return router;
+}
+
+function respond({ run, isChange, answer, status = 200 }: Route): RequestHandler {
+  return async (req, res) => {
+    const value = await run({ query: req.query, body: req.body, req, res });
+    if (isChange && res.statusCode < 400) req.app.locals.audit.recordChange(req, clientOf(res));
+    if (!isJson(answer) || res.writableEnded) return;
+    // A slow handler may have sent white space to keep the connection open.
+    if (res.headersSent) res.end(JSON.stringify(value));
+    else res.status(status).json(value);
+  };
 }
 
 /** @throws UNAUTHENTICATED, FORBIDDEN */

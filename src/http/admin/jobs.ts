@@ -9,7 +9,7 @@ import { problems, startedJob, time } from './schemas.ts';
 /** How often the events of a job tell what has changed. */
 const EVENTS_EVERY_MS = 500;
 
-const item = z.object({
+export const jobItem = z.object({
   item: z.string(),
   state: z.enum(['waiting', 'present', 'stored', 'failed']),
   reason: z.string().optional(),
@@ -41,7 +41,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
       path: '/jobs/:id',
       summary: 'Get a job with its items',
       role: 'admin',
-      answer: job.extend({ items: z.array(item), problems }),
+      answer: job.extend({ items: z.array(jobItem), problems }),
       handle: ({ params }) => jobs.get(params.id),
     }),
     route({

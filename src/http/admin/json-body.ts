@@ -8,11 +8,12 @@ const MAX_BYTES_TOGETHER = 4 * MAX_BYTES;
 /** What a request counts as at least, which limits their number. */
 const MIN_BYTES = 256 * 1024;
 
-/** Reads the JSON of requests. @throws INVALID_REQUEST past a limit */
-export function jsonBody(): RequestHandler {
-  const parse = express.json({ limit: MAX_BYTES });
+/** Reads the JSON of requests, or their bytes. @throws INVALID_REQUEST past a limit */
+export function jsonBody(): (asBytes: boolean) => RequestHandler {
+  const json = express.json({ limit: MAX_BYTES });
+  const raw = express.raw({ limit: MAX_BYTES, type: () => true });
   let held = 0;
-  return (req, res, next) => {
+  return (asBytes) => (req, res, next) => {
     const { 'content-length': length = MAX_BYTES, 'content-encoding': encoding } = req.headers;
     const expected = encoding ? MAX_BYTES : Math.min(Math.max(Number(length), MIN_BYTES), MAX_BYTES);
     const bytes = clientOf(res).isAdmin || res.closed ? 0 : expected;
@@ -24,6 +25,7 @@ export function jsonBody(): RequestHandler {
     res.once('close', () => {
       held -= bytes;
     });
+    const parse = asBytes ? raw : json;
     parse(req, res, (error) => {
       if (error?.type !== 'entity.too.large') return next(error);
       const hint = 'name fewer directories at a time, or leave some out with --exclude';

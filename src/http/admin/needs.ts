@@ -82,7 +82,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
 
 /**
  * Runs a check until it is done or the client has left. Meanwhile, a client that accepts events gets the progress, and
- * any other gets white space. An answer that has begun in this way is also ended here.
+ * any other gets white space. A stream of events is also ended here.
  */
 async function withProgress(
   res: Response,
@@ -90,12 +90,12 @@ async function withProgress(
 ): Promise<Gaps> {
   const type = res.req.accepts('application/json', 'text/event-stream') || 'application/json';
   const hasEvents = type === 'text/event-stream';
-  const write = (event: object, plain: string): void => {
+  const write = (event: object): void => {
     if (!res.headersSent) res.set({ 'Content-Type': type, 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' });
-    res.write(hasEvents ? `data: ${JSON.stringify(event)}\n\n` : plain);
+    res.write(hasEvents ? `data: ${JSON.stringify(event)}\n\n` : '\n');
   };
   let progress = 'waiting for other checks';
-  const ticker = setInterval(() => write({ progress }, '\n'), hasEvents ? PROGRESS_EVERY_MS : KEEP_ALIVE_EVERY_MS);
+  const ticker = setInterval(() => write({ progress }), hasEvents ? PROGRESS_EVERY_MS : KEEP_ALIVE_EVERY_MS);
   const ending = new AbortController();
   const deadline = setTimeout(() => ending.abort(), DEADLINE_MINUTES * 60_000);
   res.once('close', () => ending.abort());
@@ -114,8 +114,8 @@ async function withProgress(
         notes: [],
       };
     });
-    if (hasEvents || res.headersSent) {
-      write({ gaps }, JSON.stringify(gaps));
+    if (hasEvents) {
+      write({ gaps });
       res.end();
     }
     return gaps;

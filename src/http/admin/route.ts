@@ -2,7 +2,6 @@ import type { Request, Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
 import { LarderError } from '../../errors.ts';
-import { clientOf } from '../access.ts';
 
 /** The type of a body that is not JSON. The handler reads or writes such a body itself. */
 type MediaType = `${string}/${string}`;
@@ -23,14 +22,24 @@ export interface Route {
   readonly status?: number;
   /** Whether it changes what clients get. Such requests are written to the audit log, with their body. */
   readonly isChange?: boolean;
-  respond(req: Request, res: Response): Promise<void>;
+  /** Whether `run` gets the body as bytes, whatever its type is. */
+  readonly takesBytes?: boolean;
+  /** Checks the query and the body, and returns the answer. */
+  run(input: Input): Promise<unknown>;
+}
+
+export interface Input {
+  readonly query: unknown;
+  readonly body: unknown;
+  readonly req: Request;
+  readonly res: Response;
 }
 
 type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
 type Result<Answer> = Answer extends z.ZodType ? DeepReadonly<z.input<Answer>> : unknown;
 
 interface Declaration<Path extends string, Query, Body, Answer>
-  extends Omit<Route, 'query' | 'body' | 'answer' | 'respond'> {
+  extends Omit<Route, 'query' | 'body' | 'answer' | 'run'> {
   readonly path: Path;
   readonly query?: Query;
   readonly body?: Body;
@@ -49,15 +58,13 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
   declaration: Declaration<Path, Query, Body, Answer>,
 ): Route {
   const { handle, ...declared } = declaration;
-  const respond = async (req: Request, res: Response): Promise<void> => {
+  const run = async ({ req, res, ...input }: Input): Promise<unknown> => {
     const params = req.params as RouteParameters<Path>;
-    const query = parse('query', declared.query, req.query);
-    const body = parse('body', declared.body, req.body);
-    const answer = await handle({ params, query, body, req, res });
-    if (declared.isChange) req.app.locals.audit.recordChange(req, clientOf(res));
-    if (isJson(declared.answer) && !res.headersSent) res.status(declared.status ?? 200).json(answer);
+    const query = parse('query', declared.query, input.query);
+    const body = parse('body', declared.body, input.body);
+    return handle({ params, query, body, req, res });
   };
-  return { ...declared, respond };
+  return { ...declared, run };
 }
 
 export function isJson(content: Content | undefined): content is z.ZodType {
@@ -65,7 +72,11 @@ export function isJson(content: Content | undefined): content is z.ZodType {
 }
 
 /** @throws INVALID_REQUEST */
-function parse<Schema extends Content>(part: string, schema: Schema | undefined, value: unknown): z.output<Schema> {
+export function parse<Schema extends Content>(
+  part: string,
+  schema: Schema | undefined,
+  value: unknown,
+): z.output<Schema> {
   const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
   if (!error) return data as z.output<Schema>;
   throw new LarderError('INVALID_REQUEST', `the ${part} of the request is wrong:\n${z.prettifyError(error)}`);

@@ -1,0 +1,116 @@
+/** The fields that the admin API of 0.1 had, computed from those of today. */
+import * as z from 'zod';
+import type { Problem } from '../configuration/configuration.ts';
+import { jobItem } from '../http/admin/jobs.ts';
+import { time } from '../http/admin/schemas.ts';
+import type { Gaps } from '../operations/gaps.ts';
+import type { ItemProgress, Job } from '../operations/jobs.ts';
+
+const optionalText = z.string().optional();
+const diagnostic = z.object({ file: z.string(), at: optionalText, severity: z.literal('error'), message: z.string() });
+const diagnostics = z.array(diagnostic).meta({ deprecated: true });
+
+const gap = z.object({
+  kind: z.enum(['archive', 'provider', 'module', 'refused']),
+  address: z.string(),
+  version: optionalText,
+  constraint: optionalText,
+  platforms: z.array(z.string()).optional(),
+  reason: z.string(),
+  wantedBy: z.array(z.object({ file: z.string() })),
+});
+export const gapFields = z.object({ gaps: z.array(gap).meta({ deprecated: true }), diagnostics, client: optionalText });
+
+export const jobFields = z.object({
+  createdAt: time,
+  endedAt: time.optional(),
+  totals: z.record(z.enum(['items', 'waiting', 'present', 'stored', 'failed']), z.number()),
+  diagnostics,
+  items: z.array(jobItem.extend({ name: z.string(), outcome: optionalText })),
+  next: z.number().optional().describe('The value of `after` for the next page'),
+});
+
+export const scan = z.object({
+  state: z.enum(['idle', 'running', 'done', 'cancelled', 'failed']),
+  startedAt: time.optional(),
+  endedAt: time.optional(),
+  checked: z.number().optional(),
+  healed: z.number().optional(),
+  quarantined: z.number().optional(),
+  findings: z
+    .array(z.object({ archive: optionalText, package: optionalText, state: z.string(), reason: optionalText }))
+    .optional(),
+  reason: optionalText,
+});
+
+export function toDiagnostic({ file, line, message }: Problem): z.infer<typeof diagnostic> {
+  return { file, at: line?.toString(), severity: 'error', message };
+}
+
+export function describeGaps({ missing, problems, clients }: Gaps): z.infer<typeof gapFields> {
+  const client = clients.length === 1 ? clients[0] : undefined;
+  return { gaps: missing.map(describeGap), diagnostics: problems.map(toDiagnostic), client };
+}
+
+function describeGap({ item, reason, code, neededBy }: Gaps['missing'][number]): z.infer<typeof gap> {
+  const [address = '', ...words] = item.split(' ');
+  const platforms = words.at(-1)?.includes('_') ? words.splice(-1) : undefined;
+  const wanted = words.join(' ');
+  const kindOfAddress = address.split('/').length === 3 ? 'provider' : 'module';
+  const kind = platforms ? 'archive' : kindOfAddress;
+  return {
+    kind: code === 'SEALED' ? kind : 'refused',
+    address,
+    [/^\d\S*$/.test(wanted) ? 'version' : 'constraint']: wanted || undefined,
+    platforms,
+    reason,
+    wantedBy: neededBy.map((file) => ({ file })),
+  };
+}
+
+/** Describes a job with its items from `start` to before `end`. */
+export function describeJob(job: Job, start: number, end: number): z.infer<typeof jobFields> {
+  return {
+    createdAt: job.startedAt,
+    endedAt: endOf(job),
+    totals: countItems(job),
+    diagnostics: job.problems.map(toDiagnostic),
+    items: job.items
+      .slice(start, end)
+      .map((one) => ({ ...one, name: one.item, outcome: one.state === 'waiting' ? undefined : one.state })),
+    next: end < job.items.length ? end : undefined,
+  };
+}
+
+export function describeScan(job: Job | undefined): z.infer<typeof scan> {
+  if (!job) return { state: 'idle' };
+  const { items, waiting, stored: healed, failed: quarantined } = countItems(job);
+  const [problem] = job.problems;
+  const findings = job.items
+    .filter(({ state }) => state === 'stored' || state === 'failed')
+    .map(({ item, state, reason }) => ({
+      [item.startsWith('providers/') ? 'archive' : 'package']: item,
+      state: state === 'stored' ? 'healed' : 'quarantined',
+      reason,
+    }));
+  return {
+    state: problem ? 'failed' : job.state,
+    startedAt: job.startedAt,
+    endedAt: endOf(job),
+    checked: items - waiting,
+    healed,
+    quarantined,
+    findings,
+    reason: problem?.message,
+  };
+}
+
+function countItems({ items }: Job): Record<'items' | ItemProgress['state'], number> {
+  const totals = { items: items.length, waiting: 0, present: 0, stored: 0, failed: 0 };
+  for (const { state } of items) totals[state] += 1;
+  return totals;
+}
+
+function endOf({ state, updatedAt }: Job): string | undefined {
+  return state === 'running' ? undefined : updatedAt;
+}

@@ -1,0 +1,26 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { createLogger } from '../../src/logger.ts';
+import { Jobs } from '../../src/operations/jobs.ts';
+import { Schedules } from '../../src/operations/schedules.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
+
+test('one of two replicas starts a scheduled job, and a sealed mirror starts none', async () => {
+  vi.useFakeTimers({ now: new Date(2030, 0, 1, 2, 29, 59), toFake: ['Date'], shouldAdvanceTime: true });
+  atEnd(() => vi.useRealTimers());
+  const files = new DiskFiles(temporaryDirectory(), temporaryDirectory());
+  const file = join(temporaryDirectory(), 'list.txt');
+  const logger = createLogger({ level: 'error', format: 'text' });
+  const warmed: unknown[] = [];
+  const jobs = new Jobs(files, logger, { warm: async (needs) => void warmed.push(needs), verify: async () => {} });
+  for (const isSealed of [true, false, false]) {
+    const schedules = new Schedules(files, jobs, () => isSealed, logger);
+    schedules.start([{ file, cron: '30 2 * * *', platforms: [isSealed ? 'darwin_arm64' : 'linux_arm64'] }]);
+    atEnd(() => schedules.close());
+  }
+  writeFileSync(file, 'acme/widget');
+  await expect.poll(() => jobs.list(), { timeout: 20_000, interval: 500 }).toMatchObject([{ state: 'done' }]);
+  expect(warmed).toEqual([{ files: [{ path: 'list.txt', text: 'acme/widget' }], platforms: ['linux_arm64'] }]);
+});
