@@ -9,12 +9,17 @@ import { expect, test } from 'vitest';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
 import { cutAfter, type Handler, startRegistry, status, wrongBit } from '../support/registry.ts';
+import { type Fault as BucketFault, s3Error, startS3, unreachable } from '../support/s3.ts';
 import { zip } from '../support/zip.ts';
 
-/** `npm run soak -- --minutes 30`; `--seed` repeats a run as far as possible. */
-const { minutes, seed } = parseArgs({
+/** `npm run soak -- --minutes 30`; `--seed` repeats a run as far as possible; `--disk` uses no bucket. */
+const { minutes, seed, disk } = parseArgs({
   args: process.env['SOAK']?.split(' ').filter(Boolean) ?? [],
-  options: { minutes: { type: 'string', default: '30' }, seed: { type: 'string', default: `${Date.now()}` } },
+  options: {
+    disk: { type: 'boolean' },
+    minutes: { type: 'string', default: '30' },
+    seed: { type: 'string', default: `${Date.now()}` },
+  },
 }).values;
 
 /** Of each minute; then nobody asks for anything, and the mirror is measured. */
@@ -25,13 +30,24 @@ const VERSIONS = ['1.0.0', '1.1.0'];
 const PLATFORMS = ['linux_amd64', 'darwin_arm64'];
 const registry = await startRegistry();
 const redis = await startRedis();
-const config = { redis: { url: redis.url }, freshness: { discovery: '5s', versions: '5s', packages: '5s' } };
+const s3 = disk ? undefined : await startS3();
+const tokens = Array.from({ length: 20 }, (_, index) => ({ name: `team-${index}`, token: `secret-of-team-${index}` }));
+const config = {
+  ...(s3 && { s3: { ...s3.settings, cache: '30MB' } }), // a third of all, so that copies come and go
+  access: { anonymous: 'none', tokens },
+  redis: { url: redis.url },
+  freshness: { discovery: '5s', versions: '5s', packages: '5s' },
+};
 const collect = 'gc();let{heapUsed,external}=process.memoryUsage();console.log(`live`,heapUsed+external)';
 const NODE_OPTIONS = `--expose-gc --import=data:text/javascript,process.on('SIGUSR2',()=>{${collect}})`;
 /** Runs all the time, and is measured. */
-const steady = await startLarder({ registry, config, env: { NODE_OPTIONS } });
+const steady = await startLarder({ registry, config, env: { ...s3?.env, NODE_OPTIONS } });
 /** Shares its store, and is restarted and killed. */
-const restarted = await startLarder({ registry, config: { ...config, data: steady.data } });
+const restarted = await startLarder({
+  registry,
+  config: { ...config, ...(disk && { data: steady.data }) },
+  env: { ...s3?.env },
+});
 
 const providers = Array.from({ length: 30 }, (_, index) =>
   registry.provider(`acme/p${index}`, { versions: VERSIONS, platforms: PLATFORMS, size: index % 10 ? 2e5 : 5e6 }),
@@ -48,15 +64,20 @@ const stalls = monitorEventLoopDelay();
 stalls.enable();
 /** A handshake for each request would leave this process too little time to answer as the registry. */
 const agent = new Agent({ keepAlive: true });
-/** Until when errors are explained, by `performance.now()`: all of them, and those of `restarted`. */
-const explainedUntil = { registry: 0, restarted: 0 };
+/** Until when errors are explained, by `performance.now()`: all of them, those of `restarted`, and those of operators. */
+const explainedUntil = { registry: 0, restarted: 0, bucket: 0 };
 
 /** Notes whether a request is answered rightly and in time, or fails for a reason. */
 async function check(larder: Larder, path: string, isRight: (path: string) => Promise<unknown>): Promise<void> {
   const startedAt = performance.now();
   const outcome = await isRight(path).then(Boolean, (error: Error) => error.message);
   const ms = Math.round(performance.now() - startedAt);
-  const until = Math.max(explainedUntil.registry, larder === restarted ? explainedUntil.restarted : 0);
+  const isOfOperator = !/^\/(?:providers|registry)\//.test(path);
+  const until = Math.max(
+    explainedUntil.registry,
+    isOfOperator ? explainedUntil.bucket : 0,
+    larder === restarted ? explainedUntil.restarted : 0,
+  );
   const isExplained = startedAt < until && /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected/.test(`${outcome}`);
   const isLate = path.endsWith('.json') && ms > 15_000; // clients wait for 10 s, but this process may be slow itself
   if (!isLate && (outcome === true || isExplained)) counts[isExplained ? 'explained' : 'right'] += 1;
@@ -86,8 +107,10 @@ async function work(random: typeof faults): Promise<void> {
   const [version, module] = [pick(random, VERSIONS), pick(random, modules)];
   const { name, bytes } = provider.archive(version, pick(random, PLATFORMS));
   const start = random(bytes.length);
+  const authorization = `Bearer ${pick(random, tokens).token}`;
   const get = async (path: string, headers = {}) => {
-    const answer = await larder.get(path, { headers, agent });
+    const login = path.startsWith('/get/') ? {} : { authorization }; // clients follow links without their token
+    const answer = await larder.get(path, { headers: { ...login, ...headers }, agent });
     if (answer.status >= 500) throw new Error(`${answer.status} ${answer.body}`);
     return answer;
   };
@@ -121,6 +144,9 @@ let behaviour = proper;
 registry.on('GET', (req, res, next) => (faults(3) ? behaviour : proper)(req, res, next));
 type Fault = [begin: () => unknown, end: () => unknown];
 const misbehave = (handler: Handler): Fault => [() => (behaviour = handler), () => (behaviour = proper)];
+let bucketFault: BucketFault | undefined;
+s3?.on('', (req, res, next) => (bucketFault ? bucketFault(req, res, next) : next()));
+const failBucket = (fault: BucketFault): Fault => [() => (bucketFault = fault), () => (bucketFault = undefined)];
 const FAULTS: Record<keyof typeof explainedUntil, Record<string, Fault>> = {
   registry: {
     away: [() => registry.stop(), () => registry.start()],
@@ -132,6 +158,11 @@ const FAULTS: Record<keyof typeof explainedUntil, Record<string, Fault>> = {
     '401': misbehave(status(401)),
     '429': misbehave(status(429, { 'retry-after': '1' })),
     '503': misbehave(status(503)),
+  },
+  bucket: {
+    'bucket away': failBucket(unreachable),
+    'bucket silent': failBucket(() => {}),
+    'bucket 503': failBucket(s3Error(503, 'SlowDown')),
   },
   restarted: {
     'Redis killed': [redis.kill, redis.start],
@@ -174,14 +205,20 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
   const points: Awaited<ReturnType<typeof measure>>[] = [];
   const randoms = Array.from({ length: 200 }, (_, index) => createRandom(`client ${index}`));
   for (const provider of providers) // so that the registry has signed them
-    for (const version of VERSIONS) await steady.get(`/providers/${provider}/${version}.json`);
+    for (const version of VERSIONS)
+      await steady.get(`/providers/${provider}/${version}.json`, {
+        headers: { authorization: `Bearer ${tokens[0]?.token}` },
+      });
   for (let minute = 1; minute <= Number(minutes); minute += 1) {
     stalls.reset();
     const until = performance.now() + FAULTS_MS;
     const clients = randoms.map(async (random) => {
       while (performance.now() < until + CALM_MS) await delay(random(4_000)).then(() => work(random));
     });
-    await Promise.all([cause('registry', until), cause('restarted', until), ...clients]);
+    // The bucket fails in minutes of its own: clients must notice nothing, and no replica can start without it.
+    const places = s3 && minute % 3 === 2 ? (['bucket'] as const) : (['registry', 'restarted'] as const);
+    await Promise.all([...places.map((where) => cause(where, until)), ...clients]);
+    s3?.requests.splice(0);
     points.push(await measure());
     console.log(`minute ${minute}: ${JSON.stringify({ ...counts, ...points.at(-1) })} after ${caused.splice(0)}`);
     expect.soft(problems.splice(0), `seed ${seed}`).toEqual([]);
