@@ -2,6 +2,8 @@ FROM node:24-bookworm-slim AS build
 WORKDIR /larder
 COPY build.js package.json package-lock.json tsconfig.json ./
 RUN npm ci --ignore-scripts
+COPY README.md CHANGELOG.md ./
+COPY docs ./docs
 COPY config ./config
 COPY src ./src
 RUN npm run build && npm prune --omit=dev --ignore-scripts

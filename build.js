@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { cpSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
 
 rmSync('dist', { recursive: true, force: true });
@@ -31,3 +31,5 @@ await build({
   minify: true,
   loader: { '.html': 'copy', '.svg': 'copy' },
 });
+
+for (const path of ['README.md', 'CHANGELOG.md', 'docs']) cpSync(path, `dist/ui/manual/${path}`, { recursive: true });

@@ -11,6 +11,7 @@ import { LarderError } from './errors.ts';
 import { Access } from './http/access.ts';
 import { admin } from './http/admin/admin.ts';
 import { blockRoutes } from './http/admin/blocks.ts';
+import { browseRoutes } from './http/admin/browse.ts';
 import { fileRoutes } from './http/admin/files.ts';
 import { jobRoutes } from './http/admin/jobs.ts';
 import { linkRoutes } from './http/admin/links.ts';
@@ -22,6 +23,7 @@ import { repositoryRoutes } from './http/admin/repositories.ts';
 import { sealRoutes } from './http/admin/seal.ts';
 import { statusRoutes } from './http/admin/status.ts';
 import { storeRoutes } from './http/admin/store.ts';
+import { usageRoutes } from './http/admin/usage.ts';
 import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
@@ -35,12 +37,16 @@ import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
+import { Browser } from './operations/browse.ts';
+import { Failures } from './operations/failures.ts';
+import { listInventory } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import { Retention, removeOld } from './operations/retention.ts';
 import { Schedules } from './operations/schedules.ts';
 import { Seal } from './operations/seal.ts';
 import { readStatus } from './operations/status.ts';
-import { shareTraffic } from './operations/traffic.ts';
+import { Traffic } from './operations/traffic.ts';
+import { Usage } from './operations/usage.ts';
 import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
 import { type Block, Blocks } from './policy/blocks.ts';
@@ -220,13 +226,17 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
   const schedules = new Schedules(files, jobs, isSealed, logger);
 
+  const traffic = new Traffic(files, logger);
+  const usage = new Usage(files, logger);
+  const failures = new Failures(files, logger);
+  const browser = new Browser(mirrors, policy, upstreams, (only) => listInventory(catalog, pins.value, only));
+
   const app = express().disable('x-powered-by').disable('etag');
-  app.locals.audit = new Audit(config.log.audit, logger);
+  app.locals.audit = new Audit(config.log.audit, logger, usage);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(upgradePaths, healthRoutes);
-  const readTraffic = shareTraffic(files);
-  const getStatus = () => readStatus(catalog, isSealed(), config, upstreamClient, readTraffic);
+  const getStatus = () => readStatus(catalog, isSealed(), config, upstreamClient, traffic);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
     ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
@@ -234,6 +244,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
     ...storeRoutes(parts, pins, jobs),
+    ...browseRoutes(browser),
+    ...usageRoutes(usage, failures),
     ...sealRoutes(seal),
     ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks),
@@ -245,13 +257,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   const defaultRegistry = config.upstreams.default;
   app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
-  app.use(application(config, access));
+  app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
       hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/',
     });
   });
-  app.use(errorHandler(logger));
+  app.use(errorHandler(logger, failures));
 
   const { server, close: closeServer } = await createServer(config, files, local, logger, app);
   const close = async () => {
@@ -261,6 +273,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await closeServer();
     await app.locals.audit.close();
     await artifacts.close();
+    await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
     await catalog.close();
     await upstreamClient.close();
     await workers.close();

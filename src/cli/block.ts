@@ -3,10 +3,14 @@ import { LarderError } from '../errors.ts';
 import type { Block } from '../policy/blocks.ts';
 import { serverCommand } from './command.ts';
 import type { Server } from './server.ts';
+import { describeUsage, readUsage } from './usage.ts';
+
+const SHOWN_DOWNLOADS = 20;
 
 interface Options {
   readonly reason?: string;
   readonly remove?: true;
+  readonly dryRun?: true;
 }
 
 export const blockCommand: Command = serverCommand<Options>(
@@ -14,16 +18,21 @@ export const blockCommand: Command = serverCommand<Options>(
   'refuse releases to all clients, stored or not; without patterns, list the blocks',
   "larder block 'registry.terraform.io/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
   async (server, patterns, options) => {
-    const value = await send(server, patterns, options);
+    const isBlocking = patterns.length > 0 && !options.remove;
+    const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
+    const downloads = usage ? [...describeUsage(usage), []] : [];
+    if (options.dryRun) return { value: { usage }, rows: [...downloads, ['nothing was changed']] };
+    const value = { ...(await send(server, patterns, options)), usage };
     const rows = value.blocks.map(({ pattern, reason, source, by, at = '' }) => [
       pattern,
       source === 'settings' ? 'blocked in the settings' : `blocked by ${by} on ${at.slice(0, 10)}`,
       reason,
     ]);
-    return { value, rows: rows.length > 0 ? rows : [['nothing is blocked']] };
+    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']] };
   },
 )
   .option('--reason <text>', 'what users are told')
+  .option('--dry-run', 'only show who has downloaded what would be blocked')
   .option('--remove', 'lift the blocks with these patterns');
 
 function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<{ blocks: Block[] }> {

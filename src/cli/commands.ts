@@ -10,6 +10,7 @@ import { pinCommand, unpinCommand } from './pins.ts';
 import { sealCommand } from './seal.ts';
 import { statusCommand } from './status.ts';
 import { listCommand, purgeCommand, verifyCommand } from './store.ts';
+import { usageCommand } from './usage.ts';
 import { warmCommand } from './warm.ts';
 
 /** All commands but `serve`, in the order of the help. */
@@ -22,6 +23,7 @@ export const commands: readonly Command[] = [
   exportCommand,
   importCommand,
   listCommand,
+  usageCommand,
   blockCommand,
   pinCommand,
   unpinCommand,

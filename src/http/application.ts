@@ -2,7 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { Router } from 'express';
 import type { Config } from '../config.ts';
+import { within } from '../storage/guard.ts';
 import type { Connection } from '../ui/snippets.ts';
+import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
 
 /** Nothing inline, and nothing from elsewhere. */
@@ -14,10 +16,31 @@ const HEADERS = {
   'X-Content-Type-Options': 'nosniff',
 };
 
+/** These serve nothing but providers and modules. */
+const PUBLIC_SERVICES = { 'registry.terraform.io': {}, 'registry.opentofu.org': {} };
+/** The application does not start before this has ended. */
+const DISCOVERY_PATIENCE_MS = 1_500;
+
 /** The browser application, and what everybody needs to connect a client. */
-export function application(config: Config, access: Access): Router {
+export function application(
+  config: Config,
+  version: string,
+  access: Access,
+  discover: (hostname: string) => Promise<Services>,
+): Router {
   const router = Router();
-  router.get('/connect.json', (req, res) => void res.json(connectionTo(access.origin(req), config)));
+  router.get('/connect.json', async (req, res) => {
+    const connection = connectionTo(access.origin(req), config);
+    const findOthers = async (hostname: string): Promise<Services['others']> => {
+      const services = within(DISCOVERY_PATIENCE_MS, discover(hostname), () => new Error('too late'));
+      return (await services.catch(() => undefined))?.others; // the block says that they are unknown
+    };
+    const others = connection.registries.map(async (hostname) => [
+      hostname,
+      connection.otherServices[hostname] ?? (await findOthers(hostname)),
+    ]);
+    res.json({ ...connection, version, otherServices: Object.fromEntries(await Promise.all(others)) });
+  });
   if (config.tls.mode === 'selfsigned') {
     const file = resolve(config.data, 'tls/ca.pem');
     router.get('/ca.pem', async (_req, res) => res.type('application/x-pem-file').send(await readFile(file)));
@@ -29,11 +52,12 @@ export function application(config: Config, access: Access): Router {
   return router;
 }
 
-/** Describes the mirror for its clients. */
+/** Describes the mirror for its clients, as far as the settings tell. */
 export function connectionTo(url: string, { access, git, tls, upstreams }: Config): Connection {
   return {
     url,
     registries: Object.keys(upstreams.hosts),
+    otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
     needsToken: access.anonymous === 'none',
     hasOwnAuthority: tls.mode === 'selfsigned',

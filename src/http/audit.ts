@@ -2,6 +2,7 @@ import { appendFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
+import type { Usage } from '../operations/usage.ts';
 import type { Client } from '../policy/clients.ts';
 
 type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };
@@ -14,10 +15,12 @@ export class Audit {
   constructor(
     private readonly file: string | null,
     private readonly logger: Logger,
+    private readonly usage: Usage,
   ) {}
 
   /** Is called for each finished download. */
   recordDownload(req: Request, client: Client, { kind, address, version }: Subject): void {
+    this.usage.record(client.name, { kind, address, version });
     if (this.file) this.append(this.file, 'downloaded', req, client, { [kind]: address, version });
   }
 

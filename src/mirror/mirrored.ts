@@ -326,7 +326,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
 }
 
 /** Returns one warning for all versions that are refused for the same reason. */
-function describeWithheld(withheld: Offer['withheld']): string[] {
+export function describeWithheld(withheld: Offer['withheld']): string[] {
   const byReason = new Map<string, Version[]>();
   for (const { version, refusal } of withheld) {
     const reason = refusal.message.replace(/^.*? is /, '');

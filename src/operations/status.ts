@@ -2,7 +2,7 @@ import type { Config } from '../config.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { packagesOf } from './stored-files.ts';
-import type { shareTraffic } from './traffic.ts';
+import type { Traffic } from './traffic.ts';
 
 export type Status = Awaited<ReturnType<typeof readStatus>>;
 
@@ -12,13 +12,13 @@ export async function readStatus(
   sealed: boolean,
   { upstreams, limits }: Pick<Config, 'upstreams' | 'limits'>,
   { troubles }: Pick<UpstreamClient, 'troubles'>,
-  readTraffic: ReturnType<typeof shareTraffic>,
+  traffic: Traffic,
 ) {
   return {
     sealed,
     registries: Object.keys(upstreams.hosts).map((hostname) => ({ hostname, lastTrouble: troubles.get(hostname) })),
     stored: { ...(await countStored(catalog)), limit: limits.disk },
-    traffic: await readTraffic(),
+    traffic: await traffic.list(),
   };
 }
 

@@ -1,37 +1,40 @@
-import { randomUUID } from 'node:crypto';
+import type { Logger } from '../logger.ts';
 import { minutes } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
+import { Tally } from '../storage/tally.ts';
 
 const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DIRECTORY = 'state/traffic';
+const MINUTES = 60;
 
-/**
- * Shares what this process has sent and fetched with the other replicas, once a minute. Returns a function that adds up
- * each minute of the last hour, the oldest first.
- */
-export function shareTraffic(files: Files) {
-  const path = `${DIRECTORY}/${randomUUID()}.json`;
-  let written = '{}';
-  const write = async () => {
-    for (const minute of minutes.keys()) if (minute < Date.now() - HOUR_MS) minutes.delete(minute);
-    const text = JSON.stringify(Object.fromEntries(minutes));
-    if (text !== written) await files.writeText(path, text).catch(() => {}); // the disk may be full
-    written = text;
-  };
-  setInterval(write, MINUTE_MS).unref();
+export interface Minute {
+  /** Its beginning, in ISO 8601. */
+  readonly time: string;
+  readonly servedBytes: number;
+  readonly fetchedBytes: number;
+  readonly hits: number;
+  readonly misses: number;
+  readonly failures: number;
+}
 
-  return async () => {
-    await write();
-    const replicas = [Object.fromEntries(minutes)];
-    for await (const { path: file, modifiedAt } of files.walk(DIRECTORY)) {
-      if (Date.now() - modifiedAt > HOUR_MS) await files.remove(file);
-      else if (file !== path) replicas.push(JSON.parse((await files.readText(file)) ?? '{}'));
-    }
+/** What all replicas have sent and fetched in the last hour. */
+export class Traffic extends Tally<[minute: number, name: string]> {
+  constructor(files: Files, logger: Logger) {
+    const collect = (): void => {
+      for (const [minute, counts] of minutes) {
+        for (const [name, count] of Object.entries(counts)) this.add([minute, name], count);
+      }
+      minutes.clear();
+    };
+    super(files, 'state/counts-v1/traffic.json', logger, { maxRows: 1_000, maxAgeMs: MINUTES * MINUTE_MS, collect });
+  }
+
+  /** Lists each minute, the oldest first. */
+  async list(): Promise<Minute[]> {
+    const counts = new Map((await this.read()).rows.map(([key, count]) => [key.join(' '), count]));
     const now = Date.now();
-    return Array.from({ length: 60 }, (_, index) => {
-      const minute = now - (now % MINUTE_MS) - (59 - index) * MINUTE_MS;
-      const sum = (name: string) => replicas.reduce((total, counts) => total + (counts[minute]?.[name] ?? 0), 0);
+    return Array.from({ length: MINUTES }, (_, index) => {
+      const minute = now - (now % MINUTE_MS) - (MINUTES - 1 - index) * MINUTE_MS;
+      const sum = (name: string): number => counts.get(`${minute} ${name}`) ?? 0;
       return {
         time: new Date(minute).toISOString(),
         servedBytes: sum('served'),
@@ -41,5 +44,5 @@ export function shareTraffic(files: Files) {
         failures: sum('error'),
       };
     });
-  };
+  }
 }

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { explain } from '../errors.ts';
 
 const TOKEN = 'larder-token';
+const REFRESH_MS = 10_000;
 
 export function readToken(): string | null {
   return sessionStorage.getItem(TOKEN);
@@ -16,16 +17,23 @@ export function setToken(token: string | null, reason = ''): void {
 
 /** Asks the admin API. @throws Error with what the server says */
 export async function json<T>(method: string, path: string, document?: unknown): Promise<T> {
-  const headers = { authorization: `Bearer ${readToken()}`, 'content-type': 'application/json' };
+  const token = readToken();
+  const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
   const body = document === undefined ? null : JSON.stringify(document);
   const response = await fetch(`admin/${path}`, { method, headers, body }).catch(() => {
     throw new Error('The mirror does not answer.');
   });
   if (response.ok) return response.json();
   const { errors = [`the mirror answered ${response.status}`], hint } = await response.json().catch(() => ({}));
-  const reason = explain({ message: errors[0], hint });
-  if (response.status === 401 || response.status === 403) setToken(null, reason);
-  throw new Error(reason);
+  // Elsewhere these statuses may be about one address, or come from a registry.
+  if (path === 'whoami' && [401, 403].includes(response.status)) setToken(null, errors[0]);
+  throw new Error(explain({ message: errors[0], hint }));
+}
+
+/** Adds the parameters that have a value to a path. */
+export function withQuery(path: string, parameters: Record<string, string | number | undefined>): string {
+  const given = Object.entries(parameters).flatMap(([name, value]) => (value ? [[name, `${value}`]] : []));
+  return given.length > 0 ? `${path}?${new URLSearchParams(given)}` : path;
 }
 
 /** Starts a job and goes to its page. */
@@ -34,11 +42,19 @@ export async function startJob(operation: 'warm' | 'verify', needs?: unknown): P
   location.hash = `#/jobs/${job}`;
 }
 
-/** Reads from the admin API, again every 10 s and whenever `reload` is called. */
-export function useData<T>(path: string) {
-  const [state, setState] = useState<{ value?: T; error?: string | undefined }>({});
+interface Data<T> {
+  /** The last answer. It stays while the next one is on its way, even for another path. */
+  readonly value?: T;
+  readonly error?: string | undefined;
+  reload(): void;
+}
+
+/** Reads from the admin API, again whenever `reload` is called, and every 10 s if the data `isLive`. */
+export function useData<T>(path: string | undefined, { isLive = true } = {}): Data<T> {
+  const [state, setState] = useState<Omit<Data<T>, 'reload'>>({});
   const [turn, setTurn] = useState(0);
   useEffect(() => {
+    if (path === undefined) return;
     let isOver = false;
     const read = async () => {
       const next = await json<T>('GET', path).then(
@@ -48,7 +64,7 @@ export function useData<T>(path: string) {
       if (!isOver) setState((last) => ({ ...last, error: undefined, ...next }));
     };
     void read();
-    const timer = setInterval(() => document.hidden || read(), 10_000);
+    const timer = isLive ? setInterval(() => document.hidden || read(), REFRESH_MS) : undefined;
     return () => {
       isOver = true;
       clearInterval(timer);

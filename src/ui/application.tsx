@@ -1,101 +1,161 @@
-import { render } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { type FunctionComponent, render, type VNode } from 'preact';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import './application.css';
-import { readToken, setToken } from './api.ts';
-import { Failure } from './components.tsx';
+import { readToken, setToken, useData } from './api.ts';
+import { Blocks } from './blocks.tsx';
+import { Browse } from './browse.tsx';
+import { Loading } from './components.tsx';
 import { Connect } from './connect.tsx';
+import { Failures } from './failures.tsx';
 import { Gaps } from './gaps.tsx';
-import { JobPage, Jobs } from './jobs.tsx';
+import { Jobs } from './jobs.tsx';
+import { Manual } from './manual.tsx';
 import { Overview } from './overview.tsx';
+import type { PageProps } from './page.ts';
 import { Seal } from './seal.tsx';
+import { SignIn } from './sign-in.tsx';
+import type { Connection } from './snippets.ts';
 import { Stored } from './stored.tsx';
 
-const PAGES = { connect: Connect, overview: Overview, stored: Stored, jobs: Jobs, gaps: Gaps, seal: Seal };
+interface Page {
+  /** In lower case it is the page's path. */
+  readonly title: string;
+  readonly View: FunctionComponent<PageProps>;
+  /** Without one, the page is for everybody. */
+  readonly role?: 'read' | 'admin';
+}
 
-function Application() {
-  const [hash, setHash] = useState(location.hash);
-  const [{ token, refusal }, setAccess] = useState({ token: readToken(), refusal: '' });
-  const main = useRef<HTMLElement>(null);
-  useEffect(() => {
+const PAGES: readonly Page[] = [
+  { title: 'Connect', View: Connect },
+  { title: 'Browse', View: Browse, role: 'read' },
+  { title: 'Gaps', View: Gaps, role: 'read' },
+  { title: 'Manual', View: Manual },
+  { title: 'Overview', View: Overview, role: 'admin' },
+  { title: 'Stored', View: Stored, role: 'admin' },
+  { title: 'Jobs', View: Jobs, role: 'admin' },
+  { title: 'Failures', View: Failures, role: 'admin' },
+  { title: 'Blocks', View: Blocks, role: 'admin' },
+  { title: 'Seal', View: Seal, role: 'admin' },
+];
+
+function Application(): VNode {
+  const [access, setAccess] = useState({ token: readToken(), refusal: '' });
+  const [connection, setConnection] = useState<Connection>();
+  const [error, setError] = useState('');
+  const [visit, setVisit] = useState(0);
+  useLayoutEffect(() => {
     addEventListener('hashchange', () => {
-      if (takeToken()) return;
-      setHash(location.hash);
-      main.current?.focus();
-      scrollTo(0, 0);
+      takeToken();
+      setVisit((last) => last + 1);
     });
     addEventListener('token', (event) => {
       setAccess({ token: readToken(), refusal: (event as CustomEvent<string>).detail });
     });
+    fetch('connect.json')
+      .then((response) => (response.ok ? response.json() : Promise.reject()))
+      .then(setConnection, () => setError('The mirror does not answer. Load this page again.'));
   }, []);
+  if (!connection)
+    return (
+      <main>
+        <Loading error={error} />
+      </main>
+    );
+  return <Session key={access.token} {...access} connection={connection} visit={visit} />;
+}
 
-  const [, asked = '', id] = hash.split('/');
-  const name = (Object.hasOwn(PAGES, asked) ? asked : token ? 'overview' : 'connect') as keyof typeof PAGES;
-  const Page = PAGES[name];
-  const title = (name: string) => name.charAt(0).toUpperCase() + name.slice(1);
+interface SessionProps {
+  readonly token: string | null;
+  readonly refusal: string;
+  readonly connection: Connection;
+  /** Counts the links that were followed. */
+  readonly visit: number;
+}
+
+/** Shows the navigation and the page in the URL, as far as the token allows. */
+function Session({ token, refusal, connection, visit }: SessionProps): VNode {
+  const { value: user, error } = useData<{ name: string; isAdmin: boolean }>(token ? 'whoami' : undefined);
+  const isAdmin = user?.isAdmin ?? false;
+  const roles = { read: user !== undefined || !connection.needsToken, admin: isAdmin };
+  const [, asked, id = ''] = /^#\/([^/?]*)\/?([^?]*)/.exec(location.hash) ?? [];
+  const find = (path?: string): Page | undefined => PAGES.find(({ title }) => title.toLowerCase() === path);
+  const page = find(asked) ?? (find(isAdmin ? 'overview' : token ? 'browse' : 'connect') as Page);
+  const needsSignIn = (asked === 'sign-in' && !token) || (page.role && !roles[page.role]);
+
+  const main = useRef<HTMLElement>(null);
+  useLayoutEffect(() => {
+    if (visit > 0) main.current?.focus();
+    scrollTo(0, 0);
+  }, [visit]);
   useEffect(() => {
-    document.title = `${title(name)} – Larder`;
-  }, [name]);
+    document.title = `${needsSignIn ? 'Sign in' : id || page.title} – Larder`;
+  });
+
+  const link = ({ title }: Page): VNode => (
+    <a
+      key={title}
+      href={`#/${title.toLowerCase()}`}
+      aria-current={title === page.title && !needsSignIn ? 'page' : undefined}
+    >
+      {title}
+    </a>
+  );
+  const content = (): VNode => {
+    if (token && !user) return <Loading error={error} />;
+    if (needsSignIn) return <SignIn refusal={user ? `${user.name} does not have the role admin` : refusal} />;
+    return <page.View key={visit} id={decode(id)} connection={connection} isAdmin={isAdmin} />;
+  };
   return (
     <>
       <header>
-        <a href="#/">
-          <img src="icon.svg" alt="" width="24" height="24" />
-          Larder
-        </a>
-        {token && (
-          <button type="button" onClick={() => setToken(null)}>
-            Sign out
-          </button>
-        )}
+        <div class="brand">
+          <a href="#/">
+            <img src="icon.svg" alt="" width="26" height="26" />
+            Larder
+          </a>
+          <a class="note" href="#/manual/CHANGELOG">
+            {connection.version}
+          </a>
+        </div>
         <nav aria-label="Pages">
-          {Object.keys(token ? PAGES : { connect: 0, overview: 0 }).map((each) => (
-            <a key={each} href={`#/${each}`} aria-current={each === name ? 'page' : undefined}>
-              {title(each)}
-            </a>
-          ))}
+          {PAGES.filter(({ role }) => role !== 'admin').map(link)}
+          {isAdmin && <span class="note">Operate</span>}
+          {isAdmin && PAGES.filter(({ role }) => role === 'admin').map(link)}
         </nav>
+        <div class="account">
+          {user && <span class="note">{user.name}</span>}
+          {token ? (
+            <button type="button" onClick={() => setToken(null)}>
+              Sign out
+            </button>
+          ) : (
+            <a class="button" href="#/sign-in">
+              Sign in
+            </a>
+          )}
+        </div>
       </header>
       <main ref={main} tabIndex={-1}>
-        {name !== 'connect' && !token ? <SignIn refusal={refusal} /> : id ? <JobPage key={id} id={id} /> : <Page />}
+        {content()}
       </main>
     </>
   );
 }
 
-function SignIn({ refusal }: { refusal: string }) {
-  const submit = (event: SubmitEvent) => {
-    event.preventDefault();
-    setToken(`${new FormData(event.target as HTMLFormElement).get('token')}`.trim());
-  };
-  return (
-    <form onSubmit={submit}>
-      <h1>Sign in</h1>
-      <p>
-        This page is for operators. Unless you have configured a token with the role <code>admin</code>, it is in{' '}
-        <code>state/admin-token</code> in the store.
-      </p>
-      <Failure message={refusal && `The token was refused: ${refusal}`} />
-      <div class="bar">
-        <label>
-          Token
-          <input name="token" type="password" autocomplete="current-password" required />
-        </label>
-        <button type="submit" class="main">
-          Sign in
-        </button>
-      </div>
-    </form>
-  );
+function decode(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text; // the server says what is wrong with it
+  }
 }
 
 /** Takes the token of the first start out of the address, and goes on to the first page. */
-function takeToken(): boolean {
+function takeToken(): void {
   const [, token] = /^#token=(.+)$/.exec(location.hash) ?? [];
-  if (!token) return false;
+  if (!token) return;
   history.replaceState(null, '', '#/connect');
   setToken(token);
-  dispatchEvent(new Event('hashchange'));
-  return true;
 }
 
 takeToken();

@@ -1,9 +1,7 @@
-import type { ComponentChildren } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import type { Problem } from '../configuration/configuration.ts';
-
-/** More rows make a page slow. */
-const SHOWN_ROWS = 300;
+import { linkTo } from './page.ts';
 
 /** @param count in bytes */
 export function bytes(count: number): string {
@@ -28,6 +26,45 @@ export function moment(iso: string): string {
   return date.toLocaleString(undefined, isToday ? { timeStyle: 'short' } : { dateStyle: 'medium' });
 }
 
+export function Time({ iso }: { iso: string }): VNode {
+  return (
+    <time dateTime={iso} title={new Date(iso).toLocaleString()}>
+      {moment(iso)}
+    </time>
+  );
+}
+
+/** Shows an address with its host below. Providers and modules link to their page. */
+export function Address({
+  kind,
+  address,
+  version,
+}: {
+  kind: string;
+  address: string;
+  version?: string | undefined;
+}): VNode {
+  const [hostname, ...parts] = address.split('/');
+  const path = parts.join('/');
+  return (
+    <span class="address">
+      {kind === 'repository' ? <b>{path}</b> : <a href={linkTo(address, version)}>{path}</a>}{' '}
+      <span class="note">{hostname}</span>
+    </span>
+  );
+}
+
+/** Stands in for data that has not arrived. */
+export function Loading({ error }: { error: string | undefined }): VNode {
+  return error ? (
+    <Failure message={error} />
+  ) : (
+    <p class="note loading" role="status">
+      Loading…
+    </p>
+  );
+}
+
 export function Failure({ message }: { message: string | undefined }) {
   return message ? (
     <p class="notice bad" role="alert">
@@ -49,21 +86,27 @@ interface ActionProps {
   readonly isMain?: boolean;
 }
 
-/** A button that shows why its action fails. */
-export function Action({ name, to, run, isMain }: ActionProps) {
-  const [isBusy, setBusy] = useState(false);
-  const [error, setError] = useState('');
-  const click = () => {
-    setBusy(true);
-    setError('');
-    run()
-      .catch(({ message }) => setError(message))
-      .finally(() => setBusy(false));
+/** Runs an action, and keeps whether it is under way and why it has failed. */
+function useAction(run: () => Promise<unknown>): { start: (event: Event) => void; isBusy: boolean; error: string } {
+  const [state, setState] = useState({ isBusy: false, error: '' });
+  const start = (event: Event): void => {
+    event.preventDefault();
+    setState({ isBusy: true, error: '' });
+    run().then(
+      () => setState({ isBusy: false, error: '' }),
+      ({ message }) => setState({ isBusy: false, error: message }),
+    );
   };
+  return { ...state, start };
+}
+
+/** A button that shows why its action fails. */
+export function Action({ name, to, run, isMain }: ActionProps): VNode {
+  const { start, isBusy, error } = useAction(run);
   const label = to && `${name} ${to}`;
   return (
     <>
-      <button type="button" class={isMain ? 'main' : ''} aria-label={label} disabled={isBusy} onClick={click}>
+      <button type="button" class={isMain ? 'main' : ''} aria-label={label} disabled={isBusy} onClick={start}>
         {name}
       </button>
       <Failure message={error} />
@@ -83,43 +126,76 @@ export function Choice<T extends string>({ name, options, value, onChange }: Cho
   return (
     <fieldset>
       <legend>{name}</legend>
-      {options.map((option) => (
-        <label key={option}>
-          <input type="radio" name={id} checked={option === value} onChange={() => onChange(option)} />
-          {option}
-        </label>
-      ))}
+      <div>
+        {options.map((option) => (
+          <label key={option}>
+            <input type="radio" name={id} checked={option === value} onChange={() => onChange(option)} />
+            {option}
+          </label>
+        ))}
+      </div>
     </fieldset>
   );
 }
 
-interface SearchableProps<T> {
-  readonly items: readonly T[];
-  /** Returns what is searched. */
-  readonly textOf: (item: T) => string;
-  /** Renders an item as `li`. */
-  readonly children: (item: T) => ComponentChildren;
+interface FormProps extends Pick<ActionProps, 'run' | 'isMain'> {
+  /** The text of its button. */
+  readonly action: string;
+  readonly children: ComponentChildren;
 }
 
-/** Lists the first items that contain all words of a search. */
-export function Searchable<T>({ items, textOf, children }: SearchableProps<T>) {
-  const [query, setQuery] = useState('');
-  const words = query.toLowerCase().split(/\s+/);
-  const found = items.filter((item) => words.every((word) => textOf(item).toLowerCase().includes(word)));
+/** A row of fields with a button. */
+export function Form({ action, run, isMain = true, children }: FormProps): VNode {
+  const { start, isBusy, error } = useAction(run);
   return (
-    <>
-      {items.length > 5 && (
-        <label>
-          Search
-          <input type="search" value={query} onInput={({ currentTarget }) => setQuery(currentTarget.value)} />
-        </label>
-      )}
-      <ul class="rows">{found.slice(0, SHOWN_ROWS).map(children)}</ul>
-      {items.length > 5 && (
-        <p class="note" role="status">
-          {Math.min(found.length, SHOWN_ROWS)} of {items.length.toLocaleString()} shown
-        </p>
-      )}
-    </>
+    <form onSubmit={start}>
+      <div class="bar">
+        {children}
+        <button type="submit" class={isMain ? 'main' : ''} disabled={isBusy}>
+          {action}
+        </button>
+      </div>
+      <Failure message={error} />
+    </form>
+  );
+}
+
+interface FieldProps {
+  readonly name: string;
+  readonly value: string;
+  readonly onChange: (value: string) => void;
+  readonly type?: 'search';
+  readonly example?: string;
+  readonly isWide?: boolean;
+  readonly isRequired?: boolean;
+}
+
+export function Field({ name, value, onChange, type, example, isWide, isRequired }: FieldProps): VNode {
+  return (
+    <label class={isWide ? 'wide' : ''}>
+      {name}
+      <input
+        {...(type ? { type } : { type: 'text' as const })}
+        value={value}
+        placeholder={example}
+        required={isRequired}
+        spellcheck={false}
+        onInput={({ currentTarget }) => onChange(currentTarget.value)}
+      />
+    </label>
+  );
+}
+
+/** Text to paste, with a button that copies it. */
+export function Snippet({ name, text }: { name: string; text: string }): VNode {
+  const [copied, setCopied] = useState('');
+  const copy = () => navigator.clipboard.writeText(text).then(() => setCopied(text));
+  return (
+    <div class="snippet">
+      <pre>{text}</pre>
+      <button type="button" onClick={copy} aria-label={`Copy ${name}`}>
+        <span aria-live="polite">{copied === text ? 'Copied' : 'Copy'}</span>
+      </button>
+    </div>
   );
 }

@@ -1,85 +1,153 @@
-import { useState } from 'preact/hooks';
+import type { VNode } from 'preact';
+import { useRef, useState } from 'preact/hooks';
 import type { ConfigFile } from '../configuration/configuration.ts';
+import { isWanted, prepareFiles } from '../configuration/request.ts';
 import type { Gaps as Answer } from '../operations/gaps.ts';
-import type { Needs } from '../operations/plan.ts';
+import type { Job } from '../operations/jobs.ts';
 import { json, startJob } from './api.ts';
-import { Action, Choice, Failure, Problems, plural, Searchable } from './components.tsx';
+import { Action, Choice, Failure, Field, Problems, plural } from './components.tsx';
+import type { PageProps } from './page.ts';
+import { type Column, FilteredTable } from './table.tsx';
 
-/** The server chooses among these. */
-const CONFIG_FILE = /\.(?:tf|tofu|hcl)(?:\.json)?$|test\.json$/;
-const IN_HIDDEN_DIRECTORY = /(?:^|\/)\.[^/]+\//;
-const CLIENTS = { 'as the files tell': undefined, OpenTofu: 'opentofu', Terraform: 'terraform' } as const;
+const CLIENTS = { Automatic: undefined, OpenTofu: 'opentofu', Terraform: 'terraform' } as const;
+
+const COLUMNS: Column<Answer['missing'][number]>[] = [
+  {
+    name: 'Item',
+    cell: ({ item, reason }) => (
+      <>
+        {item}
+        <div class="note">{reason}</div>
+      </>
+    ),
+  },
+  { name: 'Needed by', cell: ({ neededBy }) => neededBy.join(', ') },
+];
+
+/** Returns undefined for an empty text, which leaves the choice to the server. */
+export function parsePlatforms(text: string): string[] | undefined {
+  return text.match(/[^\s,]+/g) ?? undefined;
+}
 
 /** Says what configurations need and the store does not have. */
-export function Gaps() {
+export function Gaps({ isAdmin }: PageProps): VNode {
   const [files, setFiles] = useState<readonly ConfigFile[]>([]);
-  const [platforms, setPlatforms] = useState('linux_amd64');
-  const [client, setClient] = useState<keyof typeof CLIENTS>('as the files tell');
-  const [answer, setAnswer] = useState<Answer & { needs: Needs }>();
-  const [error, setError] = useState('');
+  const [platforms, setPlatforms] = useState('');
+  const [client, setClient] = useState<keyof typeof CLIENTS>('Automatic');
+  const [result, setResult] = useState<{ answer?: Answer; needs?: object; error?: string }>();
+  const checks = useRef(0);
 
-  const check = async (files: readonly ConfigFile[]) => {
-    setAnswer(undefined);
-    const needs = { files, platforms: platforms.split(/[\s,]+/).filter(Boolean), client: CLIENTS[client] };
-    setAnswer({ ...(await json<Answer>('POST', 'gaps', needs)), needs });
+  const check = async (files: readonly ConfigFile[]): Promise<void> => {
+    const number = ++checks.current;
+    setFiles(files);
+    if (files.length === 0) return setResult({ error: 'None of these files is a configuration or a lock file.' });
+    setResult(undefined);
+    const needs = { files, platforms: parsePlatforms(platforms), client: CLIENTS[client] };
+    const outcome = await json<Answer>('POST', 'gaps', needs).then(
+      (answer) => ({ answer, needs }),
+      ({ message: error }) => ({ error }),
+    );
+    if (number === checks.current) setResult(outcome);
   };
-  const choose = async ({ currentTarget }: { currentTarget: HTMLInputElement }) => {
-    const chosen = [...(currentTarget.files ?? [])].map((file) => ({
-      path: file.webkitRelativePath || file.name,
-      file,
-    }));
-    const wanted = chosen.filter(({ path }) => CONFIG_FILE.test(path) && !IN_HIDDEN_DIRECTORY.test(path));
-    const read = await Promise.all(wanted.map(async ({ path, file }) => ({ path, text: await file.text() })));
-    setFiles(read);
-    setError('');
-    await check(read).catch(({ message }) => setError(message));
-  };
+  const choose = ({ currentTarget }: { currentTarget: HTMLInputElement }): Promise<void> =>
+    readFiles([...(currentTarget.files ?? [])]).then(check, ({ message: error }) => setResult({ error }));
   return (
     <>
       <h1>Gaps</h1>
-      <p>What would fail if every registry were unreachable now? Configurations and lock files say what is needed.</p>
-      <div class="bar">
-        <label>
-          Drop files here, or choose them
-          <input type="file" multiple onChange={choose} />
-        </label>
-        <label>
-          Drop a directory here, or choose one
-          <input type="file" {...{ webkitdirectory: true }} onChange={choose} />
-        </label>
+      <p class="lead">
+        What would fail if every registry were unreachable now? Configurations and lock files say what is needed.
+      </p>
+      <div class="panel">
+        <div class="bar">
+          <label class="wide">
+            Drop files here, or choose them
+            <input type="file" multiple onChange={choose} />
+          </label>
+          <label class="wide">
+            Drop a directory here, or choose one
+            <input type="file" {...{ webkitdirectory: true }} onChange={choose} />
+          </label>
+        </div>
+        <div class="bar">
+          <Field
+            name="Platforms"
+            example="as configured, or linux_amd64, darwin_arm64"
+            value={platforms}
+            onChange={setPlatforms}
+            isWide
+          />
+          <Choice
+            name="Client"
+            options={Object.keys(CLIENTS) as (typeof client)[]}
+            value={client}
+            onChange={setClient}
+          />
+          {files.length > 0 && <Action name="Check again" run={() => check(files)} />}
+        </div>
       </div>
-      <div class="bar">
-        <label>
-          Platforms
-          <input value={platforms} onInput={({ currentTarget }) => setPlatforms(currentTarget.value)} />
-        </label>
-        <Choice name="Client" options={Object.keys(CLIENTS) as (typeof client)[]} value={client} onChange={setClient} />
-        {files.length > 0 && <Action name="Check again" run={() => check(files)} />}
+      <Failure message={result?.error} />
+      {files.length > 0 && !result && <p role="status">Checking {plural(files.length, 'file')}…</p>}
+      {result?.answer && <Verdict {...result.answer} warm={isAdmin && (() => startJob('warm', result.needs))} />}
+    </>
+  );
+}
+
+async function readFiles(chosen: readonly File[]): Promise<ConfigFile[]> {
+  const wanted = chosen.filter(({ webkitRelativePath: path }) => path === '' || isWanted(path));
+  const files = wanted.map(async (file) => ({
+    path: file.webkitRelativePath || file.name,
+    text: await file.text(),
+    isNamed: file.webkitRelativePath === '',
+  }));
+  return prepareFiles(await Promise.all(files));
+}
+
+function Verdict({
+  missing,
+  problems,
+  present,
+  warm,
+  ...scope
+}: Answer & { warm: false | (() => Promise<void>) }): VNode {
+  const isFetchable = missing.some(({ code }) => code === 'SEALED');
+  const verdict = problems.length > 0 ? 'Not everything could be checked' : 'Nothing is missing';
+  return (
+    <>
+      <div class="title">
+        <h2 aria-live="polite">{missing.length > 0 ? `${plural(missing.length, 'item')} missing` : verdict}</h2>
+        <span class="tag good">{(present.archives + present.packages).toLocaleString()} present</span>
+        {problems.length > 0 && <span class="tag warning">{problems.length.toLocaleString()} not checked</span>}
+        {isFetchable && warm && <Action name="Bring it in" run={warm} isMain />}
       </div>
-      <Failure message={error} />
-      {files.length > 0 && !answer && !error && <p role="status">Checking {plural(files.length, 'file')} …</p>}
-      {answer && (
-        <>
-          <h2 aria-live="polite">
-            {answer.missing.length + answer.problems.length === 0
-              ? 'Nothing is missing'
-              : `${plural(answer.missing.length, 'item')} missing`}
-          </h2>
-          <p class="note">
-            {plural(files.length, 'file')}, {answer.needs.platforms?.join(', ')}
-          </p>
-          <Problems problems={answer.problems} />
-          {answer.missing.length > 0 && <Action name="Bring it in" run={() => startJob('warm', answer.needs)} isMain />}
-          <Searchable items={answer.missing} textOf={({ item, reason }) => `${item} ${reason}`}>
-            {({ item, reason }) => (
-              <li key={item}>
-                <span>{item}</span>
-                <span class="note">{reason}</span>
-              </li>
-            )}
-          </Searchable>
-        </>
-      )}
+      <Scope {...scope} />
+      {isFetchable && !warm && <p class="note">An operator can fetch what is missing.</p>}
+      <FilteredTable
+        columns={COLUMNS}
+        items={missing}
+        keyOf={({ item, reason, neededBy }) => `${item} ${reason} ${neededBy}`}
+      />
+      {problems.length > 0 && <h2>Not checked</h2>}
+      <Problems problems={problems} />
+    </>
+  );
+}
+
+/** Says which clients and platforms a result is for. */
+export function Scope({
+  clients = [],
+  platforms = [],
+  notes = [],
+}: Pick<Job, 'clients' | 'platforms' | 'notes'>): VNode {
+  const names = Object.entries(CLIENTS).flatMap(([name, client]) => (client && clients.includes(client) ? name : []));
+  const scope = [...names, ...platforms];
+  const lines = scope.length > 0 ? [`For ${scope.join(', ')}.`, ...notes] : notes;
+  return (
+    <>
+      {lines.map((line) => (
+        <p key={line} class="note">
+          {line}
+        </p>
+      ))}
     </>
   );
 }

@@ -1,35 +1,87 @@
-import { useEffect } from 'preact/hooks';
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import type { ItemProgress, Job } from '../operations/jobs.ts';
-import { json, useData } from './api.ts';
-import { Action, Failure, moment, Problems, plural, Searchable } from './components.tsx';
+import { json, startJob, useData } from './api.ts';
+import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from './components.tsx';
+import { parsePlatforms, Scope } from './gaps.tsx';
+import type { PageProps } from './page.ts';
+import { type Column, FilteredTable } from './table.tsx';
+
+type Summary = Omit<Job, 'items' | 'problems'> & { size: number; failures: number };
 
 /** In the order in which items are listed, with the class of their tag. */
 const ITEM_STATES = { failed: 'bad', waiting: '', stored: 'good', present: '' };
 const ORDER = Object.keys(ITEM_STATES);
 
-const titleOf = ({ operation, startedAt }: Pick<Job, 'operation' | 'startedAt'>) =>
-  `${operation === 'warm' ? 'Warm' : 'Verify'} job, ${moment(startedAt)}`;
+const KINDS = {
+  Provider: { field: 'providers', example: 'hashicorp/aws ~> 5.0' },
+  Module: { field: 'modules', example: 'terraform-aws-modules/vpc/aws 5.1.0' },
+  CLI: { field: 'clis', example: 'tofu 1.11.5' },
+};
 
-export function Jobs() {
-  const { value: jobs, error } =
-    useData<(Omit<Job, 'items' | 'problems'> & { size: number; failures: number })[]>('jobs');
+const titleOf = ({ operation, name }: Pick<Job, 'operation' | 'name'>): string =>
+  `${operation === 'warm' ? 'Warm' : 'Verify'} ${name ?? 'job'}`;
+
+const JOB_COLUMNS: Column<Summary>[] = [
+  { name: 'Job', cell: (job) => <a href={`#/jobs/${job.id}`}>{titleOf(job)}</a> },
+  { name: 'State', type: 'short', cell: (job) => <State {...job} /> },
+  { name: 'Items', type: 'number', cell: ({ size }) => size.toLocaleString() },
+  { name: 'Started', type: 'number', cell: ({ startedAt }) => <Time iso={startedAt} /> },
+];
+
+const ITEM_COLUMNS: Column<ItemProgress>[] = [
+  {
+    name: 'Item',
+    cell: ({ item, reason }) => (
+      <>
+        {item}
+        {reason && <div class="note">{reason}</div>}
+      </>
+    ),
+  },
+  { name: 'State', type: 'short', cell: ({ state }) => <span class={`tag ${ITEM_STATES[state]}`}>{state}</span> },
+];
+
+export function Jobs({ id }: PageProps): VNode {
+  const { value: jobs, error } = useData<Summary[]>(id ? undefined : 'jobs');
+  if (id) return <JobPage id={encodeURIComponent(id)} />;
   return (
     <>
       <h1>Jobs</h1>
-      <Failure message={error} />
-      <p>
-        The newest comes first. A job begins when you <a href="#/gaps">bring in</a> what your configurations need.
+      <p class="lead">
+        Fetch something ahead of time by its name, or <a href="#/gaps">all that your configurations need</a>.
       </p>
-      <ul class="rows">
-        {jobs?.map((job) => (
-          <li key={job.id}>
-            <a href={`#/jobs/${job.id}`}>{titleOf(job)}</a>
-            <State {...job} />
-            <span class="note">{plural(job.size, 'item')}</span>
-          </li>
-        ))}
-      </ul>
+      <WarmByName />
+      <h2>Recent jobs</h2>
+      <Failure message={error} />
+      {jobs && (
+        <FilteredTable
+          columns={JOB_COLUMNS}
+          items={jobs}
+          keyOf={(job) => `${titleOf(job)} ${job.id}`}
+          empty="No job has run."
+        />
+      )}
     </>
+  );
+}
+
+function WarmByName(): VNode {
+  const [kind, setKind] = useState<keyof typeof KINDS>('Provider');
+  const [name, setName] = useState('');
+  const [platforms, setPlatforms] = useState('');
+  const { field, example } = KINDS[kind];
+  return (
+    <div class="panel">
+      <Form
+        action="Warm"
+        run={() => startJob('warm', { [field]: [name.trim()], platforms: parsePlatforms(platforms) })}
+      >
+        <Choice name="Kind" options={['Provider', 'Module', 'CLI']} value={kind} onChange={setKind} />
+        <Field name="Name and version" example={example} value={name} onChange={setName} isWide isRequired />
+        <Field name="Platforms" example="as configured" value={platforms} onChange={setPlatforms} />
+      </Form>
+    </div>
   );
 }
 
@@ -43,14 +95,14 @@ function State({ state, failures }: { state: Job['state']; failures: number }) {
 }
 
 /** Follows a job while it runs. */
-export function JobPage({ id }: { id: string }) {
+function JobPage({ id }: { id: string }) {
   const { value: job, error, reload } = useData<Job>(`jobs/${id}`);
   const isRunning = job?.state === 'running';
   useEffect(() => {
     const timer = isRunning ? setTimeout(reload, 1_000) : undefined;
     return () => clearTimeout(timer);
   }, [job]);
-  if (!job) return <Failure message={error} />;
+  if (!job) return <Loading error={error} />;
 
   const items = job.items.toSorted((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state));
   const count = (wanted: ItemProgress['state']) => items.filter(({ state }) => state === wanted).length;
@@ -59,6 +111,9 @@ export function JobPage({ id }: { id: string }) {
   const act = (action: string) => () => json('POST', `jobs/${id}/${action}`).then(reload);
   return (
     <>
+      <p class="note crumbs">
+        <a href="#/jobs">Jobs</a> / <Time iso={job.startedAt} />
+      </p>
       <h1>{titleOf(job)}</h1>
       <Failure message={error} />
       <progress aria-label="Finished items" value={finished} max={items.length || 1} />
@@ -70,16 +125,13 @@ export function JobPage({ id }: { id: string }) {
       )}
       {isRunning && <Action name="Cancel" run={act('cancel')} />}
       {!isRunning && (failures > 0 || job.state === 'cancelled') && <Action name="Retry" run={act('retry')} isMain />}
+      <Scope {...job} />
       <Problems problems={job.problems} />
-      <Searchable items={items} textOf={({ item, state, reason }) => `${item} ${state} ${reason}`}>
-        {({ item, state, reason }) => (
-          <li key={item}>
-            <span>{item}</span>
-            <span class={`tag ${ITEM_STATES[state]}`}>{state}</span>
-            {reason && <span class="reason bad">{reason}</span>}
-          </li>
-        )}
-      </Searchable>
+      <FilteredTable
+        columns={ITEM_COLUMNS}
+        items={items}
+        keyOf={({ item, state, reason = '' }) => `${item} ${state} ${reason}`}
+      />
     </>
   );
 }

@@ -2,20 +2,41 @@ import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import type { Status } from '../operations/status.ts';
 import { useData } from './api.ts';
-import { bytes, Failure, moment, plural } from './components.tsx';
+import { bytes, Failure, Loading, moment, plural } from './components.tsx';
+import { type Column, Table } from './table.tsx';
 
 type Minute = Status['traffic'][number];
+type Registry = Status['registries'][number];
 
 /** How long a registry counts as in trouble, because only requests show that it is well again. */
 const TROUBLE_MS = 600_000;
 
+const troubleAt = ({ lastTrouble }: Registry): number => Date.parse(lastTrouble?.at ?? '') || 0;
+
+const REGISTRY_COLUMNS: Column<Registry>[] = [
+  { name: 'Registry', type: 'short', cell: ({ hostname }) => hostname },
+  {
+    name: 'State',
+    type: 'short',
+    cell: (registry) =>
+      troubleAt(registry) < Date.now() - TROUBLE_MS ? (
+        <span class="tag good">no trouble</span>
+      ) : (
+        <span class="tag bad">in trouble</span>
+      ),
+  },
+  {
+    name: 'Last trouble',
+    cell: ({ lastTrouble }) => lastTrouble && `${moment(lastTrouble.at)}: ${lastTrouble.message}`,
+  },
+];
+
 export function Overview() {
   const { value, error } = useData<Status>('status');
-  if (!value) return <Failure message={error} />;
+  if (!value) return <Loading error={error} />;
   const { registries, sealed, stored, traffic } = value;
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   const [hits, files] = [sum('hits'), sum('hits') + sum('misses')];
-  const at = ({ lastTrouble }: (typeof registries)[number]) => Date.parse(lastTrouble?.at ?? '') || 0;
   return (
     <>
       <h1>Overview</h1>
@@ -33,21 +54,11 @@ export function Overview() {
       )}
 
       <h2>Registries</h2>
-      <ul class="rows">
-        {registries
-          .toSorted((a, b) => at(b) - at(a))
-          .map((registry) => {
-            const { hostname, lastTrouble } = registry;
-            const isGood = at(registry) < Date.now() - TROUBLE_MS;
-            return (
-              <li key={hostname}>
-                <span>{hostname}</span>
-                <span class={isGood ? 'tag good' : 'tag bad'}>{isGood ? 'no trouble' : 'in trouble'}</span>
-                {lastTrouble && <span class="note">{`${moment(lastTrouble.at)}: ${lastTrouble.message}`}</span>}
-              </li>
-            );
-          })}
-      </ul>
+      <Table
+        columns={REGISTRY_COLUMNS}
+        items={registries.toSorted((a, b) => troubleAt(b) - troubleAt(a))}
+        keyOf={({ hostname }) => hostname}
+      />
 
       <h2>Last hour</h2>
       <dl>
@@ -56,7 +67,9 @@ export function Overview() {
         </Figure>
         <Figure name="Sent to clients" value={bytes(sum('servedBytes'))} />
         <Figure name="Fetched from registries" value={bytes(sum('fetchedBytes'))} />
-        <Figure name="Failed requests" value={sum('failures').toLocaleString()} />
+        <Figure name="Failed requests" value={sum('failures').toLocaleString()}>
+          <a href="#/failures">See why</a>
+        </Figure>
       </dl>
       <Chart traffic={traffic} />
 
@@ -65,8 +78,12 @@ export function Overview() {
         <Figure name="Disk" value={bytes(stored.bytes)}>
           {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
         </Figure>
-        <Figure name="Providers" value={stored.providers.toLocaleString()} />
-        <Figure name="Modules" value={stored.modules.toLocaleString()} />
+        <Figure name="Providers" value={stored.providers.toLocaleString()}>
+          <a href="#/stored?kind=provider">See all</a>
+        </Figure>
+        <Figure name="Modules" value={stored.modules.toLocaleString()}>
+          <a href="#/stored?kind=module">See all</a>
+        </Figure>
       </dl>
     </>
   );
@@ -123,5 +140,5 @@ function Chart({ traffic }: { traffic: readonly Minute[] }) {
     const times = column(({ time }) => Date.parse(time) / 1000);
     chart.current?.setData([times, column((minute) => minute.servedBytes), column((minute) => minute.fetchedBytes)]);
   }, [traffic]);
-  return <div class="panel" ref={frame} role="img" aria-label="Bytes sent and fetched in each minute" />;
+  return <div class="panel chart" ref={frame} role="img" aria-label="Bytes sent and fetched in each minute" />;
 }

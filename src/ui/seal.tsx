@@ -1,17 +1,20 @@
 import { json, useData } from './api.ts';
-import { Action, Failure } from './components.tsx';
+import { Action, Failure, Loading } from './components.tsx';
 
 export function Seal() {
   const { value, error, reload } = useData<{ sealed: boolean }>('seal');
-  if (!value) return <Failure message={error} />;
+  if (!value) return <Loading error={error} />;
   const { sealed } = value;
   const change = () => json('PUT', 'seal', { sealed: !sealed }).then(reload);
   return (
     <>
       <h1>Seal</h1>
+      <p class="lead">Seal the mirror for a freeze, or to rehearse an outage.</p>
       <Failure message={error} />
-      <p class="notice">{sealed ? 'Sealed: no registry is asked.' : 'Not sealed: registries are asked.'}</p>
-      <Action name={sealed ? 'Ask registries again' : 'Seal the mirror'} run={change} isMain />
+      <div class="panel title">
+        <b>{sealed ? 'Sealed: no registry is asked.' : 'Not sealed: registries are asked.'}</b>
+        <Action name={sealed ? 'Ask registries again' : 'Seal the mirror'} run={change} isMain />
+      </div>
       <h2>While the mirror is sealed</h2>
       <ul>
         <li>Clients get what is stored, and lists of versions hold nothing else.</li>

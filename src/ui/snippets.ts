@@ -1,9 +1,15 @@
+import { CLIS } from '../address/address.ts';
+
 /** How clients reach the mirror. */
 export interface Connection {
+  /** Of Larder. */
+  readonly version?: string;
   /** Without a slash at the end. */
   readonly url: string;
   /** Hostnames, with the port unless it is 443. */
   readonly registries: readonly string[];
+  /** What each registry offers besides providers and modules, such as `tfe.v2`. A registry is missing while that is unknown. */
+  readonly otherServices: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** The hosts whose git repositories it serves. */
   readonly gitHosts: readonly string[];
   /** Whether every client needs a token. */
@@ -12,18 +18,32 @@ export interface Connection {
   readonly hasOwnAuthority: boolean;
 }
 
-/** Returns a `host` block for each registry, which sends the CLI here for its providers and modules. */
-export function hostBlocks({ url, registries, needsToken }: Connection): string {
+/**
+ * Returns a `host` block for each registry, which sends the CLI here for its providers and modules. A block replaces
+ * service discovery, so it repeats the registry's other services.
+ */
+export function hostBlocks({ url, registries, otherServices, needsToken }: Connection): string {
   const blocks = registries.map((hostname) => {
     const base = `${url}/registry/${hostname}/v1`;
-    return `host "${hostname}" {
-  services = {
-    "modules.v1"   = "${base}/modules/"
-    "providers.v1" = "${base}/providers/"
-  }
-}\n`;
+    const others = otherServices[hostname];
+    const services = { 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...others };
+    const warning = `# If ${hostname} also serves a cloud block or a remote backend, add those services.
+# The page "Connect" lists them when the registry can be asked.\n`;
+    return `${others ? '' : warning}host "${hostname}" {\n  services = ${toHcl(services, '  ')}\n}\n`;
   });
   return [...blocks, ...(needsToken ? registries.map(credentials) : [])].join('');
+}
+
+/** Writes a JSON value in the syntax of the CLI configuration, which has no null and treats `${` specially. */
+function toHcl(value: unknown, indent = ''): string {
+  if (Array.isArray(value)) return `[${value.map((item) => toHcl(item, indent)).join(', ')}]`;
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value ?? '').replaceAll('$', '\\u0024');
+  const entries = Object.entries(value).filter(([, item]) => item !== undefined && item !== null);
+  const width = Math.max(...entries.map(([key]) => toHcl(key).length));
+  const lines = entries.map(
+    ([key, item]) => `${indent}  ${toHcl(key).padEnd(width)} = ${toHcl(item, `${indent}  `)}\n`,
+  );
+  return `{\n${lines.join('')}${indent}}`;
 }
 
 /** Returns the block for providers only. */
@@ -96,9 +116,24 @@ export function renovate({ url, registries, needsToken }: Connection): string {
 }
 
 /** Returns the variables for Terragrunt's `tfr:///` sources, which ignore the CLI configuration. */
-export function terragrunt({ url, needsToken }: Connection): string {
-  const token = needsToken ? 'export TG_TF_REGISTRY_TOKEN="YOUR TOKEN"\n' : '';
-  return `export TG_TF_DEFAULT_REGISTRY_HOST=${new URL(url).host}\n${token}`;
+export function terragrunt({ url }: Connection): string {
+  return `export TG_TF_DEFAULT_REGISTRY_HOST=${new URL(url).host}\n`;
+}
+
+/**
+ * Returns the blocks for the mirror's own name, under which Terragrunt looks for a token: with the port in some places
+ * and without it in others. `TG_TF_REGISTRY_TOKEN` is no alternative, because it goes to any host.
+ */
+export function terragruntCredentials({ url }: Connection): string {
+  const { host, hostname } = new URL(url);
+  return Array.from(new Set([host, hostname]), credentials).join('');
+}
+
+/** Returns the commands for tfenv. The token is in a file, because tfenv prints its URL. */
+export function tfenv({ url, needsToken }: Connection): string {
+  const login = `export TFENV_NETRC_PATH=~/.larder-netrc
+(umask 077; echo 'machine ${new URL(url).hostname} login token password YOUR TOKEN' > "$TFENV_NETRC_PATH")\n`;
+  return `export TFENV_REMOTE=${url}\n${needsToken ? login : ''}`;
 }
 
 /** Returns the variables with which tenv installs the CLIs from here. */
@@ -112,6 +147,24 @@ export TOFUENV_LIST_URL=${url}/tofu/api.json
 export TOFUENV_URL_TEMPLATE='${url}/tofu/v{{ .Version }}/{{ .Artifact }}'
 export TOFUENV_OPENTOFU_PGP_KEY=${url}/tofu/key.asc
 ${login('TOFUENV')}`;
+}
+
+/** Returns what a configuration needs to use a version. For a CLI it is the command that downloads it. */
+export function declaration({ url, needsToken }: Connection, address: string, version: string): string {
+  const [, , name, system] = address.split('/');
+  const curl = `curl -fO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${name}`;
+  if (address === `${CLIS.terraform}`) return `${curl}/${version}/${name}_${version}_linux_amd64.zip\n`;
+  if (address === `${CLIS.tofu}`) return `${curl}/v${version}/${name}_${version}_linux_amd64.zip\n`;
+  if (system) return `module "${name}" {\n  source  = "${address}"\n  version = "${version}"\n}\n`;
+  return `terraform {
+  required_providers {
+    ${name} = {
+      source  = "${address}"
+      version = "${version}"
+    }
+  }
+}
+`;
 }
 
 /** Returns what makes each system trust the mirror's own certificate authority. */

@@ -1,85 +1,70 @@
+import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { InventoryEntry } from '../operations/inventory.ts';
+import type { Found } from '../operations/search.ts';
 import { json, startJob, useData } from './api.ts';
-import { Action, bytes, Failure, moment, plural, Searchable } from './components.tsx';
+import { Action, bytes, Failure, Field, Form, Time } from './components.tsx';
+import type { PageProps } from './page.ts';
+import { Search } from './search.tsx';
+import { type Column, Table } from './table.tsx';
 
-const { compare } = new Intl.Collator('en', { numeric: true });
-type Change = (method: string, path: string, pattern: string) => Promise<void>;
+/** Removes what fits a pattern from the store, if the operator confirms it. */
+export async function purge(pattern: string): Promise<void> {
+  if (confirm(`Remove ${pattern} from the store?`)) await json('POST', 'purge', { patterns: [pattern] });
+}
 
-/** Says what is stored: providers and modules, each with its versions. */
-export function Stored() {
-  const { value: entries, error, reload } = useData<InventoryEntry[]>('inventory');
-  const { value: pins, reload: reloadPins } = useData<{ patterns: string[] }>('pins');
-  const change: Change = async (method, path, pattern) => {
-    await json(method, path, { patterns: [pattern] });
-    reload();
-    reloadPins();
-  };
-  if (!entries) return <Failure message={error} />;
-  const groups = new Map<string, InventoryEntry[]>();
-  for (const entry of entries) groups.set(entry.address, [...(groups.get(entry.address) ?? []), entry]);
+/** Shows what takes the room in the store, and what is pinned. */
+export function Stored({ connection }: PageProps): VNode {
+  const columns = (reload: () => void): Column<Found>[] => [
+    { name: 'Size', sort: 'bytes', type: 'number', cell: (found) => bytes(found.bytes) },
+    { name: 'Last used', sort: 'usedAt', type: 'number', cell: ({ usedAt }) => <Time iso={usedAt} /> },
+    {
+      name: 'Actions',
+      type: 'actions',
+      cell: ({ address }) => <Action name="Remove" to={address} run={() => purge(address).then(reload)} />,
+    },
+  ];
   return (
     <>
       <h1>Stored</h1>
-      <Failure message={error} />
-      <Searchable
-        items={[...groups].sort(([a], [b]) => compare(a, b))}
-        textOf={([address, versions]) => `${address} ${versions.map(({ version }) => version).join(' ')}`}
-      >
-        {([address, versions]) => <Versions key={address} address={address} entries={versions} change={change} />}
-      </Searchable>
-
-      <h2>Pinned</h2>
-      <p>What fits one of these stays when the disk limit is reached.</p>
-      <ul class="rows">
-        {pins?.patterns.map((pattern) => (
-          <li key={pattern}>
-            <span>{pattern}</span>
-            <Action name="Unpin" to={pattern} run={() => change('DELETE', 'pins', pattern)} />
-          </li>
-        ))}
-      </ul>
-
+      <p class="lead">Open a name to see who downloads it, and to pin, remove or block a version.</p>
+      <Search columns={columns} registries={connection.registries} />
+      <Pins />
       <h2>Verify</h2>
-      <p>Reads everything that is stored again, and replaces what is damaged.</p>
+      <p class="lead">Reads everything that is stored again, and replaces what is damaged.</p>
       <Action name="Verify all files" run={() => startJob('verify')} />
     </>
   );
 }
 
-interface VersionsProps {
-  readonly address: string;
-  readonly entries: readonly InventoryEntry[];
-  readonly change: Change;
-}
-
-/** A provider or a module that can be opened to see its versions, the newest first. */
-function Versions({ address, entries, change }: VersionsProps) {
-  const [isOpen, setOpen] = useState(false);
-  const size = entries.reduce((total, entry) => total + entry.bytes, 0);
-  const remove = async (pattern: string) => {
-    if (confirm(`Remove ${pattern} from the store?`)) await change('POST', 'purge', pattern);
-  };
-  const renderVersion = ({ version, platforms, pinned, bytes: size, usedAt }: InventoryEntry) => {
-    const pattern = `${address} ${version}`;
-    return (
-      <li key={version}>
-        <span>{version}</span>
-        <span class="note">{[...platforms, bytes(size), `used ${moment(usedAt)}`].join(', ')}</span>
-        {pinned && <span class="tag">pinned</span>}
-        {!pinned && <Action name="Pin" to={pattern} run={() => change('PUT', 'pins', pattern)} />}
-        <Action name="Remove" to={pattern} run={() => remove(pattern)} />
-      </li>
-    );
-  };
+function Pins(): VNode {
+  const { value, error, reload } = useData<{ patterns: string[] }>('pins');
+  const [added, setAdded] = useState('');
+  const change = (method: string, pattern: string): Promise<void> =>
+    json(method, 'pins', { patterns: [pattern] }).then(reload);
+  const columns: Column<string>[] = [
+    { name: 'Pattern', cell: (pattern) => <code>{pattern}</code> },
+    {
+      name: 'Actions',
+      type: 'actions',
+      cell: (pattern) => <Action name="Unpin" to={pattern} run={() => change('DELETE', pattern)} />,
+    },
+  ];
   return (
-    <li>
-      <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
-        <summary>
-          {address} <span class="note">{`${plural(entries.length, 'version')}, ${bytes(size)}`}</span>
-        </summary>
-        {isOpen && <ul class="rows">{entries.toSorted((a, b) => compare(b.version, a.version)).map(renderVersion)}</ul>}
-      </details>
-    </li>
+    <>
+      <h2>Pinned</h2>
+      <p class="lead">What fits one of these patterns stays when the disk limit is reached.</p>
+      <Failure message={error} />
+      <Table columns={columns} items={value?.patterns ?? []} keyOf={(pattern) => pattern} />
+      <Form action="Pin" isMain={false} run={() => change('PUT', added.trim()).then(() => setAdded(''))}>
+        <Field
+          name="New pattern"
+          example="registry.terraform.io/hashicorp/aws ~> 5.0"
+          value={added}
+          onChange={setAdded}
+          isWide
+          isRequired
+        />
+      </Form>
+    </>
   );
 }

@@ -1,31 +1,17 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { expect, inject, vi } from 'vitest';
+import { openPage } from '../support/browser.ts';
 import { LARDER_ADMIN_TOKEN, MAIN, startLarder } from '../support/larder.ts';
-import { startRegistry } from '../support/registry.ts';
-import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { startRegistry, status } from '../support/registry.ts';
+import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { zip } from '../support/zip.ts';
 
 const test = testWith('chromium', 'terraform', 'gpg');
 
 const registry = await startRegistry();
-
-/** Opens a page in a new browser. Fails the test when the page throws, or breaks its own Content-Security-Policy. */
-async function openPage(url: string, options: BrowserContextOptions = {}): Promise<Page> {
-  const args = ['--no-sandbox', '--disable-background-networking', '--disable-component-update'];
-  const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args });
-  atEnd(() => browser.close());
-  const context = await browser.newContext({ ignoreHTTPSErrors: true, ...options });
-  await context.grantPermissions(['clipboard-read', 'clipboard-write']);
-  const page = await context.newPage();
-  const errors: string[] = [];
-  page.on('pageerror', ({ message }) => errors.push(message));
-  page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
-  atEnd(() => expect(errors).toEqual([]));
-  await page.goto(url);
-  return page;
-}
+const larder = await startLarder({ registry });
 
 test('a newcomer opens the printed address, pastes what it says and installs', async () => {
   const directory = temporaryDirectory();
@@ -57,7 +43,9 @@ test('a newcomer opens the printed address, pastes what it says and installs', a
   expect(await init.exited, init.output() + first.output()).toBe(0);
 
   await page.getByRole('link', { name: 'Overview' }).click();
-  await expect.poll(() => page.getByText('Providers').locator('..').textContent(), { timeout: 15_000 }).toContain('1');
+  await expect
+    .poll(() => page.getByText('Providers', { exact: true }).locator('..').textContent(), { timeout: 15_000 })
+    .toContain('1');
   expect(page.url()).not.toContain(token);
 
   first.child.kill();
@@ -69,7 +57,6 @@ test('a newcomer opens the printed address, pastes what it says and installs', a
 });
 
 test('a dropped file shows what is missing, and its warm job what fails, while it runs', async () => {
-  const larder = await startLarder({ registry });
   const file = join(temporaryDirectory(), 'main.tf.json');
   const [slow, absent] = [registry.provider('acme/slow'), 'registry.terraform.io/acme/absent'];
   const required_providers = { slow: { source: `${slow}` }, absent: { source: absent } };
@@ -77,9 +64,11 @@ test('a dropped file shows what is missing, and its warm job what fails, while i
   const held: (() => void)[] = [];
   registry.on(/slow.*darwin_arm64\.zip/, (_req, _res, next) => held.push(next));
 
-  const page = await openPage(`${larder.url}/#/gaps`);
+  const page = await openPage(`${larder.url}/#/sign-in`);
   await page.getByLabel('Token').fill(LARDER_ADMIN_TOKEN);
   await page.keyboard.press('Enter');
+  await page.getByRole('link', { name: 'Overview' }).waitFor();
+  await page.getByRole('link', { name: 'Gaps' }).click();
   await page.getByLabel('Platforms').fill('linux_amd64, darwin_arm64');
   const box = await page.getByLabel('Drop files here').boundingBox();
   const devtools = await page.context().newCDPSession(page);
@@ -90,33 +79,124 @@ test('a dropped file shows what is missing, and its warm job what fails, while i
   await page.getByText('2 items missing').waitFor();
   await page.getByRole('button', { name: 'Bring it in' }).click();
 
-  const first = page.getByRole('listitem').first();
+  const first = page.getByRole('row').nth(1);
   await page.getByText('2 of 3 items').waitFor();
-  expect(await first.textContent()).toMatch(/acme\/absent.*failed.*answered 404/);
+  expect(await first.textContent()).toMatch(/acme\/absent.*answered 404.*failed/);
   expect(await page.getByRole('button', { name: 'Cancel' }).isVisible()).toBe(true);
   for (const next of held) next();
   await page.getByText('3 of 3 items').waitFor();
   await page.getByRole('button', { name: 'Retry' }).waitFor();
 });
 
-test.for(['light', 'dark'] as const)('every page can be read and used by everybody (%s)', async (colorScheme) => {
-  const larder = await startLarder({ registry });
-  const { job } = await larder.admin('POST', '/warm', {
-    providers: [`${registry.provider('acme/demo')}`, 'acme/none'],
-  });
-  await larder.stored(1);
-  const page = await openPage(larder.url, { colorScheme, viewport: { width: 400, height: 800 } });
-  await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
-  const pages = { connect: 'Configure the CLI', [`token=${LARDER_ADMIN_TOKEN}`]: 'Configure the CLI' };
-  const others = { overview: 'Store', stored: 'Pinned', jobs: 'done', [`jobs/${job}`]: 'stored', gaps: 'Platforms' };
-  for (const [path, text] of Object.entries({ ...pages, ...others, seal: 'Not sealed' })) {
-    await page.evaluate(`location.hash = '#${path.startsWith('token') ? '' : '/'}${path}'`);
-    await page.getByText(text).first().waitFor();
-    const findings = await page.evaluate<{ violations: { id: string; impact: string; nodes: { html: string }[] }[] }>(
-      'axe.run()',
-    );
-    const serious = findings.violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-    expect(serious.map(({ id, nodes }) => [path, id, nodes.map(({ html }) => html)])).toEqual([]);
-    expect(await page.evaluate('document.documentElement.scrollWidth'), path).toBeLessThanOrEqual(400);
-  }
+const README = `# Network
+
+<script>window.hasRun = true</script>
+<img src="x" onerror="window.hasRun = true"> <svg onload="window.hasRun = true"></svg>
+<iframe srcdoc="<script>parent.hasRun = true</script>"></iframe><style>header { display: none }</style>
+<form><input name="token"></form><p id="main" class="notice" style="position: fixed">Plain</p>
+
+[script](javascript:window.hasRun=true) [page](#token=other) [guide](https://docs.example.test/) ![badge](badge.svg)
+
+| name | description |
+|---|---|
+| cidr | ${'long_'.repeat(30)} |
+`;
+
+/** Stores a module with that README, and returns its address. */
+async function storeModule(): Promise<string> {
+  const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '', 'README.md': README }));
+  const address = registry.module('acme/net/aws', { '1.0.0': source });
+  const { job } = await larder.admin('POST', '/warm', { modules: [address] });
+  await expect.poll(async () => (await larder.admin('GET', `/jobs/${job}`)).state, { timeout: 20_000 }).toBe('done');
+  return address;
+}
+
+test('a developer finds a module, and its README runs nothing, even without the Content-Security-Policy', async () => {
+  const address = await storeModule();
+  const page = await openPage(`${larder.url}/#/browse`, { bypassCSP: true });
+  await page.getByLabel('Search').fill('net');
+  await page.getByRole('link', { name: 'acme/net/aws' }).click();
+  await page.getByRole('heading', { name: 'Network' }).waitFor();
+  expect(await page.locator('.snippet').textContent()).toContain(`source  = "${address}"`);
+  const html = await page.getByRole('article').innerHTML();
+  expect(html).not.toMatch(/<(?:script|img|svg|iframe|style|form|input)|hasRun/);
+  expect(html.match(/\w+="[^"]*"/g)).toEqual(['href="https://docs.example.test/"', 'rel="noreferrer"', 'tabindex="0"']);
+  expect(await page.evaluate('window.hasRun')).toBeUndefined();
+  expect(await page.getByText('Downloads').count()).toBe(0);
+  await page.goBack();
+  expect(await page.getByLabel('Search').inputValue()).toBe('net');
 });
+
+test('an operator warms by name, sees who has a version, blocks it and lifts the block', async () => {
+  const provider = registry.provider('acme/bad');
+  const download = async () => (await larder.get(`/providers/${provider}/${provider.archive().name}`)).status;
+  const page = await openPage(`${larder.url}/#token=${LARDER_ADMIN_TOKEN}`);
+  const follow = (name: string) => page.getByRole('link', { name }).click();
+  await follow('Jobs');
+  await page.getByLabel('Name and version').fill(`${provider}`);
+  await page.keyboard.press('Enter');
+  await page.getByRole('heading', { name: 'acme/bad' }).waitFor();
+  await page.getByText('1 of 1 item').waitFor();
+  expect(await download()).toBe(200);
+
+  for (const name of ['Stored', 'acme/bad', 'Block…']) await follow(name);
+  await page.getByRole('row', { name: /anonymous acme\/bad/ }).waitFor();
+  await page.getByLabel('Reason').fill('<b>deletes</b> volumes');
+  await page.keyboard.press('Enter');
+  await page.getByRole('cell', { name: '<b>deletes</b> volumes' }).waitFor();
+  expect(await download()).toBe(410);
+
+  for (const name of ['Overview', 'See why']) await follow(name);
+  await page.getByText('is blocked: <b>deletes</b>').waitFor();
+  await follow('Blocks');
+  page.once('dialog', (dialog) => dialog.accept());
+  await page.getByRole('button', { name: 'Lift' }).click();
+  await page.getByText('Nothing is blocked').waitFor();
+  expect(await download()).toBe(200);
+});
+
+test.for([
+  ['light', 1280],
+  ['dark', 400],
+] as const)(
+  'every page can be read and used by everybody (%s, %d px)',
+  { timeout: 90_000 },
+  async ([colorScheme, width]) => {
+    const provider = registry.provider('acme/demo', { versions: ['1.0.0', '0.9.0'] });
+    await larder.get(`/providers/${provider}/${provider.archive().name}`);
+    await larder.admin('PUT', '/blocks', { patterns: [`${provider} 0.9.0`], reason: 'too old' });
+    const { job } = await larder.admin('POST', '/warm', {
+      providers: [`${provider}`, 'registry.terraform.io/acme/none'],
+    });
+    registry.on('/acme/broken', status(403));
+    await larder.get('/providers/registry.terraform.io/acme/broken/index.json');
+    const pages = {
+      '/sign-in': 'Use the token',
+      [`token=${LARDER_ADMIN_TOKEN}`]: 'Configure the CLI',
+      '/browse': 'acme/demo',
+      [`/browse/${provider}`]: 'Signed with the key',
+      [`/browse/${await storeModule()}`]: 'cidr',
+      '/gaps': 'Drop files here',
+      '/manual/docs/browsing': 'Who downloaded what',
+      '/overview': 'Last hour',
+      '/stored': 'acme/demo',
+      '/jobs': 'done',
+      [`/jobs/${job}`]: 'answered 404',
+      '/failures': 'answered 403',
+      [`/blocks?pattern=${provider}`]: 'Counted since',
+      '/seal': 'Not sealed',
+    };
+    const page = await openPage(larder.url, { colorScheme, viewport: { width, height: 800 } });
+    await page.evaluate(readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8'));
+    for (const [path, text] of Object.entries(pages)) {
+      await page.evaluate(`location.hash = '#${path}'`);
+      await page.getByText(text).first().waitFor();
+      const findings = await page.evaluate<{ violations: { id: string; impact: string; nodes: { html: string }[] }[] }>(
+        "axe.run({ resultTypes: ['violations'] })",
+      );
+      const serious = findings.violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
+      expect.soft(serious.map(({ id, nodes }) => [path, id, nodes.map(({ html }) => html)])).toEqual([]);
+      expect.soft(await page.evaluate('document.documentElement.scrollWidth'), path).toBeLessThanOrEqual(width);
+    }
+  },
+);

@@ -1,0 +1,36 @@
+import type { Command } from 'commander';
+import type { UsageReport } from '../operations/usage.ts';
+import { serverCommand } from './command.ts';
+import type { Server } from './server.ts';
+
+/** As many rows as a server keeps. */
+const ALL = 20_000;
+
+export const usageCommand: Command = serverCommand(
+  'usage [patterns...]',
+  'list who has downloaded what, the latest first',
+  "larder usage 'registry.terraform.io/hashicorp/aws < 5.0'",
+  async (server, patterns) => {
+    const value = await readUsage(server, patterns, ALL);
+    return { value, rows: describeUsage(value) };
+  },
+);
+
+export function readUsage(server: Server, patterns: readonly string[], limit: number): Promise<UsageReport> {
+  const query = new URLSearchParams({ limit: `${limit}` });
+  for (const pattern of patterns) query.append('pattern', pattern);
+  return server.json(`/admin/usage?${query}`);
+}
+
+export function describeUsage({ items, total, since }: UsageReport): string[][] {
+  const minuteOf = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
+  const rows = items.map(({ address, version = '', client, count, lastAt }) => [
+    `${address} ${version}`,
+    client,
+    count === 1 ? '1 download' : `${count} downloads`,
+    `last ${minuteOf(lastAt)}`,
+  ]);
+  if (total === 0) rows.push(['no download was counted']);
+  if (total > items.length) rows.push([`and ${total - items.length} more; larder usage lists them`]);
+  return [...rows, [`counted since ${minuteOf(since)}; clients that install from their own cache are not seen`]];
+}

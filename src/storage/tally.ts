@@ -1,0 +1,124 @@
+import * as z from 'zod';
+import type { Logger } from '../logger.ts';
+import type { Files } from './files.ts';
+import { within } from './guard.ts';
+import { updateText } from './lock.ts';
+
+const WRITE_EVERY_MS = 30_000;
+/** How long a reader, or a process that stops, waits for its counts to be written. */
+const PATIENCE_MS = 2_000;
+
+/** Times are in milliseconds since the epoch. */
+export interface Counts<Key> {
+  /** No row that was counted after this time has been dropped. */
+  readonly since: number;
+  /** The latest first. */
+  readonly rows: readonly Row<Key>[];
+}
+type Row<Key> = readonly [key: Key, count: number, lastAt: number];
+
+const NONE: Counts<never> = { since: 0, rows: [] };
+const fileSchema = z.object({ since: z.number(), rows: z.array(z.custom(Array.isArray)) });
+
+interface TallyOptions {
+  /** Beyond this, the rows that were counted longest ago are dropped. */
+  readonly maxRows: number;
+  readonly maxAgeMs?: number;
+  /** Adds what is counted elsewhere, before each write. */
+  readonly collect?: () => void;
+}
+
+/** Counts in memory, and adds the counts in batches to one file that replicas share. A crash loses the last batch. */
+export class Tally<Key extends readonly (string | number)[]> {
+  private readonly pending = new Map<string, Row<Key>>();
+  /** Takes `pending` when it is full, so that memory stays bounded between writes. */
+  private overflow: Counts<Key> = NONE;
+  /** What is being written, or could not be. */
+  private batch: Counts<Key> = NONE;
+  private writing: Promise<void> | undefined;
+  /** Where the counts begin if the file is missing or damaged. */
+  private emptySince = Date.now();
+
+  constructor(
+    private readonly files: Files,
+    private readonly path: string,
+    private readonly logger: Logger,
+    private readonly options: TallyOptions,
+  ) {
+    setInterval(() => void this.flush(), WRITE_EVERY_MS).unref();
+  }
+
+  add(key: Key, count = 1): void {
+    addRow(this.pending, [key, count, Date.now()]);
+    if (this.pending.size > this.options.maxRows) this.overflow = this.takePending();
+  }
+
+  /** Returns the counts of all replicas; those of the others are up to 30 s old. @throws STORAGE */
+  async read(): Promise<Counts<Key>> {
+    await this.flush();
+    const unwritten = [this.batch, this.overflow, { since: 0, rows: [...this.pending.values()] }];
+    return this.merge(this.parse(await this.files.readText(this.path)), ...unwritten);
+  }
+
+  /** Writes what was counted. What cannot be written is kept for the next time. */
+  async flush(): Promise<void> {
+    this.options.collect?.();
+    const written = Promise.resolve(this.writing).then(() => {
+      this.writing ??= this.write().finally(() => {
+        this.writing = undefined;
+      });
+      return this.writing;
+    });
+    await within(PATIENCE_MS, written, () => new Error('the write goes on')).catch(() => {});
+  }
+
+  private async write(): Promise<void> {
+    this.batch = this.merge(this.batch, this.takePending());
+    if (this.batch.rows.length === 0) return;
+    try {
+      await updateText(this.files, this.path, (text) => JSON.stringify(this.merge(this.parse(text), this.batch)));
+      this.batch = NONE;
+      this.emptySince = Date.now();
+    } catch (error) {
+      this.logger.warn('counts could not be written', { path: this.path, error });
+    }
+  }
+
+  private takePending(): Counts<Key> {
+    const counts = this.merge(this.overflow, { since: 0, rows: [...this.pending.values()] });
+    this.pending.clear();
+    this.overflow = NONE;
+    return counts;
+  }
+
+  private merge(...all: Counts<Key>[]): Counts<Key> {
+    const { maxRows, maxAgeMs = Number.POSITIVE_INFINITY } = this.options;
+    const oldest = Date.now() - maxAgeMs;
+    const merged = new Map<string, Row<Key>>();
+    for (const row of all.flatMap(({ rows }) => rows)) {
+      if (lastAtOf(row) >= oldest) addRow(merged, row);
+    }
+    const rows = [...merged.values()].sort((a, b) => lastAtOf(b) - lastAtOf(a));
+    const [dropped] = rows.splice(maxRows);
+    return { since: Math.max(oldest, dropped ? lastAtOf(dropped) : 0, ...all.map(({ since }) => since)), rows };
+  }
+
+  private parse(text: string | undefined): Counts<Key> {
+    try {
+      if (text !== undefined) return fileSchema.parse(JSON.parse(text)) as Counts<Key>;
+    } catch (error) {
+      this.logger.warn('counts are damaged and begin again', { path: this.path, error });
+    }
+    return { since: this.emptySince, rows: [] };
+  }
+}
+
+function addRow<Key>(rows: Map<string, Row<Key>>, [key, count, lastAt]: Row<Key>): void {
+  const id = JSON.stringify(key);
+  const [, knownCount = 0, knownAt = 0] = rows.get(id) ?? [];
+  rows.set(id, [key, knownCount + count, Math.max(knownAt, lastAt)]);
+}
+
+function lastAtOf([, , lastAt]: Row<unknown>): number {
+  return lastAt;
+}

@@ -1,0 +1,85 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Block } from '../policy/blocks.ts';
+import { json, useData } from './api.ts';
+import { Action, Failure, Field, Form, Time } from './components.tsx';
+import { useParameters } from './page.ts';
+import { type Column, FilteredTable } from './table.tsx';
+import { Usage } from './usage.tsx';
+
+/** Lists the blocks. A new one can be added once its downloads are shown. */
+export function Blocks(): VNode {
+  const { value, error, reload } = useData<{ blocks: Block[] }>('blocks');
+  const [{ pattern: reviewed }, review] = useParameters({ pattern: '' });
+  const [pattern, setPattern] = useState(reviewed);
+  const [reason, setReason] = useState('');
+  const block = async (): Promise<void> => {
+    await json('PUT', 'blocks', { patterns: [reviewed.trim()], reason });
+    review({ pattern: '' });
+    setPattern('');
+    setReason('');
+    reload();
+  };
+  const lift = async (pattern: string): Promise<void> => {
+    if (confirm(`Let clients have ${pattern} again?`))
+      await json('DELETE', 'blocks', { patterns: [pattern] }).then(reload);
+  };
+  const columns: Column<Block>[] = [
+    { name: 'Pattern', cell: ({ pattern }) => <code>{pattern}</code> },
+    { name: 'Reason', cell: ({ reason }) => reason },
+    {
+      name: 'Added by',
+      type: 'number',
+      cell: ({ by, at }) =>
+        at ? (
+          <>
+            {by}, <Time iso={at} />
+          </>
+        ) : (
+          'the settings'
+        ),
+    },
+    {
+      name: 'Actions',
+      type: 'actions',
+      cell: ({ pattern, source }) => source === 'api' && <Action name="Lift" to={pattern} run={() => lift(pattern)} />,
+    },
+  ];
+  return (
+    <>
+      <h1>Blocks</h1>
+      <p class="lead">No client gets a blocked version, even with a lock file. Its files stay in the store.</p>
+      <div class="panel">
+        <Form action="Review" isMain={!reviewed} run={async () => review({ pattern })}>
+          <Field
+            name="Pattern"
+            example="registry.terraform.io/acme/widget >= 2.1, < 2.3"
+            value={pattern}
+            onChange={setPattern}
+            isWide
+            isRequired
+          />
+        </Form>
+        {reviewed && reviewed === pattern && (
+          <>
+            <h2>Who has downloaded it</h2>
+            <Usage key={reviewed} pattern={reviewed} />
+            <Form action="Block" run={block}>
+              <Field name="Reason, shown to users" value={reason} onChange={setReason} isWide isRequired />
+            </Form>
+          </>
+        )}
+      </div>
+      <h2>In force</h2>
+      <Failure message={error} />
+      {value && (
+        <FilteredTable
+          columns={columns}
+          items={value.blocks}
+          keyOf={({ pattern, reason }) => `${pattern} ${reason}`}
+          empty="Nothing is blocked."
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,50 @@
+import DOMPurify from 'dompurify';
+import { marked } from 'marked';
+import type { VNode } from 'preact';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+
+/** Text and its structure. No forms, styles or IDs, with which a publisher could imitate the application. */
+const TAGS = `h1 h2 h3 h4 h5 h6 p br hr blockquote pre ul ol li details summary
+  table thead tbody tr th td a img code kbd em strong i b del sub sup`;
+const ALLOWED = {
+  ALLOWED_TAGS: TAGS.split(/\s+/),
+  ALLOWED_ATTR: ['href', 'alt', 'start', 'colspan', 'rowspan'],
+  ALLOW_DATA_ATTR: false,
+  ALLOW_ARIA_ATTR: false,
+};
+
+interface MarkdownProps {
+  readonly text: string;
+  /** Returns where a relative link leads. Without a result the link becomes text. */
+  readonly resolve?: (href: string) => string | undefined;
+  /** The heading to scroll to, as in GitHub's links. */
+  readonly section?: string;
+}
+
+/** Shows Markdown that need not be trusted. It runs nothing and loads nothing: images become their description. */
+export function Markdown({ text, resolve, section }: MarkdownProps): VNode {
+  const article = useRef<HTMLElement>(null);
+  useLayoutEffect(() => {
+    const content = DOMPurify.sanitize(marked.parse(text, { async: false }), { ...ALLOWED, RETURN_DOM_FRAGMENT: true });
+    if (!content) return;
+    for (const image of content.querySelectorAll('img')) image.replaceWith(image.alt);
+    for (const link of content.querySelectorAll('a')) {
+      const written = link.getAttribute('href') ?? '';
+      const href = /^https?:\/\//i.test(written) ? written : resolve?.(written);
+      if (href && link.textContent?.trim()) Object.assign(link, { href, rel: 'noreferrer' });
+      else link.replaceWith(...link.childNodes);
+    }
+    for (const wide of content.querySelectorAll<HTMLElement>('table, pre')) wide.tabIndex = 0; // to scroll by keyboard
+    const heading = [...content.querySelectorAll('h2, h3')].find((each) => slugOf(each) === section);
+    article.current?.replaceChildren(content);
+    heading?.scrollIntoView();
+  }, [text]);
+  return <article class="panel markdown" ref={article} />;
+}
+
+function slugOf({ textContent }: Element): string {
+  return (textContent ?? '')
+    .toLowerCase()
+    .replace(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+}

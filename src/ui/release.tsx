@@ -1,0 +1,65 @@
+import type { VNode } from 'preact';
+import type { ModuleDetails, ProviderDetails, VersionRow } from '../operations/browse.ts';
+import { useData, withQuery } from './api.ts';
+import { Loading } from './components.tsx';
+import { Markdown } from './markdown.tsx';
+import { type Column, Table } from './table.tsx';
+
+/** Shows what a version consists of. */
+export function Release({ address, version, stored }: VersionRow & { address: string }): VNode {
+  const path = withQuery('release', { address, version });
+  const { value, error } = useData<ProviderDetails | ModuleDetails>(path, { isLive: false });
+  if (!value) return <Loading error={error} />;
+  return value.kind === 'module' ? <Package {...value} /> : <Archives {...value} stored={stored?.platforms ?? []} />;
+}
+
+function Archives({ archives, signer, stored }: ProviderDetails & { stored: readonly string[] }): VNode {
+  const columns: Column<(typeof archives)[number]>[] = [
+    {
+      name: 'Platform',
+      type: 'short',
+      cell: ({ platform }) => (
+        <>
+          {platform} {stored.includes(platform) && <span class="tag good">stored</span>}
+        </>
+      ),
+    },
+    {
+      name: 'Hashes',
+      cell: ({ hashes }) =>
+        hashes.map((hash) => (
+          <code key={hash} class="hash">
+            {hash}
+          </code>
+        )),
+    },
+  ];
+  return (
+    <>
+      <h2>Platforms</h2>
+      {signer ? (
+        <p class="note">
+          Signed with the key <code>{signer.fingerprint}</code>, named “{signer.name}”.
+        </p>
+      ) : (
+        <p class="notice warning">The mirror has not verified a signature of this release.</p>
+      )}
+      <Table columns={columns} items={archives} keyOf={({ platform }) => platform} />
+    </>
+  );
+}
+
+function Package({ sha256, readme, note }: ModuleDetails): VNode {
+  return (
+    <>
+      <h2>README</h2>
+      {readme && <Markdown text={readme} />}
+      {note && <p class="empty">{note}</p>}
+      {sha256 && (
+        <p class="note">
+          SHA-256 of the package: <code>{sha256}</code>
+        </p>
+      )}
+    </>
+  );
+}

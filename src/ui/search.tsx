@@ -1,0 +1,77 @@
+import type { ComponentChildren, VNode } from 'preact';
+import type { Paged } from '../operations/paging.ts';
+import type { Found } from '../operations/search.ts';
+import { useData, withQuery } from './api.ts';
+import { Address, Choice, Failure, Field, Loading } from './components.tsx';
+import { linkTo, useParameters } from './page.ts';
+import { type Column, Pager, Table } from './table.tsx';
+
+const KINDS: Record<string, string> = { All: '', Providers: 'provider', Modules: 'module', Git: 'repository' };
+
+interface SearchProps {
+  /** Returns the columns after the common ones. @param reload reads the list again */
+  readonly columns?: (reload: () => void) => Column<Found>[];
+  readonly registries: readonly string[];
+}
+
+/** Searches, sorts and pages what is stored. */
+export function Search({ columns, registries }: SearchProps): VNode {
+  const [view, change] = useParameters({ query: '', kind: '', sort: '', order: '', offset: '' });
+  const { value, error, reload } = useData<Paged<Found>>(withQuery('search', view));
+  const common: Column<Found>[] = [
+    { name: 'Name', sort: 'name', cell: ({ kind, address }) => <Address kind={kind} address={address} /> },
+    { name: 'Kind', sort: 'kind', type: 'short', cell: ({ kind }) => <span class={`tag ${kind}`}>{kind}</span> },
+    { name: 'Newest', type: 'number', cell: ({ newest }) => newest },
+    { name: 'Versions', sort: 'versions', type: 'number', cell: ({ versions }) => versions || undefined },
+  ];
+  return (
+    <>
+      <div class="bar">
+        <Field
+          name="Search"
+          type="search"
+          example="aws, or an address such as hashicorp/aws"
+          isWide
+          value={view.query}
+          onChange={(query) => change({ query, offset: '' })}
+        />
+        <Choice
+          name="Kind"
+          options={Object.keys(KINDS)}
+          value={Object.keys(KINDS).find((name) => KINDS[name] === view.kind) ?? 'All'}
+          onChange={(name) => change({ kind: KINDS[name] ?? '', offset: '' })}
+        />
+      </div>
+      {value ? (
+        <>
+          <Failure message={error} />
+          <Table
+            columns={[...common, ...(columns?.(reload) ?? [])]}
+            items={value.items}
+            keyOf={({ kind, address }) => `${kind} ${address}`}
+            empty={view.query || view.kind ? 'Nothing that is stored matches.' : 'Nothing is stored yet.'}
+            sorting={view}
+            onSort={(sorting) => change({ ...sorting, offset: '' })}
+          />
+          <Pager page={value} onChange={(offset) => change({ offset: `${offset}` })} />
+          {lookUp(view.query.trim(), registries)}
+        </>
+      ) : (
+        <Loading error={error} />
+      )}
+    </>
+  );
+}
+
+/** Links to the pages that a query may name, whether they are stored or not. */
+function lookUp(query: string, registries: readonly string[]): ComponentChildren {
+  const [, hostname, path] = /^(?:([^/\s]*[.:][^/\s]*)\/)?([\w-]+(?:\/[\w-]+){1,2})$/.exec(query) ?? [];
+  if (!path) return undefined;
+  return (hostname ? [hostname] : registries).map((registry) => (
+    <p key={registry}>
+      <a href={linkTo(`${registry}/${path}`)}>
+        Look up {path} at {registry}
+      </a>
+    </p>
+  ));
+}

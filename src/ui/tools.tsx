@@ -1,0 +1,112 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { Choice, Snippet } from './components.tsx';
+import { type Connection, gitConfig, renovate, tenv, terragrunt, terragruntCredentials, tfenv } from './snippets.ts';
+
+const TOOLS = { git: Git, Terragrunt, Renovate, Trivy, tenv: Tenv, tfenv: Tfenv };
+type Name = keyof typeof TOOLS;
+
+/** Says how to connect the tools that are used beside the CLIs. */
+export function Tools({ connection }: { connection: Connection }): VNode {
+  const names = (Object.keys(TOOLS) as Name[]).filter((name) => name !== 'git' || connection.gitHosts.length > 0);
+  const [name, setName] = useState(names[0] as Name);
+  const Tool = TOOLS[name];
+  return (
+    <>
+      <h2>Other tools</h2>
+      <Choice name="Tool" options={names} value={name} onChange={setName} />
+      <Tool {...connection} />
+      <p class="note">
+        The manual has <a href="#/manual/docs/clients">more clients, CI systems and containers</a>.
+      </p>
+    </>
+  );
+}
+
+function Git(connection: Connection): VNode {
+  return (
+    <>
+      <p>
+        Put this into <code>~/.gitconfig</code>. Module sources such as <code>github.com/acme/net</code> then come from
+        the mirror, too:
+      </p>
+      <Snippet name="git configuration" text={gitConfig(connection)} />
+      <p class="note">
+        {connection.hasOwnAuthority && 'Replace /path/to with the directory of the certificate. '}
+        Every clone and fetch from these hosts then asks the mirror. Pushes go to the host itself.
+      </p>
+    </>
+  );
+}
+
+function Terragrunt(connection: Connection): VNode {
+  return (
+    <>
+      <p>
+        Terragrunt uses the CLI configuration, except for <code>tfr://</code> sources. Write them without a host, as{' '}
+        <code>tfr:///NAMESPACE/NAME/SYSTEM</code>, and set this:
+      </p>
+      <Snippet name="Terragrunt variables" text={terragrunt(connection)} />
+      {connection.needsToken && (
+        <>
+          <p class="notice warning">
+            With a source such as <code>tfr://registry.terraform.io/…</code>, Terragrunt sends your token for this
+            mirror to the public registry. Change those sources first.
+          </p>
+          <p>
+            For <code>tfr:///</code> and <code>TG_PROVIDER_CACHE=1</code>, add this to the CLI configuration:
+          </p>
+          <Snippet name="Terragrunt credentials" text={terragruntCredentials(connection)} />
+        </>
+      )}
+    </>
+  );
+}
+
+function Renovate(connection: Connection): VNode {
+  return (
+    <>
+      <p>
+        Put this into <code>renovate.json</code>
+        {connection.needsToken && ', but hostRules with the token into the configuration of the bot itself'}
+        {connection.hasOwnAuthority && ', and name the certificate in NODE_EXTRA_CA_CERTS'}:
+      </p>
+      <Snippet name="Renovate configuration" text={renovate(connection)} />
+      <p>
+        The mirror has no release timestamps, so <code>minimumReleaseAge</code> holds back every update. If you use it,
+        add <code>"minimumReleaseAgeBehaviour": "timestamp-optional"</code> to this rule, and ask an operator for a{' '}
+        <code>cooldown</code> of the same age.
+      </p>
+    </>
+  );
+}
+
+function Trivy(): VNode {
+  return (
+    <>
+      <p>
+        Trivy ignores the CLI configuration. It skips modules that it cannot fetch, and the scan passes. Install them
+        first:
+      </p>
+      <Snippet name="Trivy commands" text={'terraform get && trivy config .\n'} />
+    </>
+  );
+}
+
+function Tenv(connection: Connection): VNode {
+  return (
+    <>
+      <p>With these variables, tenv installs OpenTofu and Terraform themselves from here:</p>
+      <Snippet name="tenv variables" text={tenv(connection)} />
+    </>
+  );
+}
+
+function Tfenv(connection: Connection): VNode {
+  return (
+    <>
+      <p>With this, tfenv installs Terraform itself from here. Never put a token into the URL: tfenv prints it.</p>
+      <Snippet name="tfenv variables" text={tfenv(connection)} />
+    </>
+  );
+}

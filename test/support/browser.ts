@@ -1,0 +1,19 @@
+import { type BrowserContextOptions, chromium, type Page } from 'playwright-core';
+import { expect } from 'vitest';
+import { atEnd } from './resources.ts';
+
+/** Opens a page in a new browser. Fails the test when the page throws, or breaks its own Content-Security-Policy. */
+export async function openPage(url: string, options: BrowserContextOptions = {}): Promise<Page> {
+  const args = ['--no-sandbox', '--disable-background-networking', '--disable-component-update'];
+  const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args });
+  atEnd(() => browser.close());
+  const context = await browser.newContext({ ignoreHTTPSErrors: true, ...options });
+  await context.grantPermissions(['clipboard-read', 'clipboard-write']);
+  const page = await context.newPage();
+  const errors: string[] = [];
+  page.on('pageerror', ({ message }) => errors.push(message));
+  page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
+  atEnd(() => expect(errors).toEqual([]));
+  await page.goto(url);
+  return page;
+}

@@ -1,0 +1,21 @@
+import { expect } from 'vitest';
+import { startLarder } from './larder.ts';
+import { startRegistry } from './registry.ts';
+import { init } from './terraform.ts';
+import { zip } from './zip.ts';
+
+/** Checks that an installed program serves its application, and a real `init` of a provider and a module. */
+export async function expectToServe(main: string): Promise<void> {
+  const registry = await startRegistry();
+  const larder = await startLarder({ registry, main });
+  const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
+  const modules = [registry.module('acme/net/aws', { '1.0.0': source })];
+  const { exitCode, output } = await init({
+    door: 'host',
+    larder,
+    providers: [registry.provider('acme/demo')],
+    modules,
+  });
+  expect(exitCode, output + larder.output()).toBe(0);
+  for (const path of ['/application.js', '/manual/docs/clients.md']) expect((await larder.get(path)).status).toBe(200);
+}
