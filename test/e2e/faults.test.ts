@@ -173,7 +173,7 @@ beforeAll(async () => {
   stored = await publishAll('stored', 'terraform', '1.0.0');
   const larder = await startLarder({ registry, config });
   await askEach(larder, stored);
-  await larder.stored(3);
+  await larder.stored(4);
   await larder.stop();
   rmSync(join(larder.data, 'metadata'), { recursive: true });
   await larder.start();

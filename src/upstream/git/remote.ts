@@ -1,9 +1,9 @@
-import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { randomUUID } from 'node:crypto';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type Config, readToken } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
-import { DiskFiles } from '../../storage/files.ts';
+import { storing } from '../../storage/files.ts';
 import type { UpstreamClient } from '../client.ts';
 import { portOf, proxyFor } from '../proxy.ts';
 import { authorities, readAuthorities } from '../trust.ts';
@@ -59,13 +59,17 @@ export class Remote {
     const { scratch, signal } = this.options;
     for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
       const connection = await this.connect();
-      const env = await environmentOf(connection, scratch);
+      const caFile = resolve(scratch, randomUUID());
+      const env = environmentOf(connection, caFile);
       try {
+        await storing(() => writeFile(caFile, `${authorities(connection.upstream.certificates().ca).join('\n')}\n`));
         return await runGit(directory, args, { env, signal });
       } catch (error) {
         if (!(error instanceof GitError)) throw error;
         if (!/returned error: 30[12378]/.test(error.stderr)) throw this.failure(error.stderr);
         this.url = await this.followRedirect(directory, connection, env);
+      } finally {
+        await rm(caFile, { force: true }).catch(() => {});
       }
     }
     throw this.invalid(`redirects more than ${MAX_REDIRECTS} times`);
@@ -176,11 +180,7 @@ async function readTrusted({ ca }: GitHost, { host }: URL): Promise<string> {
 }
 
 /** Returns the variables that tell git how to connect. Arguments would show secrets to other users of the machine. */
-async function environmentOf(connection: Connection, scratch: string): Promise<NodeJS.ProcessEnv> {
-  const { target, host, authorization, upstream } = connection;
-  const trusted = `${authorities(upstream.certificates().ca).join('\n')}\n`;
-  const name = `${createHash('sha256').update(trusted).digest('hex')}.pem`;
-  await new DiskFiles(scratch, scratch).writeText(name, trusted); // each time, because old files there are removed
+function environmentOf({ target, host, authorization }: Connection, caFile: string): NodeJS.ProcessEnv {
   const settings = [
     ['remote.origin.url', target.href],
     ['fetch.unpackLimit', '1'], // one file instead of one for each object
@@ -188,8 +188,8 @@ async function environmentOf(connection: Connection, scratch: string): Promise<N
     ['http.lowSpeedLimit', '1'], // less than a byte a second
     ['http.lowSpeedTime', '60'], // for a minute
     ['http.proxy', proxyOf(target)],
-    ['http.sslCAInfo', resolve(scratch, name)],
-    ['http.proxySSLCAInfo', resolve(scratch, name)],
+    ['http.sslCAInfo', caFile],
+    ['http.proxySSLCAInfo', caFile],
     ['http.extraHeader', `Via: ${viaHeader()}`],
     ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),
   ];
