@@ -107,7 +107,8 @@ async function upgradeRelease(
     addPackage(release, archive, verified.sha256);
     hashes.set(file, verified.h1);
   }
-  if (Object.keys(release.packages).length > 0) await files.writeText(record, JSON.stringify(release));
+  if (Object.keys(release.packages).length > 0)
+    await files.writeText(record, JSON.stringify(releaseSchema.parse(release)));
   for (const [file, h1] of hashes) await publish(directory, file, 'h1', h1);
 }
 
