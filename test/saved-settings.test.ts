@@ -83,7 +83,6 @@ test.for([
   'access:\n  tokens:',
   'redis: null',
   'cooldown:',
-  '# nothing',
 ])('a key without a value changes nothing: %j', (text) => {
   expect(load(text)).toEqual(load('{}'));
 });
@@ -107,6 +106,7 @@ test.for([
   ['sealed: true\n---\nsealed: false', /yaml:2: a second document/],
   ['sealed: true\nsealed: false', /yaml:2: this key occurs twice/],
   ['data: !vault path', /yaml:1: .*put it in quotes/],
+  ['listen:\n  port:\u00A07443', /yaml:2: .*no-break space/],
   ['sealed=true', /yaml: it holds no settings/],
 ] as const)('nothing is dropped silently: %j', ([text, message]) => {
   expect(() => load(text)).toThrow(message);
@@ -115,4 +115,8 @@ test.for([
 test('a host in two spellings gets a warning', () => {
   const { warnings } = load('upstreams:\n  hosts:\n    a.example: {}\n    A.example:443: {}');
   expect(warnings).toEqual([expect.stringMatching(/yaml:4: .*two spellings/)]);
+});
+
+test('an empty file gets a warning', () => {
+  expect(load('').warnings).toEqual([expect.stringContaining('larder.yaml: it is empty')]);
 });

@@ -62,6 +62,8 @@ export function normalizeEntry(text: string): string {
 function readSections({ path: file, text }: ConfigFile, { entries, platforms, problems }: WarmList): void {
   const yaml = new YamlFile({ path: file, text }, 'failsafe');
   problems.push(...yaml.problems);
+  if (typeof yaml.value === 'string')
+    problems.push({ file, message: 'this is no YAML or JSON; comments begin with #' });
   for (const [kind, items = []] of Object.entries(isTree(yaml.value) ? yaml.value : {})) {
     if (kind !== 'providers' && kind !== 'modules' && kind !== 'clis' && kind !== 'platforms') {
       const message = `${JSON.stringify(kind)} is unknown; a list has providers, modules, clis and platforms`;

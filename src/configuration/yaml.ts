@@ -22,8 +22,11 @@ export class YamlFile {
       this.problems.push({ file, line: this.lines.linePos(offset).line, message });
     };
     const options = { lineCounter: this.lines, prettyErrors: false, merge: true, schema };
-    this.document = parseDocument(text.replace(/\r\n?/g, '\n'), options);
+    const source = text.replace(/\r\n?/g, '\n');
+    this.document = parseDocument(source, options);
 
+    const pastedSpace = /^[ -]*(?:[\w.:]+:)?\u00A0/m.exec(source);
+    if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
     const [error] = [...this.document.errors, ...this.document.warnings]; // later ones mostly follow from it
     if (error) report(error.pos[0], MESSAGES[error.code] ?? error.message.replace(/: .*/s, '')); // without the value
     visit(this.document, {

@@ -43,6 +43,7 @@ export function loadConfig(
   const fail: Report = (path, message) => problems.push(describe(path, message));
   const warn: Report = (path, message) => onWarning(describe(path, message));
 
+  if (user && !user.value) warn([], 'it is empty, so the defaults count');
   const written = user?.value ?? {};
   if (!isTree(written)) throw unusable([`${file}: it holds no settings; write lines like "data: /var/lib/larder"`]);
   const context = { directory: dirname(file ?? '.'), env, fail, warn };

@@ -29,7 +29,7 @@ export function readNeeds(req: Request, { file, platform: platforms, client }: z
   if (file) return asFile(file);
   const body = parseJson(req, text);
   if (!isTree(body)) return body;
-  if (BLOCKS.some((block) => block in body) && !('files' in body)) return asFile('main.tf.json');
+  if (BLOCKS.some((block) => [body[block]].flat().some(isTree)) && !('files' in body)) return asFile('main.tf.json');
   if ([body['providers'], body['modules']].flat().some(isTree)) return asFile('list.json');
   return { client, ...body, ...(platforms && { platforms }) };
 }

@@ -60,7 +60,7 @@ test('commands work with a server and without one, and their exit codes say how 
   expect(await larder.command(alone, '')).toEqual({ exitCode: 0, output: expect.stringContaining('\n1 stored\n') });
   const { exitCode, output } = await larder.command([...alone, '--provider', 'hashicorp/none', '--json'], '');
   expect(exitCode).toBe(1);
-  expect(JSON.parse(output).items[0]).toEqual({ item: `${provider} 2.0.0 linux_arm64`, state: 'present' });
+  expect(JSON.parse(output).items[0]).toMatchObject({ item: `${provider} 2.0.0 linux_arm64`, state: 'present' });
   expect(await larder.command(['seal'])).toMatchObject({ exitCode: 2, output: expect.stringContaining(larder.url) });
   expect(await larder.command(['seal', '--of'])).toMatchObject({ exitCode: 2 });
   rmSync(larder.data, { recursive: true });

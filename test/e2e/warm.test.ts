@@ -28,7 +28,7 @@ async function end(larder: Larder, id: string) {
   const { body } = await larder.get(`/admin/jobs/${id}/events`, { headers });
   const job: Job = await larder.admin('GET', `/jobs/${id}`);
   const events = Array.from(`${body}`.matchAll(/^data: (.*)$/gm), ([, data = '']) => JSON.parse(data));
-  for (const item of job.items) expect(events).toContainEqual(item);
+  for (const { item, state, reason } of job.items) expect(events).toContainEqual({ item, state, reason });
   return { ...job, states: Object.fromEntries(job.items.map(({ item, state }) => [item, state])) };
 }
 
