@@ -15,14 +15,14 @@ export function admin(routes: readonly Route[]): Router {
   return router;
 }
 
-function respond({ run, isChange, answer, status = 200 }: Route): RequestHandler {
+function respond({ run, isChange, answer, status }: Route): RequestHandler {
   return async (req, res) => {
     const value = await run({ query: req.query, body: req.body, req, res });
     if (isChange && res.statusCode < 400) req.app.locals.audit.recordChange(req, clientOf(res));
     if (!isJson(answer) || res.writableEnded) return;
     // A slow handler may have sent white space to keep the connection open.
     if (res.headersSent) res.end(JSON.stringify(value));
-    else res.status(status).json(value);
+    else res.status(status ?? res.statusCode).json(value);
   };
 }
 
