@@ -58,12 +58,15 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
       ))}
       <div class="split">
         <aside aria-label="Versions">
-          <Choice
-            name="Versions"
-            options={['All', 'Stored']}
-            value={view.stored ? 'Stored' : 'All'}
-            onChange={(name) => change({ stored: name === 'Stored' ? 'true' : '', offset: '' })}
-          />
+          <div class="title">
+            <h2>Versions</h2>
+            <Choice
+              name="Show"
+              options={['All', 'Stored']}
+              value={view.stored ? 'Stored' : 'All'}
+              onChange={(name) => change({ stored: name === 'Stored' ? 'true' : '', offset: '' })}
+            />
+          </div>
           <ul class="versions">
             {value.items.map((row) => (
               <li key={row.version}>

@@ -192,7 +192,8 @@ export function Snippet({ name, text }: { name: string; text: string }): VNode {
   const copy = () => navigator.clipboard.writeText(text).then(() => setCopied(text));
   return (
     <div class="snippet">
-      <pre>{text}</pre>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: long lines have to scroll by keyboard */}
+      <pre tabIndex={0}>{text}</pre>
       <button type="button" onClick={copy} aria-label={`Copy ${name}`}>
         <span aria-live="polite">{copied === text ? 'Copied' : 'Copy'}</span>
       </button>

@@ -32,7 +32,7 @@ export function Failures(): VNode {
     <>
       <h1>Failures</h1>
       <p class="lead">
-        The latest of the last 24 hours, from all replicas. The manual explains{' '}
+        From all replicas, for the last 24 hours. The manual explains{' '}
         <a href="#/manual/docs/troubleshooting">what to do</a>.
       </p>
       <Failure message={error} />

@@ -21,7 +21,10 @@ const COLUMNS: Column<Answer['missing'][number]>[] = [
       </>
     ),
   },
-  { name: 'Needed by', cell: ({ neededBy }) => neededBy.join(', ') },
+  {
+    name: 'Needed by',
+    cell: ({ neededBy }) => neededBy.map((root) => (root === '.' ? 'these files' : root)).join(', '),
+  },
 ];
 
 /** Returns undefined for an empty text, which leaves the choice to the server. */
@@ -140,7 +143,8 @@ export function Scope({
 }: Pick<Job, 'clients' | 'platforms' | 'notes'>): VNode {
   const names = Object.entries(CLIENTS).flatMap(([name, client]) => (client && clients.includes(client) ? name : []));
   const scope = [...names, ...platforms];
-  const lines = scope.length > 0 ? [`For ${scope.join(', ')}.`, ...notes] : notes;
+  const lines = notes.map((note) => `Note: ${note}.`);
+  if (scope.length > 0) lines.unshift(`For ${scope.join(', ')}.`);
   return (
     <>
       {lines.map((line) => (

@@ -17,8 +17,8 @@ export function Usage({ pattern, address }: UsageProps): VNode {
   const { value, error } = useData<UsageReport>(withQuery('usage', { pattern, address, offset, limit: 10 }));
   if (!value) return <Loading error={error} />;
   const columns: (Column<UsageRow> | false)[] = [
-    { name: 'Client', cell: ({ client }) => client },
     !address && { name: 'Name', cell: (row) => <Address {...row} /> },
+    { name: 'Client', cell: ({ client }) => client },
     { name: 'Version', type: 'number', cell: ({ version }) => version },
     { name: 'Downloads', type: 'number', cell: ({ count }) => count.toLocaleString() },
     { name: 'Last', type: 'number', cell: ({ lastAt }) => <Time iso={lastAt} /> },

@@ -88,7 +88,8 @@ test('a dropped file shows what is missing, and its warm job what fails, while i
   await page.getByRole('button', { name: 'Retry' }).waitFor();
 });
 
-const README = `# Network
+/** Chromium logs violations of the Content-Security-Policy while the sanitizer parses this. */
+const SCRIPTED_README = `# Network
 
 <script>window.hasRun = true</script>
 <img src="x" onerror="window.hasRun = true"> <svg onload="window.hasRun = true"></svg>
@@ -96,23 +97,25 @@ const README = `# Network
 <form><input name="token"></form><p id="main" class="notice" style="position: fixed">Plain</p>
 
 [script](javascript:window.hasRun=true) [page](#token=other) [guide](https://docs.example.test/) ![badge](badge.svg)
+`;
+const WIDE_README = `# Inputs
 
 | name | description |
 |---|---|
 | cidr | ${'long_'.repeat(30)} |
 `;
 
-/** Stores a module with that README, and returns its address. */
-async function storeModule(): Promise<string> {
-  const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '', 'README.md': README }));
-  const address = registry.module('acme/net/aws', { '1.0.0': source });
+/** Stores a module with a README, and returns its address. */
+async function storeModule(name: string, readme: string): Promise<string> {
+  const source = registry.serve(`https://files.example.test/${name}.zip`, zip({ 'main.tf': '', 'README.md': readme }));
+  const address = registry.module(`acme/${name}/aws`, { '1.0.0': source });
   const { job } = await larder.admin('POST', '/warm', { modules: [address] });
   await expect.poll(async () => (await larder.admin('GET', `/jobs/${job}`)).state, { timeout: 20_000 }).toBe('done');
   return address;
 }
 
 test('a developer finds a module, and its README runs nothing, even without the Content-Security-Policy', async () => {
-  const address = await storeModule();
+  const address = await storeModule('net', SCRIPTED_README);
   const page = await openPage(`${larder.url}/#/browse`, { bypassCSP: true });
   await page.getByLabel('Search').fill('net');
   await page.getByRole('link', { name: 'acme/net/aws' }).click();
@@ -140,7 +143,7 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   expect(await download()).toBe(200);
 
   for (const name of ['Stored', 'acme/bad', 'Block…']) await follow(name);
-  await page.getByRole('row', { name: /anonymous acme\/bad/ }).waitFor();
+  await page.getByRole('row', { name: /acme\/bad.*anonymous/ }).waitFor();
   await page.getByLabel('Reason').fill('<b>deletes</b> volumes');
   await page.keyboard.press('Enter');
   await page.getByRole('cell', { name: '<b>deletes</b> volumes' }).waitFor();
@@ -175,7 +178,7 @@ test.for([
       [`token=${LARDER_ADMIN_TOKEN}`]: 'Configure the CLI',
       '/browse': 'acme/demo',
       [`/browse/${provider}`]: 'Signed with the key',
-      [`/browse/${await storeModule()}`]: 'cidr',
+      [`/browse/${await storeModule('wide', WIDE_README)}`]: 'cidr',
       '/gaps': 'Drop files here',
       '/manual/docs/browsing': 'Who downloaded what',
       '/overview': 'Last hour',
