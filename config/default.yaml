@@ -49,6 +49,9 @@ upstreams:
     #     token: ${CORP_TOKEN}
     #     tokenFile: /run/secrets/corp-token
     #     forward: true              # the client's own token
+    #     archiveHosts: []           # who else gets a login, for files: HOST, or { host, username, token or tokenFile }
+    #   url: https://larder.dmz.example   # to be asked instead; credentials and ca are then for it
+    #   services: { providers.v1: URL, modules.v1: URL }   # for a stand-in without service discovery
     #   ca: corp-ca.pem              # trusted in addition to the public authorities
     #   clientCertificate: { cert: client.crt, key: client.key }
     #   privateNetwork: true         # it may be at a private address

@@ -67,7 +67,7 @@ import { upgradeStore } from './upgrade/store/upgrade.ts';
 import { uploadRoutes } from './upgrade/uploads.ts';
 import { CliCredentials } from './upstream/cli-credentials.ts';
 import { UpstreamClient } from './upstream/client.ts';
-import { discover } from './upstream/discovery.ts';
+import { discover, discoveryKey } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
 import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
@@ -159,7 +159,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
-    return (await metadata.read(`discovery ${upstream.hostname}`, discovery, load)).value;
+    return (await metadata.read(discoveryKey(upstream), discovery, load)).value;
   };
 
   const workers = new Workers();

@@ -90,9 +90,23 @@ const s3 = z
     'set accessKeyId with one of secretAccessKey and secretAccessKeyFile, or none of them',
   );
 
+/** Who is asked in place of a host. Without a slash at the end. */
+const standIn = z
+  .url({ protocol: /^https$/, abort: true })
+  .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set a token instead')
+  .transform((url) => new URL(url).href.replace(/\/+$/, ''));
+
+/** A name alone gets the registry's token. */
+const archiveHost = z.preprocess(
+  (value) => (typeof value === 'string' ? { host: value } : value),
+  z
+    .strictObject({ host: hostname, username: z.string().min(1).optional(), ...secret })
+    .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),
+);
+
 const upstream = z.strictObject({
   credentials: z
-    .strictObject({ ...secret, forward: z.boolean().optional() })
+    .strictObject({ ...secret, forward: z.boolean().optional(), archiveHosts: z.array(archiveHost).optional() })
     .refine(
       ({ token, tokenFile, forward }) => [token, tokenFile, forward].filter(Boolean).length <= 1,
       'set one of token, tokenFile and forward',
@@ -112,6 +126,11 @@ const publisher = (key: string) =>
     url: z.url({ protocol: /^https$/ }).optional(),
     key: file.default(resolve(CONFIG_DIRECTORY, key)),
   });
+
+const registry = upstream.extend({
+  url: standIn.optional(),
+  services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
+});
 
 /** In a list of warnings, or in the status line of an answer. */
 export const blockReason = z
@@ -150,7 +169,7 @@ export const schema = z.strictObject({
   upstreams: z.strictObject({
     default: hostname,
     cliConfig: file.nullable(),
-    hosts: z.record(hostname, upstream),
+    hosts: z.record(hostname, registry),
   }),
   clis: z.strictObject({
     'releases.hashicorp.com': publisher('hashicorp.asc').optional(),
@@ -215,11 +234,7 @@ export const schema = z.strictObject({
         sshKey: file.optional(),
         knownHosts: file.optional(),
         ca: file.optional(),
-        url: z
-          .url({ protocol: /^https$/, abort: true })
-          .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set token instead')
-          .transform((url) => new URL(url).href.replace(/\/+$/, ''))
-          .optional(),
+        url: standIn.optional(),
         registries: z.array(hostname).optional(),
         serve: z.array(z.string()).optional(),
       })
