@@ -68,8 +68,25 @@ clis:                              # the publishers of terraform and tofu themse
 access:
   anonymous: read                  # none: every client needs a token; /healthz, /readyz and /metrics do not
   tokens: []                       # { name, token or tokenFile or sha256, roles: [read], addresses: [HOST/NAMESPACE/*] }
-                                   # LARDER_ADMIN_TOKEN adds one with both roles. Without the role admin in any, the first
-                                   # start creates a token in state/admin-token
+                                   # LARDER_ADMIN_TOKEN adds one with both roles. If no token and no rule of login has the role
+                                   # admin, the first start creates a token in state/admin-token
+  issuers: []                      # whose OIDC tokens CI jobs may send:
+  # - issuer: https://token.actions.githubusercontent.com
+  #   audience: https://larder.corp.example
+  #   rules:                       # a token gets the roles and addresses of all rules whose claims it has
+  #     - { claims: { repository_owner: acme }, name: "{repository}", roles: [read] }
+  #   keysUrl: https://...         # or keysFile: the issuer's keys, if its discovery document cannot be used
+  #   tokenFile: /run/secrets/sa   # sent when the keys are fetched, as Kubernetes needs it
+  #   ca: corp-ca.pem
+  login: null                      # the OIDC provider at which people sign in; needs publicUrl:
+  # login:
+  #   issuer: https://sso.corp.example
+  #   clientId: larder
+  #   clientSecret: ${SSO_SECRET}  # or clientSecretFile; neither for a public client
+  #   scopes: [profile, email]     # besides openid; some providers need groups
+  #   lifetime: 30d                # of the token of `tofu login`; that of the application lasts 12h at most
+  #   rules: [{ claims: { groups: platform }, roles: [read, admin] }]
+  #   ca: corp-ca.pem
   links:
     lifetime: 15m                  # of download links, for clients that need a token
 

@@ -23,6 +23,7 @@ import { repositoryRoutes } from './http/admin/repositories.ts';
 import { sealRoutes } from './http/admin/seal.ts';
 import { statusRoutes } from './http/admin/status.ts';
 import { storeRoutes } from './http/admin/store.ts';
+import { tokenRoutes } from './http/admin/tokens.ts';
 import { usageRoutes } from './http/admin/usage.ts';
 import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
@@ -30,6 +31,7 @@ import { Audit } from './http/audit.ts';
 import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
+import { login } from './http/login.ts';
 import { createServer } from './http/server.ts';
 import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
@@ -51,8 +53,11 @@ import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
 import { type Block, Blocks } from './policy/blocks.ts';
 import { addAdminToken, Clients, OPERATOR } from './policy/clients.ts';
+import { IssuedTokens } from './policy/issued-tokens.ts';
+import { Issuers } from './policy/issuers.ts';
 import { Policy } from './policy/policy.ts';
 import { readRules } from './policy/rules.ts';
+import { SignIn } from './policy/sign-in.ts';
 import { Tickets } from './policy/tickets.ts';
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
@@ -209,10 +214,15 @@ export async function createApp(config: Config, version: string, logger: Logger)
   );
   privatePackages.start();
   const adminToken = await addAdminToken(config.access, files);
-  const clients = new Clients(config.access);
-  await clients.start();
+  const issued = new IssuedTokens(files);
+  const issuers = new Issuers(config.access.issuers, upstreamClient, files, logger);
+  const clients = new Clients(config.access, issued, issuers);
+  await Promise.all([issuers.start(), clients.start()]);
+  const signIn =
+    config.access.login &&
+    new SignIn(config.access.login, `${config.publicUrl}/login/callback`, upstreamClient, logger);
   const tickets = new Tickets(config.access.links.lifetime, clients, files);
-  const access = new Access(config.publicUrl, clients, tickets);
+  const access = new Access(config, clients, tickets);
 
   const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
   const mirror = mirrors.for(OPERATOR);
@@ -247,6 +257,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...browseRoutes(browser),
     ...usageRoutes(usage, failures),
     ...sealRoutes(seal),
+    ...tokenRoutes(issued, config),
     ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
@@ -255,6 +266,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...uploadRoutes(transfer, scratch),
   ];
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
+  if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;
   app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
   app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));

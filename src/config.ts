@@ -132,6 +132,50 @@ const registry = upstream.extend({
   services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
 });
 
+/** What a client may do. Without addresses it may read all of them. */
+export const rights = {
+  roles: z.array(z.enum(['read', 'admin'])).default(['read']),
+  addresses: z.array(z.string()).optional(),
+};
+
+const claimValues = z.preprocess(
+  (value) => [value].flat().map((each) => (typeof each === 'number' || typeof each === 'boolean' ? `${each}` : each)),
+  z.array(z.string('write a text; name a nested claim like kubernetes.io.namespace').min(1)).min(1, 'give it a value'),
+);
+const claimRules = z
+  .array(z.strictObject({ claims: z.record(z.string(), claimValues), name: z.string().min(1).optional(), ...rights }))
+  .min(1, 'add a rule, or nobody gets in');
+const httpsUrl = z.url({ protocol: /^https$/, error: 'write a URL that begins with https://' });
+
+const issuer = z
+  .strictObject({
+    issuer: z.string().min(1),
+    audience: z.string().min(1),
+    keysUrl: httpsUrl.optional(),
+    keysFile: file.optional(),
+    tokenFile: file.optional(),
+    ca: file.optional(),
+    rules: claimRules,
+  })
+  .refine(({ keysUrl, keysFile }) => !(keysUrl && keysFile), 'set one of keysUrl and keysFile')
+  .refine(({ issuer, keysUrl, keysFile }) => keysUrl || keysFile || httpsUrl.safeParse(issuer).success, {
+    path: ['issuer'],
+    message: 'write a URL that begins with https://, or set keysUrl or keysFile',
+  });
+
+const login = z
+  .strictObject({
+    issuer: httpsUrl,
+    clientId: z.string().min(1),
+    clientSecret: z.string().min(1).optional(),
+    clientSecretFile: file.optional(),
+    ca: file.optional(),
+    scopes: z.array(z.string()).default(['profile', 'email']),
+    lifetime: duration.refine((ms) => ms > 0, 'must be above 0s').prefault('30d'),
+    rules: claimRules,
+  })
+  .refine((keys) => !(keys.clientSecret && keys.clientSecretFile), 'set one of clientSecret and clientSecretFile');
+
 /** In a list of warnings, or in the status line of an answer. */
 export const blockReason = z
   .string()
@@ -187,14 +231,15 @@ export const schema = z.strictObject({
             .regex(/^[0-9a-f]{64}$/i, 'write it as 64 hexadecimal digits')
             .toLowerCase()
             .optional(),
-          roles: z.array(z.enum(['read', 'admin'])).default(['read']),
-          addresses: z.array(z.string()).optional(),
+          ...rights,
         })
         .refine(
           ({ token, tokenFile, sha256 }) => [token, tokenFile, sha256].filter(Boolean).length === 1,
           'set one of token, tokenFile and sha256',
         ),
     ),
+    issuers: z.array(issuer),
+    login: login.nullable(),
     links: z.strictObject({ lifetime: duration }),
   }),
   freshness: z.strictObject({

@@ -20,6 +20,7 @@ export type ErrorCode =
   | 'SEALED' // not stored, and the mirror is sealed
   | 'SEALED_BY_CONFIGURATION' // it cannot be unsealed while it runs
   | 'UNAUTHENTICATED'
+  | 'TOKEN_REFUSED' // a token of this mirror or of a trusted issuer that does not count
   | 'FORBIDDEN'
   | 'STORAGE'; // the disk, the bucket or Redis failed
 

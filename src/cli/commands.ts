@@ -10,6 +10,7 @@ import { pinCommand, unpinCommand } from './pins.ts';
 import { sealCommand } from './seal.ts';
 import { statusCommand } from './status.ts';
 import { listCommand, purgeCommand, verifyCommand } from './store.ts';
+import { createTokenCommand, revokeTokenCommand, tokensCommand } from './tokens.ts';
 import { usageCommand } from './usage.ts';
 import { warmCommand } from './warm.ts';
 
@@ -30,5 +31,8 @@ export const commands: readonly Command[] = [
   purgeCommand,
   verifyCommand,
   statusCommand,
+  tokensCommand,
+  createTokenCommand,
+  revokeTokenCommand,
   rotateLinksCommand,
 ];

@@ -40,7 +40,7 @@ export function withPlatforms(command: Command, byDefault = 'all'): Command {
   return command.option('--platform <os_arch>', description, collect);
 }
 
-function collect(value: string, earlier: string[] = []): string[] {
+export function collect(value: string, earlier: string[] = []): string[] {
   return [...earlier, value];
 }
 

@@ -1,20 +1,23 @@
 import type { IncomingMessage } from 'node:http';
 import { unescape as decodePath } from 'node:querystring';
 import type { Request, RequestHandler, Response } from 'express';
-import type { Client, Clients } from '../policy/clients.ts';
+import type { Config } from '../config.ts';
+import type { Client } from '../policy/client.ts';
+import type { Clients } from '../policy/clients.ts';
 import type { Tickets } from '../policy/tickets.ts';
+import { loginService } from '../ui/snippets.ts';
 
 /** Reads tokens and download links from requests, and writes links for answers. */
 export class Access {
   constructor(
-    private readonly publicUrl: string | null,
+    private readonly config: Pick<Config, 'publicUrl' | 'access'>,
     private readonly clients: Clients,
     private readonly tickets: Tickets,
   ) {}
 
   /** Identifies the client by its token, for `clientOf`. */
-  readonly identify: RequestHandler = (req, res, next) => {
-    res.locals['client'] = this.clients.identify(tokenIn(req));
+  readonly identify: RequestHandler = async (req, res, next) => {
+    res.locals['client'] = await this.clients.identify(tokenIn(req));
     next();
   };
 
@@ -26,7 +29,12 @@ export class Access {
 
   /** Returns the URL of the mirror, without a slash at the end. */
   origin(req: Request): string {
-    return this.publicUrl ?? `https://${req.headers.host}`;
+    return this.config.publicUrl ?? `https://${req.headers.host}`;
+  }
+
+  /** Returns the services for a discovery document with which the CLIs sign people in. */
+  services(req: Request): Record<string, unknown> {
+    return this.config.access.login ? loginService(this.origin(req)) : {};
   }
 
   /** Returns the encoded path at which the client can download a file without its token. */

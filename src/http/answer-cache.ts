@@ -68,7 +68,8 @@ export class AnswerCache {
   answer(req: IncomingMessage, res: ServerResponse): boolean {
     const { method, url = '', headers } = req;
     if (method !== 'GET' || headers.range) return false;
-    const client = this.clients.identify(tokenIn(req));
+    const client = this.clients.recall(tokenIn(req));
+    if (!client) return false;
     const entry = this.entries.get(url) ?? this.entries.get(`${client.id} ${url}`);
     if (!entry || entry.host !== headers.host || !entry.validity.holds()) return false;
     if (this.policy.refusal(client, entry.subject)) return false;

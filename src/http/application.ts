@@ -60,6 +60,8 @@ export function connectionTo(url: string, { access, git, tls, upstreams }: Confi
     otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
     needsToken: access.anonymous === 'none',
+    hasLogin: access.login !== null,
+    forwarded: Object.keys(upstreams.hosts).filter((host) => upstreams.hosts[host]?.credentials.forward),
     hasOwnAuthority: tls.mode === 'selfsigned',
   };
 }

@@ -28,11 +28,15 @@ export class Audit {
     if (this.file) this.append(this.file, 'changed', req, client, { body: req.body });
   }
 
+  recordSignIn(req: Request, name: string): void {
+    if (this.file) this.append(this.file, 'signed in', req, { name }, {});
+  }
+
   async close(): Promise<void> {
     await this.writing;
   }
 
-  private append(file: string, event: string, req: Request, { name }: Client, details: object): void {
+  private append(file: string, event: string, req: Request, { name }: Pick<Client, 'name'>, details: object): void {
     const request = { address: req.socket.remoteAddress, method: req.method, path: pathOf(req) };
     this.unwritten += `${JSON.stringify({ time: new Date(), event, client: name, ...request, ...details })}\n`;
     this.writing ??= this.write(file);

@@ -5,7 +5,7 @@ import { Tally } from '../storage/tally.ts';
 const LIMITS = { maxRows: 200, maxAgeMs: 24 * 3_600_000 };
 /** In characters. Clients choose the path, and with it a part of the reason. */
 const LONGEST_TEXT = 600;
-const RULE_CODES = ['NOT_ALLOWED', 'FORBIDDEN', 'BLOCKED'];
+const RULE_CODES = ['NOT_ALLOWED', 'TOKEN_REFUSED', 'FORBIDDEN', 'BLOCKED'];
 
 interface Failure {
   readonly status: number;

@@ -1,73 +1,83 @@
 import { hash, randomBytes } from 'node:crypto';
-import { Pattern } from '../address/pattern.ts';
 import { type Config, readToken } from '../config.ts';
+import { LarderError } from '../errors.ts';
 import type { Files } from '../storage/files.ts';
+import { type Client, createClient, EVERYTHING } from './client.ts';
+import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
+import type { Issuers } from './issuers.ts';
 
-export interface Client {
-  /** For the audit log. */
-  readonly name: string;
-  /** The SHA-256 of its token in hexadecimal; empty without a token. */
-  readonly id: string;
-  /** What it may read. */
-  readonly addresses: readonly Pattern[];
-  readonly isAdmin?: boolean;
-  /** Whether it has no token that the mirror knows. */
-  readonly isAnonymous?: boolean;
-  /** The token that it sent, unless it is one of the mirror's. For registries with `credentials.forward`. */
-  readonly token?: string | undefined;
-  /** Whether it uses a download link, which is only given to clients that may have the file. */
-  readonly hasTicket?: boolean;
-}
+export { type Client, OPERATOR } from './client.ts';
 
-export const EVERYTHING = [new Pattern('*')];
-/** The mirror itself, when it works for operators. */
-export const OPERATOR: Client = { name: 'operator', id: '', addresses: EVERYTHING, isAdmin: true };
 export const ADMIN_TOKEN_FILE = 'state/admin-token';
 
 /** So that a changed token file counts within a second. */
 const READ_EVERY_MS = 500;
 
-/** Identifies clients by their token, from memory. */
+/** Identifies clients by their token: one of the settings, one that the mirror has issued, or that of a CI job. */
 export class Clients {
-  private byId = new Map<string, Client>();
+  private configured = new Map<string, Client>();
   private readonly anonymous: Client;
 
-  constructor(private readonly config: Config['access']) {
+  constructor(
+    private readonly config: Config['access'],
+    private readonly issued: IssuedTokens,
+    private readonly issuers: Issuers,
+  ) {
     const addresses = config.anonymous === 'read' ? EVERYTHING : [];
     this.anonymous = { name: 'anonymous', id: '', addresses, isAnonymous: true };
   }
 
-  /** Reads the tokens, and goes on reading those that are in files. */
+  /** Reads the tokens of the settings, and goes on reading those that are in files. */
   async start(): Promise<void> {
-    const clients = this.config.tokens.map(async ({ name, roles, addresses = ['*'], sha256, ...secret }) => {
-      const token = await readToken(secret, name).catch(() => ''); // a missing file must not lock out the others
-      const id = sha256 ?? (token ? hash('sha256', token) : '');
-      const patterns = roles.includes('read') ? addresses.map((text) => new Pattern(text)) : [];
-      return [id, { name, id, addresses: patterns, isAdmin: roles.includes('admin') }] as const;
+    const clients = this.config.tokens.map(async (entry) => {
+      const token = await readToken(entry, entry.name).catch(() => ''); // a missing file must not lock out the others
+      const id = entry.sha256 ?? (token ? hash('sha256', token) : '');
+      return [id, createClient(id, entry)] as const;
     });
-    this.byId = new Map((await Promise.all(clients)).filter(([id]) => id).reverse()); // the first entry of a token counts
+    const usable = (await Promise.all(clients)).filter(([id]) => id);
+    this.configured = new Map(usable.reverse()); // the first entry of a token counts
     if (this.config.tokens.some(({ tokenFile }) => tokenFile)) setTimeout(() => this.start(), READ_EVERY_MS).unref();
   }
 
   /** Returns the owner of a token, or an anonymous client. */
-  identify(token: string | undefined): Client {
-    if (token === undefined) return this.anonymous;
+  async identify(token: string | undefined): Promise<Client> {
+    const known = this.recall(token);
+    if (known || token === undefined) return known ?? this.anonymous;
     const id = hash('sha256', token);
-    return this.find(id) ?? { ...this.anonymous, id, token };
+    try {
+      return token.startsWith(TOKEN_PREFIX) ? await this.issued.get(id) : await this.issuers.verify(id, token);
+    } catch (refusal) {
+      if (!(refusal instanceof LarderError)) throw refusal;
+      return { ...this.anonymous, refusal };
+    }
   }
 
-  /** Returns undefined when the token is unknown or revoked. */
+  /** Does the same from memory. Returns undefined for a token that has to be verified first. */
+  recall(token: string | undefined): Client | undefined {
+    if (token === undefined) return this.anonymous;
+    const id = hash('sha256', token);
+    const known = this.find(id) ?? this.issuers.find(id);
+    if (known || token.startsWith(TOKEN_PREFIX) || this.issuers.claims(token)) return known;
+    return { ...this.anonymous, id, token };
+  }
+
+  /** Finds the owner of a token that all replicas know. Returns undefined when it is unknown, expired or revoked. */
   find(id: string): Client | undefined {
-    return this.byId.get(id);
+    return this.configured.get(id) ?? this.issued.find(id);
+  }
+
+  /** Like `find`, but also for a token that another replica has issued a moment ago. @throws STORAGE */
+  async confirm(id: string): Promise<Client | undefined> {
+    return this.find(id) ?? this.issued.confirm(id);
   }
 }
 
-/** Adds a token for operators to settings that have none. The first start creates it in the store. */
+/** Adds a token for operators to settings that give them no way in. The first start creates it in the store. */
 export async function addAdminToken(
-  { tokens }: Config['access'],
+  { tokens, login }: Config['access'],
   files: Files,
 ): Promise<{ token: string; isNew: boolean } | undefined> {
-  if (tokens.some(({ roles }) => roles.includes('admin'))) return undefined;
+  if ([...tokens, ...(login?.rules ?? [])].some(({ roles }) => roles.includes('admin'))) return undefined;
   const created = randomBytes(32).toString('base64url');
   const token = (await files.createText(ADMIN_TOKEN_FILE, created)).trim() || created;
   tokens.push({ name: 'admin', token, roles: ['read', 'admin'] });

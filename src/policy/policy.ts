@@ -72,10 +72,11 @@ export class Policy {
   }
 
   private notGranted(
-    { name, addresses, token, isAnonymous }: Client,
+    { name, addresses, token, isAnonymous, refusal }: Client,
     { kind, address }: Subject,
   ): LarderError | undefined {
     if (addresses.some((pattern) => pattern.matches(address))) return undefined;
+    if (refusal) return refusal;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
     if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
     return new LarderError(

@@ -1,6 +1,8 @@
 import { HOSTNAME_HINT, isHostname, Pattern } from '../address/pattern.ts';
 import type { Config } from '../config.ts';
 import { explain, LarderError } from '../errors.ts';
+import { findLoophole } from './claims.ts';
+import type { Rights } from './client.ts';
 
 /** The rules of the settings, with their patterns read. */
 export interface Rules {
@@ -42,12 +44,7 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
       }
     }
   };
-  const withHost = (text: string) => {
-    const pattern = new Pattern(text);
-    const hosts = [...registriesOf(config), ...Object.keys(config.git)];
-    if (isHostname(pattern.parts[0] ?? '') || hosts.some((host) => pattern.matchesHost(host))) return pattern;
-    throw pattern.invalid(HOSTNAME_HINT);
-  };
+  const checkCooldown = (text: string) => checkRegistryPath(withHost(text, config));
 
   for (const [section, hosts] of [
     [['clis'], config.clis],
@@ -60,21 +57,43 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
   }
   for (const [host, { serve }] of Object.entries(config.git))
     each(['git', host, 'serve'], serve, (text) => checkNoVersions(new Pattern(text, host)));
-  for (const [index, { addresses = [] }] of config.access.tokens.entries())
-    each(['access', 'tokens', index, 'addresses'], addresses, (text) => checkNoVersions(withHost(text)));
+  for (const { path, addresses = [] } of listRights(config))
+    each([...path, 'addresses'], addresses, (text) => checkReadable(text, config));
+  for (const [index, { issuer, rules }] of config.access.issuers.entries()) {
+    for (const [number, rule] of rules.entries()) {
+      const message = findLoophole(issuer, rule);
+      if (message) problems.push({ path: ['access', 'issuers', index, 'rules', number], message });
+    }
+  }
   const { patterns, allow } = config.cooldown;
   each(
     ['cooldown', 'patterns'],
     patterns.map(({ address }) => address),
-    (text) => checkRegistryPath(withHost(text)),
+    checkCooldown,
   );
-  each(['cooldown', 'allow'], allow, (text) => checkRegistryPath(withHost(text)));
+  each(['cooldown', 'allow'], allow, checkCooldown);
   each(
     ['policy', 'block'],
     config.policy.block.map(({ pattern }) => pattern),
     (text) => checkBlock(text, config),
   );
   return problems;
+}
+
+/** Lists all that gives clients roles and addresses in the settings, each with its place. */
+export function listRights({ access }: Config): (Rights & { path: PropertyKey[] })[] {
+  const at = (path: PropertyKey[], all: readonly Rights[] = []) =>
+    all.map(({ roles, addresses }, index) => ({ roles, addresses, path: ['access', ...path, index] }));
+  return [
+    ...at(['tokens'], access.tokens),
+    ...access.issuers.flatMap(({ rules }, index) => at(['issuers', index, 'rules'], rules)),
+    ...at(['login', 'rules'], access.login?.rules),
+  ];
+}
+
+/** Refuses a pattern that cannot say what a client may read. @throws INVALID_ADDRESS */
+export function checkReadable(text: string, config: Config): void {
+  checkNoVersions(withHost(text, config));
 }
 
 /** Refuses a block that could never apply. @throws INVALID_ADDRESS */
@@ -86,6 +105,13 @@ export function checkBlock(text: string, config: Config): void {
     throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, { hint: HOSTNAME_HINT });
   if (!isOnGitHost) checkRegistryPath(pattern);
   if (!isOnRegistry) checkNoVersions(pattern);
+}
+
+function withHost(text: string, config: Config): Pattern {
+  const pattern = new Pattern(text);
+  const hosts = [...registriesOf(config), ...Object.keys(config.git)];
+  if (isHostname(pattern.parts[0] ?? '') || hosts.some((host) => pattern.matchesHost(host))) return pattern;
+  throw pattern.invalid(HOSTNAME_HINT);
 }
 
 function registriesOf({ clis, upstreams }: Config): string[] {

@@ -4,7 +4,8 @@ import { LRUCache } from 'lru-cache';
 import { LarderError } from '../errors.ts';
 import type { Files } from '../storage/files.ts';
 import { State } from '../storage/state.ts';
-import { type Client, type Clients, EVERYTHING } from './clients.ts';
+import { type Client, EVERYTHING } from './client.ts';
+import type { Clients } from './clients.ts';
 
 const KEY_FILE = 'state/ticket-key';
 
@@ -88,7 +89,7 @@ export class Tickets {
         });
       });
     const { sub: name = '', id, token } = payload;
-    const client = id ? this.clients.find(id) : { name, id: '', token, addresses: EVERYTHING };
+    const client = id ? await this.clients.confirm(id) : { name, id: '', token, addresses: EVERYTHING };
     if (!client) throw new LarderError('FORBIDDEN', 'the token that got this download link has been revoked');
     return { ...client, hasTicket: true };
   }

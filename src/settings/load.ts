@@ -4,7 +4,7 @@ import type * as z from 'zod';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
 import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
 import { LarderError } from '../errors.ts';
-import { checkRules } from '../policy/rules.ts';
+import { checkRules, listRights } from '../policy/rules.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from '../upgrade/settings.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
@@ -55,14 +55,16 @@ export function loadConfig(
   });
   for (const issue of error?.issues ?? []) report(issue, fail);
   for (const { path, message } of config ? checkRules(config) : []) fail(path, message);
+  if (config?.access.login && !config.publicUrl)
+    fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back');
   if (!config || problems.length > 0) throw unusable(problems);
 
   if (config.tls.mode === 'off' && config.publicUrl === null) {
     warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
   }
-  for (const [index, { roles, addresses }] of config.access.tokens.entries()) {
+  for (const { path, roles, addresses } of listRights(config)) {
     if (!addresses || !roles.includes('admin')) continue;
-    warn(['access', 'tokens', index], 'addresses limit only reading; with the role admin it can change everything');
+    warn(path, 'addresses limit only reading; with the role admin it can change everything');
   }
   addTokens(config, env, onWarning);
   return config;

@@ -6,6 +6,7 @@ import { decodeText } from '../text.ts';
 const CHECKS: Record<string, (text: string) => string | undefined> = {
   tokenFile: checkToken,
   secretAccessKeyFile: checkToken,
+  clientSecretFile: checkToken,
   ca: checkCertificate,
   cert: checkCertificate,
 };

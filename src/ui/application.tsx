@@ -9,6 +9,7 @@ import { Connect } from './connect.tsx';
 import { Failures } from './failures.tsx';
 import { Gaps } from './gaps.tsx';
 import { Jobs } from './jobs.tsx';
+import { finishLogin, signOut } from './login.ts';
 import { Manual } from './manual.tsx';
 import { Overview } from './overview.tsx';
 import type { PageProps } from './page.ts';
@@ -16,6 +17,7 @@ import { Seal } from './seal.tsx';
 import { SignIn } from './sign-in.tsx';
 import type { Connection } from './snippets.ts';
 import { Stored } from './stored.tsx';
+import { Tokens } from './tokens.tsx';
 
 interface Page {
   /** In lower case it is the page's path. */
@@ -35,11 +37,13 @@ const PAGES: readonly Page[] = [
   { title: 'Jobs', View: Jobs, role: 'admin' },
   { title: 'Failures', View: Failures, role: 'admin' },
   { title: 'Blocks', View: Blocks, role: 'admin' },
+  { title: 'Tokens', View: Tokens, role: 'admin' },
   { title: 'Seal', View: Seal, role: 'admin' },
 ];
 
-function Application(): VNode {
-  const [access, setAccess] = useState({ token: readToken(), refusal: '' });
+/** @param refusal why the sign-in that has led here has failed */
+function Application({ refusal }: { refusal: string }): VNode {
+  const [access, setAccess] = useState({ token: readToken(), refusal });
   const [connection, setConnection] = useState<Connection>();
   const [error, setError] = useState('');
   const [visit, setVisit] = useState(0);
@@ -102,7 +106,8 @@ function Session({ token, refusal, connection, visit }: SessionProps): VNode {
   );
   const content = (): VNode => {
     if (token && !user) return <Loading error={error} />;
-    if (needsSignIn) return <SignIn refusal={user ? `${user.name} does not have the role admin` : refusal} />;
+    if (needsSignIn)
+      return <SignIn connection={connection} refusal={user ? `${user.name} does not have the role admin` : refusal} />;
     return <page.View key={visit} id={decode(id)} connection={connection} isAdmin={isAdmin} />;
   };
   return (
@@ -125,7 +130,7 @@ function Session({ token, refusal, connection, visit }: SessionProps): VNode {
         <div class="account">
           {user && <span class="note">{user.name}</span>}
           {token ? (
-            <button type="button" onClick={() => setToken(null)}>
+            <button type="button" onClick={signOut}>
               Sign out
             </button>
           ) : (
@@ -159,4 +164,4 @@ function takeToken(): void {
 }
 
 takeToken();
-render(<Application />, document.body);
+render(<Application refusal={await finishLogin()} />, document.body);

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Choice, Snippet } from './components.tsx';
 import type { PageProps } from './page.ts';
-import { hostBlocks, networkMirror, ociMirror, trustCommands } from './snippets.ts';
+import { hostBlocks, hostLogins, networkMirror, ociMirror, trustCommands } from './snippets.ts';
 import { Tools } from './tools.tsx';
 
 const PROGRAMS = { OpenTofu: 'tofu', Terraform: 'terraform' };
@@ -17,11 +17,14 @@ export function Connect({ connection }: PageProps): VNode {
   const [system, setSystem] = useState(
     SYSTEMS.find((name) => navigator.userAgent.includes(name.slice(0, 3))) ?? 'Linux',
   );
-  const { registries, otherServices, needsToken, hasOwnAuthority } = connection;
+  const { registries, otherServices, needsToken, hasLogin, hasOwnAuthority } = connection;
   const program = PROGRAMS[client];
   const methods = METHODS.filter((name) => client === 'OpenTofu' || name !== 'oci_mirror');
   const method = methods.includes(chosen) ? chosen : 'host blocks';
   const backends = registries.filter((hostname) => otherServices[hostname]?.['tfe.v2']);
+  const text = BLOCKS[method](connection);
+  const mirrorLogins = needsToken && hasLogin && method === 'network_mirror' ? [new URL(connection.url).host] : [];
+  const logins = method === 'host blocks' ? hostLogins(connection) : mirrorLogins;
   return (
     <>
       <h1>Connect</h1>
@@ -37,9 +40,9 @@ export function Connect({ connection }: PageProps): VNode {
       <h2>Configure the CLI</h2>
       <p>
         Put this into <code>~/.{program}rc</code>, or on Windows into <code>%APPDATA%\{program}.rc</code>
-        {needsToken && ', with the token that an operator has given you'}:
+        {text.includes('YOUR TOKEN') && ', with the token that an operator has given you'}:
       </p>
-      <Snippet name="CLI configuration" text={BLOCKS[method](connection)} />
+      <Snippet name="CLI configuration" text={text} />
       {method === 'host blocks' && backends.length > 0 && (
         <p class="notice warning">
           The CLI has one token for all services of {backends.join(' and ')}. If you use a <code>cloud</code> block,
@@ -64,6 +67,17 @@ export function Connect({ connection }: PageProps): VNode {
           </p>
           <Choice name="System" options={SYSTEMS} value={system} onChange={setSystem} />
           <Snippet name={`commands for ${system}`} text={trustCommands(connection)[system]} />
+        </>
+      )}
+
+      {logins.length > 0 && (
+        <>
+          <h2>Sign in</h2>
+          <p>
+            The CLI keeps one token for each name, so run the line of each that you use. It ignores these tokens while{' '}
+            <code>TF_CLI_CONFIG_FILE</code> is set.
+          </p>
+          <Snippet name="commands to sign in" text={logins.map((name) => `${program} login ${name}\n`).join('')} />
         </>
       )}
 

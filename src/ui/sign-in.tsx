@@ -1,9 +1,12 @@
 import type { VNode } from 'preact';
 import { setToken } from './api.ts';
-import { Failure } from './components.tsx';
+import { Action, Failure } from './components.tsx';
+import { beginLogin } from './login.ts';
+import type { Connection } from './snippets.ts';
 
-/** @param refusal why the last token was not accepted */
-export function SignIn({ refusal }: { refusal: string }): VNode {
+/** @param refusal why the last attempt has failed */
+export function SignIn({ refusal, connection }: { refusal: string; connection: Connection }): VNode {
+  const { url, hasLogin } = connection;
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     setToken(`${new FormData(event.target as HTMLFormElement).get('token')}`.trim());
@@ -11,19 +14,20 @@ export function SignIn({ refusal }: { refusal: string }): VNode {
   return (
     <form class="panel sign-in" onSubmit={submit}>
       <h1>Sign in</h1>
-      <p>Use the token that an operator has given you.</p>
-      <Failure message={refusal && `The token was refused: ${refusal}`} />
+      <Failure message={refusal && `Refused: ${refusal}`} />
+      {hasLogin && <Action name="Sign in with your company account" isMain run={() => beginLogin(url)} />}
+      <p>{hasLogin ? 'Or use' : 'Use'} the token that an operator has given you.</p>
       <div class="bar">
         <label class="wide">
           Token
           <input name="token" type="password" autocomplete="current-password" required />
         </label>
-        <button type="submit" class="main">
+        <button type="submit" class={hasLogin ? '' : 'main'}>
           Sign in
         </button>
       </div>
       <p class="note">
-        Operators: unless the settings have a token with the role <code>admin</code>, yours is in{' '}
+        Operators: unless the settings give somebody the role <code>admin</code>, your token is in{' '}
         <code>state/admin-token</code> in the store.
       </p>
     </form>

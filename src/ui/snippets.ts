@@ -14,6 +14,10 @@ export interface Connection {
   readonly gitHosts: readonly string[];
   /** Whether every client needs a token. */
   readonly needsToken: boolean;
+  /** Whether people can sign in at the company's OIDC provider. */
+  readonly hasLogin?: boolean;
+  /** The registries that get the client's own token. */
+  readonly forwarded?: readonly string[];
   /** Whether clients have to trust the certificate at `/ca.pem`. */
   readonly hasOwnAuthority: boolean;
 }
@@ -22,16 +26,32 @@ export interface Connection {
  * Returns a `host` block for each registry, which sends the CLI here for its providers and modules. A block replaces
  * service discovery, so it repeats the registry's other services.
  */
-export function hostBlocks({ url, registries, otherServices, needsToken }: Connection): string {
+export function hostBlocks(connection: Connection): string {
+  const { url, registries, otherServices, needsToken } = connection;
+  const logins = hostLogins(connection);
   const blocks = registries.map((hostname) => {
     const base = `${url}/registry/${hostname}/v1`;
     const others = otherServices[hostname];
-    const services = { 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...others };
+    const login = logins.includes(hostname) && loginService(url);
+    const services = { 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...others, ...login };
     const warning = `# If ${hostname} also serves a cloud block or a remote backend, add those services.
 # The page "Connect" lists them when the registry can be asked.\n`;
     return `${others ? '' : warning}host "${hostname}" {\n  services = ${toHcl(services, '  ')}\n}\n`;
   });
-  return [...blocks, ...(needsToken ? registries.map(credentials) : [])].join('');
+  const withToken = registries.filter((hostname) => needsToken && !logins.includes(hostname));
+  return [...blocks, ...withToken.map(credentials)].join('');
+}
+
+/** Returns the registries for which people sign in at the mirror. The others need a token of their own. */
+export function hostLogins({ registries, otherServices, needsToken, hasLogin, forwarded }: Connection): string[] {
+  const hasOwnToken = (hostname: string): boolean =>
+    Boolean(forwarded?.includes(hostname) || otherServices[hostname]?.['tfe.v2']);
+  return registries.filter((hostname) => needsToken && hasLogin && !hasOwnToken(hostname));
+}
+
+/** Returns the service for `tofu login` and `terraform login`. */
+export function loginService(url: string): Record<string, unknown> {
+  return { 'login.v1': { client: 'cli', authz: `${url}/login/authorize`, token: `${url}/login/token` } };
 }
 
 /** Writes a JSON value in the syntax of the CLI configuration, which has no null and treats `${` specially. */
@@ -48,9 +68,9 @@ function toHcl(value: unknown, indent = ''): string {
 
 /** Returns the block for providers only. */
 export function networkMirror(connection: Connection): string {
-  const { url, needsToken } = connection;
+  const { url, needsToken, hasLogin } = connection;
   const block = installationFrom(connection, 'network_mirror', 'url', `${url}/providers/`);
-  return block + (needsToken ? credentials(new URL(url).host) : '');
+  return block + (needsToken && !hasLogin ? credentials(new URL(url).host) : '');
 }
 
 /** Returns the block that makes OpenTofu take the mirror for a registry of container images, for providers only. */

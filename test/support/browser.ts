@@ -2,8 +2,11 @@ import { type BrowserContextOptions, chromium, type Page } from 'playwright-core
 import { expect } from 'vitest';
 import { atEnd } from './resources.ts';
 
-/** Opens a page in a new browser. Fails the test when the page throws, or breaks its own Content-Security-Policy. */
-export async function openPage(url: string, options: BrowserContextOptions = {}): Promise<Page> {
+/**
+ * Opens a page in a new browser. Fails the test when the page throws, or breaks its own Content-Security-Policy.
+ * @param isOwn false for pages that are not the application's, which may have errors
+ */
+export async function openPage(url: string, options: BrowserContextOptions = {}, { isOwn = true } = {}): Promise<Page> {
   const args = ['--no-sandbox', '--disable-background-networking', '--disable-component-update'];
   const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args });
   atEnd(() => browser.close());
@@ -13,7 +16,7 @@ export async function openPage(url: string, options: BrowserContextOptions = {})
   const errors: string[] = [];
   page.on('pageerror', ({ message }) => errors.push(message));
   page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
-  atEnd(() => expect(errors).toEqual([]));
+  if (isOwn) atEnd(() => expect(errors).toEqual([]));
   await page.goto(url);
   return page;
 }

@@ -18,6 +18,8 @@ interface LarderOptions {
   /** Merged over the settings of the tests. */
   config?: Tree;
   env?: Record<string, string>;
+  /** For settings that have to name it. */
+  port?: number;
   /** Another build of the server. */
   main?: string;
 }
@@ -32,7 +34,7 @@ interface RequestOptions {
 
 /** Starts the built server, as its users do, until the end of the test or the test file. Resolves when it is ready. */
 export async function startLarder(options: LarderOptions): Promise<Larder> {
-  const larder = new Larder(await freePort(), options);
+  const larder = new Larder(options.port ?? (await freePort()), options);
   await larder.start();
   return larder;
 }

@@ -123,7 +123,7 @@ test('a developer finds a module, and its README runs nothing, even without the 
   expect(await page.locator('.snippet').textContent()).toContain(`source  = "${address}"`);
   const html = await page.getByRole('article').innerHTML();
   expect(html).not.toMatch(/<(?:script|img|svg|iframe|style|form|input)|hasRun/);
-  expect(html.match(/\w+="[^"]*"/g)).toEqual(['href="https://docs.example.test/"', 'rel="noreferrer"', 'tabindex="0"']);
+  expect(html.match(/\w+="[^"]*"/g)).toEqual(['href="https://docs.example.test/"', 'rel="noreferrer"']);
   expect(await page.evaluate('window.hasRun')).toBeUndefined();
   expect(await page.getByText('Downloads').count()).toBe(0);
   await page.goBack();
@@ -171,6 +171,7 @@ test.for([
     const { job } = await larder.admin('POST', '/warm', {
       providers: [`${provider}`, 'registry.terraform.io/acme/none'],
     });
+    await larder.admin('POST', '/tokens', { name: 'renovate', addresses: ['registry.terraform.io/acme/*'] });
     registry.on('/acme/broken', status(403));
     await larder.get('/providers/registry.terraform.io/acme/broken/index.json');
     const pages = {
@@ -187,6 +188,7 @@ test.for([
       [`/jobs/${job}`]: 'answered 404',
       '/failures': 'answered 403',
       [`/blocks?pattern=${provider}`]: 'Counted since',
+      '/tokens': 'renovate',
       '/seal': 'Not sealed',
     };
     const page = await openPage(larder.url, { colorScheme, viewport: { width, height: 800 } });

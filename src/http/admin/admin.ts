@@ -29,8 +29,9 @@ function respond({ run, isChange, answer, status }: Route): RequestHandler {
 /** @throws UNAUTHENTICATED, FORBIDDEN */
 function requireRole(role: Route['role']): RequestHandler {
   return (_req, res, next) => {
-    const { name, token, addresses, isAdmin } = clientOf(res);
+    const { name, token, addresses, isAdmin, refusal } = clientOf(res);
     if (isAdmin || (role === 'read' && addresses.length > 0)) return next();
+    if (refusal) throw refusal;
     const hint = `send a token with the role ${role}${role === 'admin' ? '; LARDER_ADMIN_TOKEN sets one' : ''}`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });
     const code = name === 'anonymous' ? 'UNAUTHENTICATED' : 'FORBIDDEN';

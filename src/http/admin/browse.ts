@@ -41,7 +41,8 @@ export function browseRoutes(browser: Browser): Route[] {
       role: 'read',
       answer: z.object({ name: z.string(), isAdmin: z.boolean() }),
       handle: ({ res }) => {
-        const { name, isAdmin = false, isAnonymous, token } = clientOf(res);
+        const { name, isAdmin = false, isAnonymous, token, refusal } = clientOf(res);
+        if (refusal) throw refusal;
         if (isAnonymous && token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token');
         return { name, isAdmin };
       },

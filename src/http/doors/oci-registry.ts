@@ -53,7 +53,9 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   };
 
   router.get('/', (_req, res) => {
-    if (policy.admits(clientOf(res))) return void res.json({});
+    const client = clientOf(res);
+    if (policy.admits(client)) return void res.json({});
+    if (client.refusal) throw client.refusal;
     throw new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint: 'send it as the password' });
   });
 

@@ -18,7 +18,7 @@ export function registryApis(mirrors: Mirrors, client: UpstreamClient, access: A
   router.get<Params>('/.well-known/terraform.json', (req, res) => {
     const base = `${access.origin(req)}/registry/${parseHostname(req.params.hostname)}/v1`;
     // Not `sendJson`, whose answers are reused: loops are detected only for requests that reach the doors.
-    res.json({ 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/` });
+    res.json({ 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...access.services(req) });
   });
 
   router.get<Params & { path: string[] }>('/*path', async (req, res) => {

@@ -1,0 +1,43 @@
+import type { Command } from 'commander';
+import type { IssuedToken } from '../policy/issued-tokens.ts';
+import { serverCommand } from './command.ts';
+import { collect } from './needs.ts';
+
+export const tokensCommand: Command = serverCommand(
+  'tokens',
+  'list the tokens that the mirror has issued',
+  'larder tokens',
+  async (server) => {
+    const value = await server.json<{ tokens: IssuedToken[] }>('/admin/tokens');
+    return { value, rows: value.tokens.length > 0 ? value.tokens.map(describe) : [['no token is issued']] };
+  },
+);
+
+export const createTokenCommand: Command = serverCommand<{ admin?: true; address?: string[]; lifetime?: string }>(
+  'create-token <name>',
+  'print a new token, which cannot be had again',
+  "larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d",
+  async (server, [name], { admin, address: addresses, lifetime }) => {
+    const request = { name, roles: admin ? ['read', 'admin'] : ['read'], addresses, lifetime };
+    const value = await server.json<{ token: string }>('/admin/tokens', 'POST', request);
+    return { value, rows: [[value.token]] };
+  },
+)
+  .option('--address <pattern>', 'what it may read; may be repeated; by default everything', collect)
+  .option('--admin', 'let it change everything, whatever --address says')
+  .option('--lifetime <time>', 'by default 90d, at most 730d');
+
+export const revokeTokenCommand: Command = serverCommand(
+  'revoke-token <tokens...>',
+  'revoke tokens by their ID, or all that have a name',
+  'larder revoke-token renovate',
+  async (server, tokens) => {
+    const value = await server.json<{ revoked: IssuedToken[] }>('/admin/tokens', 'DELETE', { tokens });
+    return { value, rows: value.revoked.map(({ id, name }) => [id, name, 'revoked']) };
+  },
+);
+
+function describe({ id, name, roles, addresses = ['*'], by, expiresAt }: IssuedToken): string[] {
+  const origin = by === undefined ? 'signed in' : `created by ${by}`;
+  return [id, name, roles.join(', '), origin, `expires ${expiresAt.slice(0, 10)}`, addresses.join(', ')];
+}

@@ -1,0 +1,76 @@
+import * as z from 'zod';
+import { type Config, duration, rights } from '../../config.ts';
+import type { IssuedTokens } from '../../policy/issued-tokens.ts';
+import { checkReadable } from '../../policy/rules.ts';
+import { clientOf } from '../access.ts';
+import { type Route, route } from './route.ts';
+import { time } from './schemas.ts';
+
+const LONGEST_LIFETIME_MS = 730 * 86_400_000;
+
+const issued = z.object({
+  id: z.string(),
+  name: z.string(),
+  ...rights,
+  by: z.string().optional().describe('The operator who has created it; missing for a sign-in'),
+  createdAt: time,
+  expiresAt: time,
+});
+const request = z.strictObject({
+  name: z
+    .string()
+    .trim()
+    .regex(/^\P{C}{1,200}$/u, 'write one line of at most 200 characters'),
+  roles: rights.roles.refine(({ length }) => length > 0, 'name a role'),
+  addresses: rights.addresses.refine((list) => list?.length !== 0, 'name a pattern, or leave the list out'),
+  lifetime: duration
+    .refine((ms) => ms > 0 && ms <= LONGEST_LIFETIME_MS, 'must be above 0s and at most 730d')
+    .prefault('90d'),
+});
+
+export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
+  const common = { path: '/tokens', role: 'admin' } as const;
+  return [
+    route({
+      ...common,
+      method: 'get',
+      summary: 'List the tokens that the mirror has issued, the newest first',
+      answer: z.object({ tokens: z.array(issued) }),
+      handle: async () => ({ tokens: await tokens.list() }),
+    }),
+    route({
+      ...common,
+      method: 'post',
+      summary: 'Create a token',
+      isChange: true,
+      body: request,
+      status: 201,
+      answer: issued.extend({ token: z.string().describe('The secret, which cannot be had again') }),
+      handle: ({ body: { lifetime, ...grant }, res }) => {
+        for (const address of grant.addresses ?? []) checkReadable(address, config);
+        res.set('Cache-Control', 'no-store');
+        return tokens.create(grant, lifetime, clientOf(res).name);
+      },
+    }),
+    route({
+      ...common,
+      method: 'delete',
+      summary: 'Revoke tokens and their download links',
+      isChange: true,
+      body: z.strictObject({ tokens: z.array(z.string()).min(1).describe('IDs, or names for all of their tokens') }),
+      answer: z.object({ revoked: z.array(issued) }),
+      handle: async ({ body }) => ({ revoked: await tokens.revoke(body.tokens) }),
+    }),
+    route({
+      method: 'post',
+      path: '/sign-out',
+      summary: "Revoke the client's own token, if it comes from a sign-in",
+      role: 'read',
+      answer: z.object({}),
+      handle: async ({ res }) => {
+        await tokens.signOut(clientOf(res).id);
+        return {};
+      },
+    }),
+  ];
+}

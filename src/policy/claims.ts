@@ -1,0 +1,68 @@
+/** Rules on the claims of OIDC tokens, for CI jobs and for people. */
+import type { Config } from '../config.ts';
+import type { Grant } from './client.ts';
+
+type Rule = Config['access']['issuers'][number]['rules'][number];
+
+const MAX_NAME_LENGTH = 200;
+/** Every customer of an issuer can get a token with the right values of these. */
+const COMMON_CLAIMS = ['iss', 'aud', 'exp', 'nbf', 'iat', 'jti'];
+/** The issuers that anybody can use, and their claims that begin with the owner. */
+const OWNER_CLAIMS: Record<string, string[]> = {
+  'https://token.actions.githubusercontent.com': [
+    ...['repository_owner_id', 'repository_owner', 'repository_id', 'repository'],
+    ...['enterprise_id', 'enterprise', 'workflow_ref', 'sub'],
+  ],
+  'https://gitlab.com': ['namespace_id', 'namespace_path', 'project_id', 'project_path', 'sub'],
+};
+
+/**
+ * Returns the roles and addresses of all rules that fit, with the name that the first one gives. Returns undefined when
+ * none fits.
+ */
+export function grantFor(rules: readonly Rule[], payload: object, defaultName: string): Grant | undefined {
+  const claims = new Map(flatten(payload));
+  const has = ([name, patterns]: [string, string[]]): boolean =>
+    patterns.some((pattern) => claims.get(name)?.some((value) => matches(pattern, value)));
+  const fitting = rules.filter((rule) => Object.entries(rule.claims).every(has));
+  if (fitting.length === 0) return undefined;
+  const name = fitting[0]?.name?.replace(/\{([^{}]+)\}/g, (written, claim) => claims.get(claim)?.[0] ?? written);
+  return {
+    name: cleanName(name ?? defaultName),
+    roles: [...new Set(fitting.flatMap(({ roles }) => roles))],
+    addresses: [
+      ...new Set(fitting.flatMap(({ roles, addresses = ['*'] }) => (roles.includes('read') ? addresses : []))),
+    ],
+  };
+}
+
+/** Makes a claim fit for a line of a log or a terminal. */
+export function cleanName(text: string): string {
+  return text.replace(/\p{C}/gu, ' ').slice(0, MAX_NAME_LENGTH);
+}
+
+/** Says how a rule for CI jobs admits strangers, if it does. */
+export function findLoophole(issuer: string, { claims }: Rule): string | undefined {
+  const owners = OWNER_CLAIMS[issuer];
+  const isNarrow = ([name, patterns]: [string, string[]]): boolean => {
+    if (!owners) return !COMMON_CLAIMS.includes(name) && patterns.every((pattern) => /[^*]/.test(pattern));
+    return owners.includes(name) && patterns.every((pattern) => /^[^*/]+(?:\/|$)/.test(pattern));
+  };
+  if (Object.entries(claims).some(isNarrow)) return undefined;
+  const fix = owners ? `${owners[0]} or ${owners[1]}, without * in the owner` : 'sub, with a value other than *';
+  return `this rule admits strangers, because any job can choose its audience; add a claim such as ${fix}`;
+}
+
+/** Yields the values of each claim as texts. A nested claim is named like `kubernetes.io.namespace`. */
+function* flatten(claims: object, prefix = ''): Generator<[string, string[]]> {
+  for (const [name, value] of Object.entries(claims)) {
+    if (value && typeof value === 'object' && !Array.isArray(value)) yield* flatten(value, `${prefix}${name}.`);
+    else yield [prefix + name, [value].flat().flatMap((each) => (typeof each === 'object' ? [] : `${each}`))];
+  }
+}
+
+/** In a pattern, `*` stands for any text. */
+function matches(pattern: string, value: string): boolean {
+  const source = pattern.replace(/[.+?^${}()|[\]\\]/g, '\\$&').replace(/\*+/g, '.*');
+  return new RegExp(`^${source}$`).test(value);
+}

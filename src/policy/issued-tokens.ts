@@ -1,0 +1,173 @@
+import { hash, randomBytes } from 'node:crypto';
+import { LarderError } from '../errors.ts';
+import type { Files } from '../storage/files.ts';
+import { State } from '../storage/state.ts';
+import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
+
+/** Tells these tokens from those of registries, also when they have expired, and lets secret scanners find them. */
+export const TOKEN_PREFIX = 'larder_';
+
+const MAX_TOKENS = 10_000;
+/** A further sign-in ends the oldest one. */
+const MAX_SIGN_INS_OF_ONE = 20;
+const CODE_LIFETIME_MS = 120_000;
+
+/** What operators see of a token. Times are in ISO 8601. */
+export interface IssuedToken extends Grant {
+  readonly id: string;
+  /** The operator who has created it; undefined for a sign-in. */
+  readonly by?: string | undefined;
+  readonly createdAt: string;
+  readonly expiresAt: string;
+}
+
+interface Entry extends IssuedToken {
+  /** Of the secret, in hexadecimal. */
+  readonly sha256: string;
+  /** While the secret is an authorization code: what its client has to prove, and how long its token will last. */
+  readonly code?: { readonly proof: string; readonly lifetimeMs: number };
+}
+
+/** The tokens that the mirror has issued to people and programs. The store has only their hashes. */
+export class IssuedTokens {
+  private readonly state: State<readonly Entry[]>;
+  private indexed: readonly Entry[] | undefined;
+  private clients = new Map<string, Client>();
+  private reading: Promise<unknown> = Promise.resolve();
+  private nextReading: Promise<unknown> | undefined;
+
+  constructor(files: Files) {
+    this.state = new State<readonly Entry[]>(files, 'state/tokens.json', []);
+  }
+
+  /** Lists the tokens that have not expired, the newest first. @throws STORAGE */
+  async list(): Promise<IssuedToken[]> {
+    const entries = (await this.state.read()).filter((entry) => isValid(entry) && !entry.code);
+    return entries.map(describe).reverse();
+  }
+
+  /** Finds the owner of a token in memory. @param sha256 of the token */
+  find(sha256: string): Client | undefined {
+    const { value } = this.state;
+    if (value !== this.indexed) {
+      const tokens = value.filter(({ code }) => !code);
+      this.clients = new Map(
+        tokens.map((one) => [one.sha256, createClient(one.sha256, one, Date.parse(one.expiresAt))]),
+      );
+      this.indexed = value;
+    }
+    return unlessExpired(this.clients.get(sha256));
+  }
+
+  /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
+  async confirm(sha256: string): Promise<Client | undefined> {
+    const read = (): Promise<unknown> => {
+      this.nextReading = undefined;
+      this.reading = this.state.read();
+      return this.reading;
+    };
+    this.nextReading ??= this.reading.then(read, read); // one that is under way may miss the token
+    await this.nextReading;
+    return this.find(sha256);
+  }
+
+  /** @throws TOKEN_REFUSED, STORAGE */
+  async get(sha256: string): Promise<Client> {
+    const client = await this.confirm(sha256);
+    if (client) return client;
+    const hint = 'sign in again, or ask an operator for a new one';
+    throw new LarderError('TOKEN_REFUSED', 'the token has expired or has been revoked', { hint });
+  }
+
+  /** Returns a new token with its secret, which cannot be had again. @throws INVALID_REQUEST, STORAGE */
+  async create(grant: Grant, lifetimeMs: number, by: string): Promise<IssuedToken & { token: string }> {
+    const token = createToken();
+    const entry = { ...createEntry(token, grant, lifetimeMs), by };
+    await this.state.update((entries) => add(entries, entry));
+    return { ...describe(entry), token };
+  }
+
+  /** Returns an authorization code for a person who has signed in. @throws INVALID_REQUEST, STORAGE */
+  async createCode(grant: Grant, proof: string, lifetimeMs: number): Promise<string> {
+    const code = randomBytes(32).toString('base64url');
+    const entry = { ...createEntry(code, grant, CODE_LIFETIME_MS), code: { proof, lifetimeMs } };
+    await this.state.update((entries) => add(entries, entry));
+    return code;
+  }
+
+  /** Replaces an authorization code by a token, once among all replicas. @throws TOKEN_REFUSED, STORAGE */
+  async redeemCode(code: string, proof: string): Promise<IssuedToken & { token: string }> {
+    const sha256 = hash('sha256', code);
+    const findCode = (entries: readonly Entry[]): Entry & Required<Pick<Entry, 'code'>> => {
+      const found = entries.find((entry) => entry.sha256 === sha256 && isValid(entry));
+      if (found?.code?.proof === proof) return { ...found, code: found.code };
+      const message = 'the code has expired, has been used, or is for another client';
+      throw new LarderError('TOKEN_REFUSED', message, { hint: 'sign in again' });
+    };
+    await this.confirm(sha256); // so that a wrong code takes no lock
+    const pending = findCode(this.state.value);
+    const token = createToken();
+    const entry = createEntry(token, pending, pending.code.lifetimeMs);
+    await this.state.update((entries) => {
+      const { id } = findCode(entries);
+      return add(
+        entries.filter((other) => other.id !== id),
+        entry,
+      );
+    });
+    return { ...describe(entry), token };
+  }
+
+  /** Revokes the tokens with these IDs or names, or none. Returns them. @throws NOT_FOUND, STORAGE */
+  async revoke(names: readonly string[]): Promise<IssuedToken[]> {
+    let revoked: Entry[] = [];
+    await this.state.update((entries) => {
+      const valid = entries.filter(isValid);
+      const unknown = names.find((name) => !valid.some((entry) => entry.id === name || entry.name === name));
+      if (unknown !== undefined) {
+        const hint = 'larder tokens lists them; those of the settings are removed there';
+        // The text may be a secret.
+        throw new LarderError(
+          'NOT_FOUND',
+          `no token has the ID or the name at position ${names.indexOf(unknown) + 1}`,
+          { hint },
+        );
+      }
+      revoked = valid.filter(({ id, name }) => names.includes(id) || names.includes(name));
+      return valid.filter((entry) => !revoked.includes(entry));
+    });
+    return revoked.map(describe);
+  }
+
+  /** Revokes a token if it comes from a sign-in. @throws STORAGE */
+  async signOut(sha256: string): Promise<void> {
+    if (this.find(sha256)) await this.state.update((all) => all.filter((one) => one.sha256 !== sha256 || one.by));
+  }
+}
+
+function createToken(): string {
+  return TOKEN_PREFIX + randomBytes(32).toString('base64url');
+}
+
+function createEntry(secret: string, { name, roles, addresses }: Grant, lifetimeMs: number): Entry {
+  const times = { createdAt: new Date().toISOString(), expiresAt: new Date(Date.now() + lifetimeMs).toISOString() };
+  return { id: randomBytes(6).toString('hex'), sha256: hash('sha256', secret), name, roles, addresses, ...times };
+}
+
+/** Adds an entry, and drops those that have expired. @throws INVALID_REQUEST */
+function add(entries: readonly Entry[], added: Entry): Entry[] {
+  const all = [...entries.filter(isValid), added];
+  const ended = all.filter(({ name, by }) => name === added.name && !by).slice(0, -MAX_SIGN_INS_OF_ONE);
+  if (all.length - ended.length <= MAX_TOKENS) return all.filter((entry) => !ended.includes(entry));
+  throw new LarderError('INVALID_REQUEST', `the mirror is at its limit of ${MAX_TOKENS} tokens`, {
+    hint: 'an operator can revoke some, or shorten access.login.lifetime',
+  });
+}
+
+function isValid({ expiresAt }: Entry): boolean {
+  return Date.parse(expiresAt) > Date.now();
+}
+
+function describe({ sha256: _sha256, code: _code, ...token }: Entry): IssuedToken {
+  return token;
+}

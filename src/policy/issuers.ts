@@ -1,0 +1,94 @@
+import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
+import { LRUCache } from 'lru-cache';
+import { LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import type { Files } from '../storage/files.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import { cleanName, grantFor } from './claims.ts';
+import { type Client, createClient, unlessExpired } from './client.ts';
+import { type IssuerConfig, IssuerKeys, REFRESH_EVERY_MS } from './issuer-keys.ts';
+
+/** Only those with a public key: with any other, whoever knows the key could sign. */
+const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
+const CLOCK_TOLERANCE_S = 30;
+
+interface Issuer extends IssuerConfig {
+  readonly keys: IssuerKeys;
+}
+
+/** Verifies the OIDC tokens of CI jobs, each once. */
+export class Issuers {
+  readonly all: readonly Issuer[];
+  private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
+
+  constructor(configs: readonly IssuerConfig[], client: UpstreamClient, files: Files, logger: Logger) {
+    this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, files, logger) }));
+  }
+
+  /** @throws STORAGE */
+  async start(): Promise<void> {
+    await Promise.all(this.all.map(({ keys }) => keys.start()));
+  }
+
+  /** Returns whether a token says that it is from one of these issuers. */
+  claims(token: string): boolean {
+    return this.issuersOf(token).length > 0;
+  }
+
+  /** Finds the owner of a token that has been verified. @param id the SHA-256 of the token */
+  find(id: string): Client | undefined {
+    return unlessExpired(this.verified.get(id));
+  }
+
+  /** Returns the owner of a token. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE */
+  async verify(id: string, token: string): Promise<Client> {
+    // Several clusters of Kubernetes may have one name.
+    const client = await Promise.any(this.issuersOf(token).map((issuer) => verifyWith(issuer, id, token))).catch(
+      ({ errors: all }: AggregateError) => Promise.reject(all.find((error) => !isForeign(error.cause)) ?? all[0]),
+    );
+    this.verified.set(id, client);
+    return client;
+  }
+
+  private issuersOf(token: string): Issuer[] {
+    if (this.all.length === 0 || !token.startsWith('ey')) return [];
+    try {
+      const { iss } = decodeJwt(token);
+      return this.all.filter(({ issuer }) => issuer === iss);
+    } catch {
+      return [];
+    }
+  }
+}
+
+async function verifyWith({ issuer, audience, rules, keys }: Issuer, id: string, token: string): Promise<Client> {
+  const checks = { issuer, audience, algorithms: ALGORITHMS, requiredClaims: ['exp'] };
+  const { payload } = await jwtVerify(token, keys.find, { ...checks, clockTolerance: CLOCK_TOLERANCE_S }).catch(
+    (cause) => {
+      if (cause instanceof LarderError) throw cause;
+      throw new LarderError('TOKEN_REFUSED', `the token of ${issuer} ${describe(cause, audience)}`, { cause });
+    },
+  );
+  const { sub = issuer, exp = 0 }: JWTPayload = payload;
+  const grant = grantFor(rules, payload, `${sub}`);
+  if (!grant) {
+    throw new LarderError('TOKEN_REFUSED', `no rule admits ${cleanName(`${sub}`)} of ${issuer}`, {
+      hint: 'an operator can add one to access.issuers',
+    });
+  }
+  return createClient(id, grant, Math.min((exp + CLOCK_TOLERANCE_S) * 1_000, Date.now() + REFRESH_EVERY_MS));
+}
+
+function isForeign(error: unknown): boolean {
+  return error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed;
+}
+
+/** Says what is wrong with a token, and repeats nothing of it. */
+function describe(error: unknown, audience: string): string {
+  if (error instanceof errors.JWTExpired) return 'has expired';
+  if (error instanceof errors.JOSEAlgNotAllowed) return 'is not signed with RSA or an elliptic curve';
+  if (isForeign(error)) return 'is not signed with one of its keys';
+  if (!(error instanceof errors.JWTClaimValidationFailed)) return 'cannot be read';
+  if (error.claim === 'aud') return `is not for the audience ${audience}`;
+  return error.claim === 'nbf' ? 'is not valid yet; check the clocks' : `has no valid claim ${error.claim}`;
+}

@@ -1,0 +1,123 @@
+import { LRUCache } from 'lru-cache';
+import type * as oidc from 'openid-client';
+import { fetch } from 'undici';
+import { type Config, readToken } from '../config.ts';
+import { LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import { unreachable } from '../upstream/failures.ts';
+import { cleanName, grantFor } from './claims.ts';
+import type { Grant } from './client.ts';
+import { identityProvider } from './identity-provider.ts';
+
+const TIMEOUT_S = 10;
+const DISCOVERY_MS = 300_000;
+
+/** What ties the provider's answer to the browser that has asked. */
+export interface Attempt {
+  readonly state: string;
+  readonly nonce: string;
+  readonly verifier: string;
+}
+
+/** Signs people in at the company's OIDC provider. It is no upstream, so this also works while the mirror is sealed. */
+export class SignIn {
+  private readonly discovered = new LRUCache<string, oidc.ServerMetadata>({
+    max: 1,
+    ttl: DISCOVERY_MS,
+    fetchMethod: () => this.discover(),
+  });
+
+  /** @param callback where the provider sends people back */
+  constructor(
+    readonly config: NonNullable<Config['access']['login']>,
+    private readonly callback: string,
+    private readonly client: UpstreamClient,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Returns where to send the browser. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
+  async begin(): Promise<{ url: URL; attempt: Attempt }> {
+    const { buildAuthorizationUrl, calculatePKCECodeChallenge, ...library } = await import('openid-client');
+    const [state, nonce, verifier] = [library.randomState(), library.randomNonce(), library.randomPKCECodeVerifier()];
+    const url = buildAuthorizationUrl(await this.connect(), {
+      redirect_uri: this.callback,
+      scope: [...new Set(['openid', ...this.config.scopes])].join(' '),
+      state,
+      nonce,
+      code_challenge: await calculatePKCECodeChallenge(verifier),
+      code_challenge_method: 'S256',
+    });
+    return { url, attempt: { state, nonce, verifier } };
+  }
+
+  /**
+   * Returns what the person may do.
+   * @param query of the request with which the browser has come back
+   * @throws FORBIDDEN, UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID
+   */
+  async finish(query: string, { state, nonce, verifier }: Attempt): Promise<Grant> {
+    const { authorizationCodeGrant, fetchUserInfo } = await import('openid-client');
+    const provider = await this.connect();
+    const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier };
+    const tokens = await authorizationCodeGrant(provider, new URL(`?${query}`, this.callback), checks).catch(this.fail);
+    const signed = tokens.claims() as oidc.IDToken; // which `expectedNonce` requires
+    // Some providers tell groups only here. Rules only grant, so nobody gets more without them.
+    const asked =
+      provider.serverMetadata().userinfo_endpoint &&
+      (await fetchUserInfo(provider, tokens.access_token, signed.sub)
+        .catch(this.fail)
+        .catch((error) => void this.logger.warn('only the claims of the ID token are used', { error })));
+
+    const claims: Record<string, unknown> = { ...asked, ...signed };
+    if (`${claims['email_verified']}` === 'false') delete claims['email'];
+    const name = cleanName(`${claims['email'] ?? claims['preferred_username'] ?? signed.sub}`);
+    const grant = grantFor(this.config.rules, claims, name);
+    if (grant) return grant;
+    throw new LarderError('FORBIDDEN', `no rule admits ${name}`, {
+      hint: `an operator can add one to access.login.rules, on the claims ${cleanName(Object.keys(claims).join(', '))}`,
+    });
+  }
+
+  /** Reads the provider's discovery document. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
+  async discover(): Promise<oidc.ServerMetadata> {
+    const { customFetch, discovery } = await import('openid-client');
+    const { issuer, clientId } = this.config;
+    const options = { [customFetch]: this.fetch, timeout: TIMEOUT_S };
+    return (await discovery(new URL(issuer), clientId, {}, undefined, options).catch(this.fail)).serverMetadata();
+  }
+
+  private async connect(): Promise<oidc.Configuration> {
+    const { ClientSecretBasic, ClientSecretPost, Configuration, customFetch, None } = await import('openid-client');
+    const { issuer, clientId, clientSecret: token, clientSecretFile: tokenFile } = this.config;
+    const server = await this.discovered.forceFetch(issuer);
+    const secret = await readToken({ token, tokenFile }, issuer);
+    const takesBasic = server.token_endpoint_auth_methods_supported?.includes('client_secret_basic') ?? true;
+    const login = secret ? (takesBasic ? ClientSecretBasic : ClientSecretPost)(secret) : None();
+    const provider = new Configuration(server, clientId, {}, login);
+    return Object.assign(provider, { [customFetch]: this.fetch, timeout: TIMEOUT_S });
+  }
+
+  /** Sends the library's requests through the egress proxy, with the configured authority. */
+  private readonly fetch: oidc.CustomFetch = async (url, options) => {
+    const { dispatcher } = this.client.connectionsOf(identityProvider(url, this.config));
+    const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {
+      throw unreachable(new URL(url), error.cause ?? error);
+    });
+    return answer as Response;
+  };
+
+  /** Translates an error of the library. Its cause may hold tokens, so it is dropped. */
+  private readonly fail = (error: Error & { error?: string; status?: number }): never => {
+    if (error.cause instanceof LarderError) throw error.cause;
+    const { host } = new URL(this.config.issuer);
+    const reason = cleanName(error.error ?? (error.cause instanceof Error ? error.cause : error).message);
+    if (error.name === 'AuthorizationResponseError') throw new LarderError('FORBIDDEN', `${host} answered ${reason}`);
+    if (error.status === 401 || reason === 'invalid_client') {
+      const hint = 'check clientId and clientSecret of access.login';
+      throw new LarderError('UPSTREAM_REFUSED', `${host} refuses this mirror`, { hint });
+    }
+    const hint = 'try again; an operator can check access.login';
+    throw new LarderError('UPSTREAM_INVALID', `the answer of ${host} cannot be used: ${reason}`, { hint });
+  };
+}

@@ -1,0 +1,78 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { IssuedToken } from '../policy/issued-tokens.ts';
+import { json, useData } from './api.ts';
+import { Action, Choice, Failure, Field, Form, Snippet, Time } from './components.tsx';
+import { type Column, FilteredTable } from './table.tsx';
+
+/** Lists, creates and revokes the tokens that the mirror issues. */
+export function Tokens(): VNode {
+  const { value, error, reload } = useData<{ tokens: IssuedToken[] }>('tokens');
+  const revoke = async ({ id, name }: IssuedToken): Promise<void> => {
+    if (confirm(`Revoke this token of ${name}?`)) await json('DELETE', 'tokens', { tokens: [id] }).then(reload);
+  };
+  const columns: Column<IssuedToken>[] = [
+    { name: 'Name', cell: ({ name }) => <b>{name}</b> },
+    { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
+    { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
+    { name: 'Created by', cell: ({ by }) => by ?? 'signing in' },
+    { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
+    { name: 'Expires', type: 'number', cell: ({ expiresAt }) => <Time iso={expiresAt} /> },
+    {
+      name: 'Actions',
+      type: 'actions',
+      cell: (token) => <Action name="Revoke" to={token.name} run={() => revoke(token)} />,
+    },
+  ];
+  return (
+    <>
+      <h1>Tokens</h1>
+      <p class="lead">
+        For programs that have no <a href="#/manual/docs/identity">identity of their own</a>. Tokens of the settings are
+        not listed here.
+      </p>
+      <NewToken onCreated={reload} />
+      <h2>Issued</h2>
+      <Failure message={error} />
+      {value && (
+        <FilteredTable
+          columns={columns}
+          items={value.tokens}
+          keyOf={({ id, name }) => `${id} ${name}`}
+          empty="No token is issued."
+        />
+      )}
+    </>
+  );
+}
+
+function NewToken({ onCreated }: { onCreated: () => void }): VNode {
+  const [name, setName] = useState('');
+  const [patterns, setPatterns] = useState('');
+  const [lifetime, setLifetime] = useState('90d');
+  const [role, setRole] = useState<'read' | 'admin'>('read');
+  const [created, setCreated] = useState<IssuedToken & { token: string }>();
+  const create = async (): Promise<void> => {
+    const addresses = patterns.match(/[^\s,]+/g) ?? undefined;
+    const roles = role === 'admin' ? ['read', 'admin'] : ['read'];
+    setCreated(await json('POST', 'tokens', { name, roles, addresses, lifetime }));
+    setName('');
+    onCreated();
+  };
+  return (
+    <div class="panel">
+      <Form action="Create" run={create}>
+        <Field name="Name" example="renovate" value={name} onChange={setName} isRequired />
+        <Field name="Addresses" example="all" value={patterns} onChange={setPatterns} isWide />
+        <Field name="Lifetime" value={lifetime} onChange={setLifetime} isRequired />
+        <Choice name="Role" options={['read', 'admin']} value={role} onChange={setRole} />
+      </Form>
+      {created && (
+        <>
+          <p>Copy the token of {created.name} now. It cannot be shown again.</p>
+          <Snippet name="the token" text={created.token} />
+        </>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,180 @@
+import { spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject, vi } from 'vitest';
+import { hostBlocks } from '../../src/ui/snippets.ts';
+import { openPage } from '../support/browser.ts';
+import { startLarder } from '../support/larder.ts';
+import { startProvider } from '../support/oidc.ts';
+import { startDeadEnd } from '../support/proxy.ts';
+import { startRegistry } from '../support/registry.ts';
+import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+
+const test = testWith('chromium', 'tofu', 'terraform', 'gpg');
+
+const registry = await startRegistry();
+const widget = registry.provider('acme/widget');
+const index = `/providers/${widget}/index.json`;
+const port = await freePort();
+const publicUrl = `https://localhost:${port}`;
+const rules = [
+  { claims: { groups: 'dev' }, addresses: ['*/acme/*'] },
+  { claims: { groups: 'ops' }, roles: ['read', 'admin'] },
+];
+const access = { anonymous: 'none', login: { ...(await startProvider(publicUrl)), rules } };
+const audit = join(temporaryDirectory(), 'audit.log');
+const first = await startLarder({ registry, port, config: { publicUrl, access, log: { audit } } });
+const second = await startLarder({ registry, config: { publicUrl, access, data: first.data } });
+const deadEnd = await startDeadEnd();
+
+const statusesOf = (token, path = index) =>
+  Promise.all(
+    [first, second].map(async (one) => (await one.get(path, { headers: { authorization: `Bearer ${token}` } })).status),
+  );
+
+async function signInAs(page, name) {
+  await page.getByPlaceholder('Enter any login').fill(name);
+  await page.getByPlaceholder('and password').fill('any');
+  await page.getByRole('button', { name: 'Sign-in' }).click();
+  await page.getByRole('button', { name: 'Continue' }).click();
+}
+
+test.for([
+  ['tofu', 'dev'],
+  ['terraform', 'ops'],
+])('%s login, then init; a revoked token is refused by both replicas', async ([cli, name]) => {
+  const home = temporaryDirectory();
+  mkdirSync(join(home, '.terraform.d'));
+  writeFileSync(join(home, `.${cli}rc`), hostBlocks((await first.get('/connect.json')).json()));
+  const required_providers = { widget: { source: `${widget}` } };
+  writeFileSync(join(home, 'main.tf.json'), JSON.stringify({ terraform: { required_providers } }));
+  const ca = join(inject('identity'), 'ca.pem');
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: home,
+    SSL_CERT_FILE: ca,
+    HTTPS_PROXY: deadEnd,
+    CHECKPOINT_DISABLE: '1',
+  };
+  const init = () => start(cli, ['init', '-no-color'], { cwd: home, env });
+  expect(await init().exited).toBe(1);
+
+  const login = spawn(cli, ['login', 'registry.terraform.io'], { cwd: home, env: { ...env, BROWSER: 'true' } });
+  atEnd(() => login.kill('SIGKILL'));
+  const exited = once(login, 'close');
+  let output = '';
+  for (const stream of [login.stdout, login.stderr]) stream.on('data', (text) => (output += text));
+  login.stdin.write('yes\n');
+  const [url] = await vi.waitFor(() => /https:\S+\/login\/authorize\S+/.exec(output) ?? expect.fail(output), 10_000);
+  await signInAs(await openPage(url, {}, { isOwn: false }), name);
+  expect(await exited, output).toEqual([0, null]);
+  const installed = init();
+  expect(await installed.exited, installed.output()).toBe(0);
+
+  const saved = JSON.parse(readFileSync(join(home, '.terraform.d/credentials.tfrc.json'), 'utf8'));
+  const { token } = saved.credentials['registry.terraform.io'];
+  expect(await statusesOf(token)).toEqual([200, 200]);
+  expect(await statusesOf(token, '/admin/status')).toEqual([403, 403]);
+  expect((await first.command(['tokens'])).output).toMatch(`${name}@example.test  read  signed in  expires`);
+  expect(await second.command(['revoke-token', `${name}@example.test`])).toMatchObject({ exitCode: 0 });
+  await expect.poll(() => statusesOf(token), { timeout: 2_000 }).toEqual([401, 401]);
+  expect(readFileSync(audit, 'utf8')).toContain(`"event":"signed in","client":"${name}@example.test"`);
+});
+
+test('an operator signs in to the application, creates a token, revokes it and signs out', async () => {
+  const page = await openPage(`${publicUrl}/#/tokens`);
+  await page.getByRole('button', { name: 'company account' }).click();
+  await signInAs(page, 'ops');
+  await page.getByLabel('Name').fill('renovate');
+  expect(page.url()).toBe(`${publicUrl}/#/tokens`);
+  await page.getByLabel('Addresses').fill('registry.terraform.io/acme/*');
+  await page.getByRole('button', { name: 'Create' }).click();
+  const token = await page.locator('.snippet pre').textContent();
+  expect(await statusesOf(token)).toEqual([200, 200]);
+  expect(await statusesOf(token, '/providers/registry.terraform.io/other/widget/index.json')).toEqual([403, 403]);
+
+  page.on('dialog', (dialog) => dialog.accept());
+  await page.getByRole('button', { name: 'Revoke renovate' }).click();
+  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
+  const session = await page.evaluate("sessionStorage.getItem('larder-token')");
+  await page.getByRole('button', { name: 'Sign out' }).click();
+  await expect.poll(() => statusesOf(session)).toEqual([401, 401]);
+});
+
+const VERIFIER = 'v'.repeat(43);
+const authorize = (changes = {}) =>
+  `/login/authorize?${new URLSearchParams({
+    client_id: 'cli',
+    response_type: 'code',
+    redirect_uri: `${deadEnd}/login`,
+    state: 'own state',
+    code_challenge: hash('sha256', VERIFIER, 'base64url'),
+    code_challenge_method: 'S256',
+    ...changes,
+  })}`;
+
+test('a code needs its verifier and is good once, and a person without a rule gets none', async () => {
+  const page = await openPage(publicUrl + authorize(), {}, { isOwn: false });
+  await signInAs(page, 'guest');
+  await page.getByText('no rule admits guest@example.test').waitFor();
+
+  await page.context().clearCookies();
+  await page.goto(publicUrl + authorize());
+  const sent = page.waitForRequest(`${deadEnd}/login?*`);
+  await signInAs(page, 'dev');
+  const { code, state } = Object.fromEntries(new URL((await sent).url()).searchParams);
+  expect(state).toBe('own state');
+  expect(await statusesOf(code)).toEqual([401, 401]);
+  const exchange = async (larder, changes = {}) => {
+    const form = { grant_type: 'authorization_code', code, code_verifier: VERIFIER, redirect_uri: `${deadEnd}/login` };
+    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+    const body = `${new URLSearchParams({ ...form, ...changes })}`;
+    const { error, token_type: type } = (await larder.get('/login/token', { method: 'POST', headers, body })).json();
+    return error ?? type;
+  };
+  expect(await exchange(first, { code_verifier: 'w'.repeat(43) })).toBe('invalid_grant');
+  expect(await exchange(first, { redirect_uri: 'http://localhost:1/login' })).toBe('invalid_grant');
+  expect((await Promise.all([exchange(first), exchange(second)])).sort()).toEqual(['bearer', 'invalid_grant']);
+  expect(await exchange(first)).toBe('invalid_grant');
+});
+
+test.for([
+  { redirect_uri: 'https://else.example.test/login' },
+  { redirect_uri: 'http://localhost.example.test/login' },
+  { redirect_uri: 'http://localhost:1@else.example.test/login' },
+  { redirect_uri: `${publicUrl}/` },
+  { client_id: 'application' },
+  { code_challenge_method: 'plain' },
+])('a sign-in with %j does not begin', async (changes) => {
+  expect((await first.get(authorize())).status).toBe(303);
+  const { status, headers } = await first.get(authorize(changes));
+  expect([status, headers.location]).toEqual([400, undefined]);
+});
+
+test('a callback without the cookie of its browser is refused, and discovery names the login', async () => {
+  expect((await first.get('/login/callback?code=a&state=b')).status).toBe(400);
+  const services = (await first.get('/.well-known/terraform.json')).json();
+  expect(services['login.v1']).toMatchObject({ client: 'cli', token: `${publicUrl}/login/token` });
+});
+
+test('a created token works at once at every replica, expires with its links, and is stored as a hash', async () => {
+  const { exitCode, output } = await first.command(['create-token', 'bot', '--address', '*/acme/*']);
+  expect([exitCode, output]).toEqual([0, expect.stringMatching(/^larder_[\w-]{43}\n$/)]);
+  const { token } = await first.admin('POST', '/tokens', { name: 'brief', lifetime: '2s' });
+  const headers = { authorization: `Bearer ${token}` };
+  const { archives } = (await second.get(`/providers/${widget}/1.0.0.json`, { headers })).json();
+  const link = archives.linux_amd64.url.replace('../../../..', '');
+  expect((await first.get(link)).status).toBe(200);
+  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
+  expect((await first.get(link)).status).toBe(403);
+  expect(await statusesOf(output.trim())).toEqual([200, 200]);
+
+  const state = join(first.data, 'state');
+  const files = readdirSync(state, { withFileTypes: true }).filter((entry) => entry.isFile());
+  const written = [...files.map(({ name }) => join(state, name)), audit].map((file) => readFileSync(file, 'utf8'));
+  expect([...written, first.output(), second.output()].join()).not.toMatch(/larder_[\w-]{43}|sso~secret/);
+  expect(await first.command(['create-token', 'bot', '--address', 'acme/*'])).toMatchObject({ exitCode: 2 });
+  expect(await first.command(['revoke-token', 'nobody'])).toMatchObject({ exitCode: 2 });
+});
