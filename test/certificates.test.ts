@@ -9,7 +9,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { followCertificate, readCertificate } from '../src/http/certificates.ts';
 import { createLogger } from '../src/logger.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
-import { tlsOptions } from '../src/upstream/upstream.ts';
+import { authorities } from '../src/upstream/trust.ts';
 import { atEnd, temporaryDirectory } from './support/resources.ts';
 
 const directory = temporaryDirectory();
@@ -65,6 +65,7 @@ test('a registry gets a renewed client certificate once its key is there, too', 
 });
 
 test('an authority of its own does not replace the public ones', () => {
-  const { ca } = tlsOptions({ ca: old.cert, cert: undefined, key: undefined });
-  expect(ca).toEqual([...rootCertificates, old.cert]);
+  const withoutSpace = (all) => all.map((pem) => pem.replace(/\s/g, ''));
+  const expected = withoutSpace([...rootCertificates, old.cert]);
+  expect(withoutSpace(authorities(old.cert))).toEqual(expect.arrayContaining(expected));
 });

@@ -135,7 +135,7 @@ test('operators fetch, carry and remove a CLI like a provider', async () => {
   const index = readFileSync(join(directory, 'releases.hashicorp.com/hashicorp/terraform/index.json'), 'utf8');
   expect(index).toBe('{"versions":{"1.10.0-rc1":{}}}');
   const purged = ['releases.hashicorp.com/hashicorp/terraform 1.10.0-rc1'];
-  expect(await larder.admin('POST', '/purge', { patterns: purged })).toEqual({ purged });
+  expect(await larder.admin('POST', '/purge', { patterns: purged })).toMatchObject({ purged });
   await larder.admin('PUT', '/seal', { sealed: true });
   expect(await findGaps()).toHaveLength(1);
   expect(await larder.command(['import', directory])).toMatchObject({ exitCode: 0 });

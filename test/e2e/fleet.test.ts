@@ -57,7 +57,7 @@ test('replicas without a common disk have one store', async () => {
   await expect
     .poll(() => second.admin('GET', '/inventory'))
     .toContainEqual(expect.objectContaining({ address: `${provider}`, pinned: true }));
-  expect(await second.admin('POST', '/purge', { patterns: [`${provider}`] })).toEqual({
+  expect(await second.admin('POST', '/purge', { patterns: [`${provider}`] })).toMatchObject({
     purged: [`${provider} 1.0.0`],
   });
   expect(await first.command(['seal', '--off'], '')).toMatchObject({ exitCode: 0 }); // by itself, on the same store

@@ -27,7 +27,7 @@ test('clients show which versions are held back', async () => {
   const { output } = await init({ door: 'host', larder, providers: [provider] });
   const date = new Date(Date.now() + 86_400_000).toISOString().slice(0, 10);
   expect(output.replaceAll(/\s+/g, ' ')).toContain(
-    `This mirror holds back new versions: 1.1.0 until ${date}, 1.2.0 until ${date}.`,
+    `This mirror does not offer 1.1.0, 1.2.0 (new and held back until ${date}).`,
   );
 });
 

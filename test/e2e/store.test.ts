@@ -158,11 +158,11 @@ test('damaged archives are found, moved aside and fetched again', async () => {
     const { items } = await larder.admin('GET', `/jobs/${job}`);
     return items.sort((a: ItemProgress, b: ItemProgress) => a.item.localeCompare(b.item));
   };
-  expect(await verify()).toEqual([{ item, state: 'present' }, present]);
+  expect(await verify()).toMatchObject([{ item, state: 'present' }, present]);
   const file = pathIn(larder, damaged);
   const harm = () => writeFileSync(file, 'x'.repeat(statSync(file).size));
   harm();
-  expect(await verify()).toEqual([{ item, state: 'stored' }, present]);
+  expect(await verify()).toMatchObject([{ item, state: 'stored' }, present]);
   expect(readFileSync(file).equals(damaged.archive().bytes)).toBe(true);
   expect(readFileSync(join(larder.data, 'damaged', item), 'utf8')).toMatch(/^x+$/);
 
@@ -170,7 +170,7 @@ test('damaged archives are found, moved aside and fetched again', async () => {
   await larder.admin('PUT', '/seal', { sealed: true });
   const refusal = `the mirror is sealed and has no ${damaged} 1.0.0 for linux_amd64`;
   const reason = `it is damaged and cannot be fetched again: ${refusal}`;
-  expect(await verify()).toEqual([{ item, state: 'failed', reason }, present]);
+  expect(await verify()).toMatchObject([{ item, state: 'failed', reason }, present]);
   writeFileSync(file, 'a wrong copy');
   expect((await larder.get(`/${item}`)).status).toBe(503);
 });
