@@ -12,6 +12,7 @@ import { Access } from './http/access.ts';
 import { admin } from './http/admin/admin.ts';
 import { blockRoutes } from './http/admin/blocks.ts';
 import { browseRoutes } from './http/admin/browse.ts';
+import { doctorRoutes } from './http/admin/doctor.ts';
 import { fileRoutes } from './http/admin/files.ts';
 import { jobRoutes } from './http/admin/jobs.ts';
 import { linkRoutes } from './http/admin/links.ts';
@@ -28,6 +29,7 @@ import { usageRoutes } from './http/admin/usage.ts';
 import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
+import { readCertificate } from './http/certificates.ts';
 import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
@@ -40,12 +42,13 @@ import type { Parts } from './mirror/mirrored.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { Browser } from './operations/browse.ts';
+import type { Dependencies } from './operations/doctor/doctor.ts';
 import { Failures } from './operations/failures.ts';
 import { listInventory } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import { Retention, removeOld } from './operations/retention.ts';
 import { Schedules } from './operations/schedules.ts';
-import { Seal } from './operations/seal.ts';
+import { Seal, type SealState } from './operations/seal.ts';
 import { readStatus } from './operations/status.ts';
 import { Traffic } from './operations/traffic.ts';
 import { Usage } from './operations/usage.ts';
@@ -102,13 +105,27 @@ export interface App {
   close(): Promise<void>;
 }
 
-/** Creates every part, from the storage up to the server. The only place that sees the whole configuration. */
-export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
+/** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
+interface Base extends Dependencies {
+  readonly scratch: string;
+  /** The data directory, also beside a bucket. */
+  readonly local: DiskFiles;
+  readonly sealState: State<SealState>;
+  readonly seal: Seal;
+  readonly workers: Workers;
+  readonly cliCredentials: CliCredentials | undefined;
+  close(): Promise<void>;
+}
+
+export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
+  const {
+    s3,
+    tls,
+    upstreams: { cliConfig, hosts },
+    access,
+  } = config;
   const scratch = join(config.data, 'partial');
-  await mkdir(scratch, { recursive: true });
-  await checkAccess(scratch, constants.W_OK);
   const local = new DiskFiles(config.data, scratch);
-  const { s3 } = config;
   // These two are loaded only where they are used, because their packages are large.
   const files = s3.bucket
     ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
@@ -120,18 +137,63 @@ export async function createApp(config: Config, version: string, logger: Logger)
       )
     : local;
   const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis, logger) : undefined;
+  const sealState = new State<SealState>(files, 'state/seal.json', { sealed: false });
+  const seal = new Seal(sealState, config.sealed);
+  const { isSealed } = seal;
+
+  const client = new UpstreamClient({
+    userAgent: `Larder/${version}`,
+    timeoutMs: upstreamDeadline(config),
+    downloads: config.limits.downloads,
+    isSealed,
+  });
+  const workers = new Workers();
+  const cliCredentials = cliConfig
+    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
+    : undefined;
+  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
+    hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
+  );
+  return {
+    config,
+    scratch,
+    local,
+    files,
+    redis,
+    sealState,
+    seal,
+    isSealed,
+    client,
+    workers,
+    cliCredentials,
+    upstreams,
+    issuers: new Issuers(access.issuers, client, files, logger),
+    signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
+    readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
+    async close() {
+      await client.close();
+      await workers.close();
+      redis?.close();
+    },
+  };
+}
+
+/** Creates every part, from the storage up to the server. */
+export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
+  const base = await createBase(config, version, logger);
+  const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, issuers, signIn } = base;
+  const { client: upstreamClient } = base;
+  await mkdir(scratch, { recursive: true });
+  await checkAccess(scratch, constants.W_OK);
   const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
   await upgradeStore({ files, local, data: config.data, scratch, redis }, version, progress);
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
-  const deadlineMs = Math.ceil(config.limits.metadataDeadline * UPSTREAM_SHARE);
+  const deadlineMs = upstreamDeadline(config);
   const timing = { deadlineMs, patienceMs: Math.min(PATIENCE_MS, deadlineMs), absentMs, keepMs };
   const metadata = new MetadataCache(documents, timing);
 
-  const sealState = new State(files, 'state/seal.json', { sealed: false });
-  const seal = new Seal(sealState, config.sealed);
-  const { isSealed } = seal;
   const pins = new State<readonly string[]>(files, 'state/pins.json', []);
   const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
   await Promise.all([sealState.read(), pins.read(), blocks.read()]);
@@ -156,18 +218,11 @@ export async function createApp(config: Config, version: string, logger: Logger)
   clean();
   setInterval(clean, CLEAN_EVERY_MS).unref();
 
-  const upstreamClient = new UpstreamClient({
-    userAgent: `Larder/${version}`,
-    timeoutMs: deadlineMs,
-    downloads: config.limits.downloads,
-    isSealed,
-  });
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
     return (await metadata.read(discoveryKey(upstream), discovery, load)).value;
   };
 
-  const workers = new Workers();
   const parts: Parts = {
     client: upstreamClient,
     discover: discoverServices,
@@ -200,14 +255,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     logger,
   };
 
-  const { cliConfig, hosts } = config.upstreams;
-  const cliCredentials = cliConfig
-    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
-    : undefined;
-  await cliCredentials?.read();
-  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
-    hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
-  );
+  await base.cliCredentials?.read();
   const privatePackages = new PrivatePackages(
     parts,
     Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
@@ -215,12 +263,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   privatePackages.start();
   const adminToken = await addAdminToken(config.access, files);
   const issued = new IssuedTokens(files);
-  const issuers = new Issuers(config.access.issuers, upstreamClient, files, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(), clients.start()]);
-  const signIn =
-    config.access.login &&
-    new SignIn(config.access.login, `${config.publicUrl}/login/callback`, upstreamClient, logger);
   const tickets = new Tickets(config.access.links.lifetime, clients, files);
   const access = new Access(config, clients, tickets);
 
@@ -253,6 +297,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...lockRoutes(mirror),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
+    ...doctorRoutes(base),
     ...storeRoutes(parts, pins, jobs),
     ...browseRoutes(browser),
     ...usageRoutes(usage, failures),
@@ -287,10 +332,12 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await artifacts.close();
     await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
     await catalog.close();
-    await upstreamClient.close();
-    await workers.close();
     await documents.close();
-    redis?.close();
+    await base.close();
   };
   return { server, jobs, schedules, adminToken, close };
+}
+
+function upstreamDeadline({ limits }: Config): number {
+  return Math.ceil(limits.metadataDeadline * UPSTREAM_SHARE);
 }

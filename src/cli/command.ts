@@ -16,12 +16,17 @@ export interface Report {
   readonly toStderr?: boolean;
 }
 
-/** Creates a command that asks a server. @param usage its name and its arguments, such as `ls [patterns...]` */
+/**
+ * Creates a command that asks a server.
+ * @param usage its name and its arguments, such as `ls [patterns...]`
+ * @param workAlone is called without `--server`; by default a server runs in this process meanwhile
+ */
 export function serverCommand<Options>(
   usage: string,
   description: string,
   example: string,
   ask: (server: Server, args: string[], options: Options) => Promise<Report>,
+  workAlone?: (args: string[], options: ServerOptions, version: string) => Promise<Report>,
 ): Command {
   const [name, ...args] = usage.split(' ');
   const command = new Command(name);
@@ -46,7 +51,10 @@ export function serverCommand<Options>(
       const options = command.opts<ServerOptions & { json?: true } & Options>();
       const version = command.parent?.version() ?? '';
       const mayCreate = name === 'warm' || name === 'import';
-      const asked = withServer(options, version, mayCreate, (server) => ask(server, command.args, options));
+      const asked =
+        workAlone && !options.server
+          ? workAlone(command.args, options, version)
+          : withServer(options, version, mayCreate, (server) => ask(server, command.args, options));
       const report = await asked.finally(() => showProgress(''));
       const text = options.json ? JSON.stringify(report.value, null, 2) : table(report.rows);
       if (text) console[report.toStderr ? 'error' : 'log'](text);

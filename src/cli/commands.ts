@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { blockCommand } from './block.ts';
+import { doctorCommand } from './doctor.ts';
 import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';
@@ -31,6 +32,7 @@ export const commands: readonly Command[] = [
   purgeCommand,
   verifyCommand,
   statusCommand,
+  doctorCommand,
   tokensCommand,
   createTokenCommand,
   revokeTokenCommand,

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { LRUCache } from 'lru-cache';
-import { Module, type Platform, Provider } from '../address/address.ts';
+import { Module, type Platform, type Provider, parseAddress } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
 import { compareVersions, type Version } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
@@ -143,16 +143,6 @@ export class Browser {
     }
     return { kind: 'module', sha256, ...readme };
   }
-}
-
-function parseAddress(text: string): Provider | Module {
-  const [hostname = '', namespace = '', name, system, ...rest] = text.split('/');
-  if (name === undefined || rest.length > 0) {
-    throw new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} is no provider or module`, {
-      hint: 'write HOST/NAMESPACE/TYPE or HOST/NAMESPACE/NAME/SYSTEM',
-    });
-  }
-  return system ? Module.parse(hostname, namespace, name, system) : Provider.parse(hostname, namespace, name);
 }
 
 /** Verifies the signature again, because the settings may have let a release pass without a valid one. */

@@ -9,7 +9,7 @@ import { parseDisposable } from '../storage/disposable.ts';
 import type { Files } from '../storage/files.ts';
 import { decodeText } from '../text.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import { identityProvider } from './identity-provider.ts';
+import { namedHost } from '../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];
 
@@ -74,7 +74,7 @@ export class IssuerKeys {
 
   private async download(): Promise<unknown> {
     const { issuer, keysUrl } = this.config;
-    const upstream = identityProvider(keysUrl ?? issuer, this.config);
+    const upstream = namedHost(keysUrl ?? issuer, this.config);
     if (keysUrl) return (await this.client.getJson(upstream, new URL(keysUrl))).json;
     const document = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
     const { json } = await this.client.getJson(upstream, document);

@@ -6,9 +6,9 @@ import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { unreachable } from '../upstream/failures.ts';
+import { namedHost } from '../upstream/named-host.ts';
 import { cleanName, grantFor } from './claims.ts';
 import type { Grant } from './client.ts';
-import { identityProvider } from './identity-provider.ts';
 
 const TIMEOUT_S = 10;
 const DISCOVERY_MS = 300_000;
@@ -100,7 +100,7 @@ export class SignIn {
 
   /** Sends the library's requests through the egress proxy, with the configured authority. */
   private readonly fetch: oidc.CustomFetch = async (url, options) => {
-    const { dispatcher } = this.client.connectionsOf(identityProvider(url, this.config));
+    const { dispatcher } = this.client.connectionsOf(namedHost(url, this.config));
     const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {
       throw unreachable(new URL(url), error.cause ?? error);
     });

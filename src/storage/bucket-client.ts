@@ -10,6 +10,7 @@ const SLOW_MS = 60_000;
 const HINTS: Record<string, string> = {
   AccessDenied: 'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload',
   AuthorizationHeaderMalformed: 'check s3.region or AWS_REGION',
+  NoSuchBucket: 'create the bucket, or correct s3.bucket',
   PermanentRedirect: 'check s3.region or AWS_REGION',
 };
 

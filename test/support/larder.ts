@@ -133,9 +133,9 @@ export class Larder {
   }
 
   /** Runs a command such as `ls`. @param server which it asks; empty when it shall work by itself on the same data */
-  async command(args: string[], server = this.url) {
+  async command(args: string[], server = this.url, changes = {}) {
     const options = { LARDER_SERVER: server, LARDER_TOKEN: LARDER_ADMIN_TOKEN, LARDER_CONFIG: this.configFile };
-    const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca };
+    const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca, ...changes };
     const { exited, output } = start(process.execPath, [MAIN, ...args], { env });
     return { exitCode: await exited, output: output() };
   }

@@ -1,9 +1,9 @@
 import { readToken } from '../config.ts';
-import { readAuthorities } from '../upstream/trust.ts';
-import type { Upstream } from '../upstream/upstream.ts';
+import { readAuthorities } from './trust.ts';
+import type { Upstream } from './upstream.ts';
 
-/** Describes an OIDC issuer for the upstream client. An operator has named it, so it may be at a private address. */
-export function identityProvider(
+/** Describes a host that is no registry, such as an OIDC issuer. An operator has named it, so it may be private. */
+export function namedHost(
   url: string,
   { ca, tokenFile }: { ca?: string | undefined; tokenFile?: string | undefined },
 ): Upstream {

@@ -1,0 +1,175 @@
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CLIS, type Provider, parseAddress } from '../../address/address.ts';
+import type { Config } from '../../config.ts';
+import { LarderError } from '../../errors.ts';
+import type { Upstreams } from '../../mirror/upstreams.ts';
+import type { Issuers } from '../../policy/issuers.ts';
+import type { SignIn } from '../../policy/sign-in.ts';
+import type { Files } from '../../storage/files.ts';
+import { within } from '../../storage/guard.ts';
+import type { Redis } from '../../storage/redis.ts';
+import { cliReleases, filesUrl } from '../../upstream/cli-releases.ts';
+import type { UpstreamClient } from '../../upstream/client.ts';
+import { runGit } from '../../upstream/git/process.ts';
+import { Remote, settingsOf } from '../../upstream/git/remote.ts';
+import { namedHost } from '../../upstream/named-host.ts';
+import { hostOf } from '../../upstream/proxy.ts';
+import { type Check, runSteps, type Step } from './checks.ts';
+import { connectionSteps, dayOf, registrySteps } from './hosts.ts';
+
+const GIT_MS = 30_000;
+const REDIS_MS = 2_000;
+
+export interface Dependencies {
+  readonly config: Config;
+  readonly files: Files;
+  readonly redis: Redis | undefined;
+  readonly client: UpstreamClient;
+  readonly upstreams: Upstreams;
+  readonly issuers: Issuers;
+  readonly signIn: SignIn | null;
+  readonly isSealed: () => boolean;
+  /** Returns the server's certificate in PEM format, if it is in a file. */
+  readonly readCertificate: () => Promise<string | undefined>;
+}
+
+type Outcome = ReturnType<Step[1]>;
+
+/**
+ * Checks all that the mirror depends on. Changes nothing.
+ * @param targets private providers, modules and URLs of repositories, with which credentials are checked
+ * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
+ */
+export async function diagnose(dependencies: Dependencies, targets: readonly string[]): Promise<Check[]> {
+  const { config, signIn } = dependencies;
+  const client = dependencies.client.clone(); // so that no open connection or circuit hides what holds now
+  const scratch = await mkdtemp(join(tmpdir(), 'larder-doctor-'));
+  try {
+    const sealed: Step = ['connection', async () => ({ notChecked: 'the mirror is sealed' })];
+    const remote = listRemote({ ...dependencies, client }, targets, scratch);
+    const all: (readonly [string, Step[]])[] = [
+      ...remote.map(([subject, steps]) => [subject, dependencies.isSealed() ? [sealed] : steps] as [string, Step[]]),
+      ...(signIn ? [[signIn.config.issuer, [['sign-in', () => checkSignIn(signIn)]]] as [string, Step[]]] : []),
+      ['git', [['program', () => checkGit(scratch)]]],
+      ['Redis', [['write', () => checkRedis(dependencies.redis)]]],
+      [config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory', [['write', () => checkStore(dependencies)]]],
+      ['certificate', [['names', () => checkCertificate(dependencies)]]],
+    ];
+    return (await Promise.all(all.map(([subject, steps]) => runSteps(subject, steps)))).flat();
+  } finally {
+    await client.close();
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** Lists the steps for all hosts that a sealed mirror does not ask. */
+function listRemote(dependencies: Dependencies, targets: readonly string[], scratch: string): [string, Step[]][] {
+  const { config, client, upstreams, issuers } = dependencies;
+  const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
+  const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
+  const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
+  const gitHosts = new Set([...Object.keys(config.git), ...repositories.map(({ host }) => host)]);
+  const remote: [string, Step[]][] = [];
+  for (const host of registries) {
+    const own = addresses.filter(({ hostname }) => hostname === host);
+    remote.push([host, registrySteps(client, upstreams.get(host), own)]);
+  }
+  for (const cli of Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname)))
+    remote.push([cli.hostname, publisherSteps(dependencies, cli)]);
+  for (const host of gitHosts) {
+    const own = repositories.filter((url) => url.host === host);
+    remote.push([`git ${host}`, gitSteps(dependencies, host, own, scratch)]);
+  }
+  for (const { issuer, keys } of issuers.all)
+    remote.push([issuer, [['keys', async () => `${(await keys.fetch()).keys.length} to verify tokens with`]]]);
+  return remote;
+}
+
+function parseRepository(text: string): URL {
+  const url = URL.parse(text);
+  if (url && /^(?:https|ssh):$/.test(url.protocol) && !url.password && !url.search) return url;
+  throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
+}
+
+function publisherSteps({ client, upstreams }: Dependencies, cli: Provider): Step[] {
+  const upstream = upstreams.get(cli.hostname);
+  const list = async (): Outcome =>
+    `${(await cliReleases(client, upstream, cli).versions(cli)).versions.length} of ${cli.type} are listed`;
+  return [...connectionSteps(client, upstream, filesUrl(upstream, cli)), ['releases', list]];
+}
+
+function gitSteps({ config, client }: Dependencies, host: string, repositories: URL[], scratch: string): Step[] {
+  const { url: standIn, ca, token, tokenFile, sshKey } = settingsOf(config.git, { host });
+  const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
+  const options = { hosts: config.git, client, scratch, rightsFor: () => rights };
+  const list = async (url: URL): Outcome => {
+    await new Remote(url, { ...options, signal: AbortSignal.timeout(GIT_MS) }).requireRefs(scratch);
+    return 'git lists its branches and tags';
+  };
+  const noRepository = async (): Outcome =>
+    token || tokenFile || sshKey
+      ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
+      : 'none are set';
+  const upstream = { ...namedHost(`https://${host}`, { ca }), privateNetwork: rights.privateNetwork };
+  return [
+    ...(sshKey && !standIn ? [] : connectionSteps(client, upstream, new URL(standIn ?? `https://${host}`))),
+    ...repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]),
+    ...(repositories.length === 0 ? [['credentials', noRepository] as const] : []),
+  ];
+}
+
+async function checkSignIn(signIn: SignIn): Outcome {
+  await signIn.discover();
+  return 'the provider answers; only a sign-in shows whether it accepts clientId and clientSecret';
+}
+
+function checkGit(scratch: string): Outcome {
+  return runGit(scratch, ['version']).catch(() => {
+    throw new LarderError('NOT_FOUND', 'git cannot be run', { hint: 'install it, and put it on PATH' });
+  });
+}
+
+async function checkRedis(redis: Redis | undefined): Outcome {
+  if (!redis) return { notChecked: 'redis.url is not set; one replica needs none' };
+  await redis.ready;
+  const writing = redis.client.set('larder1:lease:doctor', '', { expiration: { type: 'PX', value: REDIS_MS } });
+  await within(REDIS_MS, writing, () => new Error('it does not answer')).catch(({ message }) => {
+    throw new LarderError('STORAGE', message, { hint: 'check its memory, and the rights of its user (docs/redis.md)' });
+  });
+  return 'a key was written';
+}
+
+async function checkStore({ config, files }: Dependencies): Outcome {
+  if (!config.s3.bucket && !existsSync(join(config.data, 'state')))
+    return { notChecked: 'there is no store yet; the first start creates it' };
+  const name = `doctor-${randomUUID()}`;
+  await files.writeText(`state/${name}`, name);
+  try {
+    if ((await files.readText(`state/${name}`)) === name && (await files.list('state')).includes(name))
+      return 'a file was written, read, listed and removed';
+    throw new LarderError('STORAGE', 'a new file does not show at once', { hint: 'use a store that is consistent' });
+  } finally {
+    await files.remove(`state/${name}`);
+  }
+}
+
+async function checkCertificate({ config: { tls, publicUrl }, readCertificate }: Dependencies): Outcome {
+  if (tls.mode === 'off') return { notChecked: 'tls.mode is off, so your proxy has it' };
+  const pem = await readCertificate();
+  if (!pem) return 'each start makes one for this machine, publicUrl and the registries';
+  const certificate = new X509Certificate(pem);
+  const names = certificate.subjectAltName?.replace(/DNS:|IP Address:/g, '') ?? 'no name';
+  const found = `it is for ${names}, until ${dayOf(certificate.validTo)}`;
+  if (!publicUrl) return { notChecked: `${found}; set publicUrl to have the mirror's name looked for` };
+  const name = hostOf(new URL(publicUrl));
+  // The CLIs ignore the common name.
+  if (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name, { subject: 'never' })) return found;
+  throw new LarderError('INVALID_REQUEST', `${found}, but not for ${name}`, {
+    hint: 'have one issued with this name, unless a proxy with its own certificate is in front',
+  });
+}

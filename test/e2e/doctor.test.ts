@@ -1,0 +1,87 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject } from 'vitest';
+import { GitRepositories } from '../support/git-host.ts';
+import { Larder, startLarder } from '../support/larder.ts';
+import { publishIssuer } from '../support/oidc.ts';
+import { startProxy } from '../support/proxy.ts';
+import { startRedis } from '../support/redis.ts';
+import { startRegistry } from '../support/registry.ts';
+import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { startS3 } from '../support/s3.ts';
+
+const test = testWith('git', 'gpg', 'minio', 'redis-server');
+
+const ca = join(inject('identity'), 'ca.pem');
+const HOST = 'registry.example.test';
+const [registry, s3, redis] = await Promise.all([startRegistry(), startS3(), startRedis()]);
+const widget = registry.provider(`${HOST}/acme/widget`);
+for (const host of ['registry.terraform.io', 'registry.opentofu.org', registry.host]) registry.provider(`${host}/a/b`);
+for (const cli of ['terraform', 'tofu']) await registry.cli(cli, ['1.0.0']);
+registry.on(` ${HOST}/v1/`, (req, res, next) =>
+  req.headers.authorization === 'Bearer right-secret' ? next() : res.writeHead(401).end(),
+);
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+repositories.commit('acme/net.git', { 'main.tf': '' }, 'v1');
+registry.on(' git.example.test/', repositories.serve);
+const { issuer } = await publishIssuer(registry, 'https://ci.example.test');
+
+const withRegistry = (settings) => ({ upstreams: { hosts: { [HOST]: settings } } });
+const RIGHT = {
+  ...withRegistry({ credentials: { token: 'right-secret' } }),
+  publicUrl: 'https://larder.example.test',
+  clis: { 'releases.hashicorp.com': { ca }, 'get.opentofu.org': { ca } },
+  git: { 'git.example.test': { ca } },
+  redis: { url: redis.url },
+  s3: s3.settings,
+  access: { issuers: [{ issuer, audience: 'larder', ca, rules: [{ claims: { sub: 'job' } }] }] },
+};
+
+test('a server that is set up well passes, and a sealed one asks nobody', async () => {
+  const larder = await startLarder({ registry, config: RIGHT, env: s3.env });
+  const { exitCode, output } = await larder.command(['doctor', `${widget}`, 'https://git.example.test/acme/net.git']);
+  expect(exitCode, output).toBe(0);
+  expect(output).toMatch(/^(?:ok .*\n)+$/);
+  for (const name of ['DNS', 'connection', 'TLS', 'discovery', 'credentials for acme/widget +the token is accepted'])
+    expect(output).toMatch(new RegExp(`^ok +${HOST} +${name}`, 'm'));
+  expect(output).toMatch(/repository acme\/net.git.*keys.*git version.*Redis.*bucket.*certificate/s);
+
+  await larder.admin('PUT', '/seal', { sealed: true });
+  const { length } = registry.requests;
+  expect((await larder.command(['doctor'], '')).output).toMatch(new RegExp(`^not checked +${HOST} .* is sealed`, 'm'));
+  expect(registry.requests).toHaveLength(length);
+  await larder.admin('PUT', '/seal', { sealed: false });
+});
+
+const proxy = await startProxy(registry, { login: 'me:right-secret' });
+const empty = join(temporaryDirectory(), 'empty.pem');
+writeFileSync(empty, '');
+test.for([
+  [
+    'a wrong proxy password',
+    { env: { HTTPS_PROXY: `http://me:wrong-secret@${proxy}` } },
+    `${HOST} +connection .*407; check the user and password in HTTPS_PROXY`,
+  ],
+  [
+    'a missing authority',
+    withRegistry({ ca: empty }),
+    `${HOST} +TLS .*UNABLE_TO_GET_ISSUER.*; set ca for its registry`,
+  ],
+  [
+    'a refused token',
+    withRegistry({ credentials: { token: 'wrong-secret' } }),
+    `${HOST} +credentials .*answered 401.*; check the credentials`,
+  ],
+  ['a missing token', withRegistry({}), `${HOST} +credentials .*answered 401.*no credentials were sent`],
+  ['a missing bucket', { s3: { ...s3.settings, bucket: 'absent' } }, 'bucket absent .*NoSuchBucket; create the bucket'],
+  ['a wrong Redis user', { redis: { url: redis.url.replace('//', '//me:wrong-secret@') } }, 'Redis .*WRONGPASS'],
+  ['a name that the certificate lacks', { publicUrl: 'https://larder.test' }, 'certificate .*but not for larder.test'],
+])('without a server, %s is named with its fix', async ([, { env, ...config }, line]) => {
+  const larder = new Larder(0, { registry, config: { ...RIGHT, ...config }, env: { ...s3.env, ...env } });
+  const { exitCode, output } = await larder.command(['doctor'], '', { SSL_CERT_FILE: undefined });
+  expect(exitCode, output).toBe(1);
+  expect(output).toMatch(new RegExp(`^failed +${line}`, 'm'));
+  if (!env) expect(output.match(/^failed/gm), output).toHaveLength(1);
+  expect(output).not.toContain('-secret');
+});
