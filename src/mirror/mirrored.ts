@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
-import type { Version } from '../address/version.ts';
+import { isVersion, type Version } from '../address/version.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
@@ -152,6 +152,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     }
     const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
     if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
+    else withheld.push(...readWithheld(this.address, answer.value).filter(({ version }) => !versions.has(version)));
     return {
       ...(this.outage && { stale: this.outage }),
       ...answer,
@@ -222,6 +223,8 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const { value, stale } = await this.listed(version);
     const found = value.versions.find((listed) => listed.version === version);
     if (!found) {
+      const withheld = readWithheld(this.address, value).find((each) => each.version === version);
+      if (withheld) throw withheld.refusal;
       // An old list does not say what is missing.
       throw stale ?? new LarderError('NOT_FOUND', `${this.upstream.hostname} does not list ${this.address} ${version}`);
     }
@@ -333,6 +336,19 @@ export function describeWithheld(withheld: Offer['withheld']): string[] {
     byReason.set(reason, [...(byReason.get(reason) ?? []), version]);
   }
   return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
+}
+
+/** Reads what another Larder has written with `describeWithheld`. Its list has no other place for a reason. */
+function readWithheld(address: Provider | Module, { warnings }: VersionList): Offer['withheld'] {
+  return warnings.flatMap((warning) => {
+    const [, versions = '', reason = ''] = /^This mirror does not offer ([^(]+) \((.+)\)\.$/.exec(warning) ?? [];
+    const code = reason.startsWith('blocked: ') ? 'BLOCKED' : 'NOT_ALLOWED';
+    const hint = 'this is a rule of the mirror that this one asks';
+    return versions
+      .split(', ')
+      .filter(isVersion)
+      .map((version) => ({ version, refusal: new LarderError(code, `${address} ${version} is ${reason}`, { hint }) }));
+  });
 }
 
 /** Hashes a text, such as a secret that must not be part of a key. */

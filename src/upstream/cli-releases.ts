@@ -32,7 +32,8 @@ export function filesUrl({ url }: Upstream, { type: cli }: Provider): URL {
 /** Reads the releases of a CLI from its publisher, as if this were a registry. */
 export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: cli }: Provider): ProviderSource {
   const { list, files, openpgp, cosign } = LAYOUTS[cli === 'tofu' ? cli : 'terraform'];
-  const locate = (url: string) => new URL(upstream.url ? url.replace(/^https:\/\/[^/]+/, upstream.url) : url);
+  const standIn = upstream.url?.replace(/\/+$/, '');
+  const locate = (url: string) => new URL(standIn ? url.replace(/^https:\/\/[^/]+/, standIn) : url);
   const hasToken = upstream.url !== undefined; // without `url`, only the host of the list gets the token
   const urlOf = (provider: Provider, { version, published }: ListedVersion, platform: Platform) =>
     locate(`${files}${published}/${archiveName({ provider, version, platform })}`);

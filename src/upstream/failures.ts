@@ -6,6 +6,8 @@ import { LOOP_HINT } from './via.ts';
 /** The answer of a mirror to a request that has already passed it. */
 const LOOP_DETECTED = 508;
 const MAX_QUOTE_CHARACTERS = 300;
+/** The errors of another Larder that mean the same here. Their statuses alone say "gone" or "try again". */
+const PASSED_ON = { BLOCKED: 410, INTEGRITY: 502, UPSTREAM_INVALID: 502 };
 
 const HOST_HINTS = [
   [/ALTNAME/, 'its certificate is for other names; check the name, and what DNS or the proxy makes of it'],
@@ -59,6 +61,12 @@ export function isHostDown(error: unknown): boolean {
  */
 export function errorOf(answer: WrongAnswer, setting: string): LarderError {
   const { statusCode: status, url, headers, text, authorization } = answer;
+  const { code, hint: advice } = parseObject(text) ?? {};
+  const passedOn = code as keyof typeof PASSED_ON;
+  if (typeof code === 'string' && PASSED_ON[passedOn] === status) {
+    const there = typeof advice === 'string' ? `at ${url.host}: ${withoutSecrets(answer, advice)}` : undefined;
+    return new LarderError(passedOn, `the mirror ${url.host} says${quote(answer)}`, { hint: there });
+  }
   const said = `${url.host} answered ${status} for ${safePath(url)}${quote(answer)}`;
   if (status === 404 || status === 410) {
     // Registries on static hosts answer with pages, too, but theirs say that something is missing.
@@ -90,22 +98,25 @@ export function safePath({ pathname }: URL): string {
 }
 
 /** Returns the reason that an answer gives and the server that wrote it, to end a message; empty without either. */
-export function quote({ url, headers, text, authorization = '' }: WrongAnswer): string {
+export function quote(answer: WrongAnswer): string {
+  const reason = reasonIn(answer.text);
+  const { server } = answer.headers;
+  const clean = (raw: string): string => withoutSecrets(answer, raw);
+  return `${reason ? `: "${clean(reason)}"` : ''}${server ? ` (server: ${clean(`${server}`)})` : ''}`;
+}
+
+/** Makes a short line of a text in an answer. Servers repeat parts of a request in their errors. */
+function withoutSecrets({ url, authorization = '' }: WrongAnswer, raw: string): string {
   const [scheme, credentials = ''] = authorization.split(' ');
   const password = scheme === 'Basic' ? `${Buffer.from(credentials, 'base64')}`.replace(/^[^:]*:/, '') : '';
   const parameters = [...url.searchParams.values()].filter((value) => value.length >= 8);
-  // Servers repeat parts of a request in their errors.
-  const secrets = [credentials, password, url.search, ...parameters].filter(Boolean);
-  const clean = (raw: string): string =>
-    secrets
-      .reduce((rest, secret) => rest.replaceAll(secret, '...'), raw)
-      .replace(/\?\S+|[^\s/]{100,}/g, '...')
-      .replace(/[\s\p{C}]+/gu, ' ')
-      .trim()
-      .slice(0, MAX_QUOTE_CHARACTERS);
-  const reason = reasonIn(text);
-  const { server } = headers;
-  return `${reason ? `: "${clean(reason)}"` : ''}${server ? ` (server: ${clean(`${server}`)})` : ''}`;
+  return [credentials, password, url.search, ...parameters]
+    .filter(Boolean)
+    .reduce((rest, secret) => rest.replaceAll(secret, '...'), raw)
+    .replace(/\?\S+|[^\s/]{100,}/g, '...')
+    .replace(/[\s\p{C}]+/gu, ' ')
+    .trim()
+    .slice(0, MAX_QUOTE_CHARACTERS);
 }
 
 /** Finds the reason in the JSON of a registry, the XML of a bucket, a web page, or a line of text. */

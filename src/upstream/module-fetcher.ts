@@ -4,6 +4,7 @@ import { join, posix } from 'node:path';
 import { hasCode, LarderError } from '../errors.ts';
 import { DiskFiles } from '../storage/files.ts';
 import type { UpstreamClient } from './client.ts';
+import { safePath } from './failures.ts';
 import { readTrees, type Tree, writeTrees } from './git/checkout.ts';
 import { fetchRevision } from './git/fetch.ts';
 import { type RemoteOptions, type Rights, settingsOf } from './git/remote.ts';
@@ -57,10 +58,10 @@ export async function fetchModule(first: ModulePackage, options: FetchOptions): 
   throw new RangeError(`it leads through more than ${MAX_PAGES} pages`);
 }
 
-/** Names a source without its query, which may hold a token. */
+/** Names a source without its query and the ticket of a download link, which are secrets. */
 export function nameOf(source: ModuleSource): string {
-  const { host, pathname } = new URL('git' in source ? source.git : source.archive);
-  return host + pathname;
+  const url = new URL('git' in source ? source.git : source.archive);
+  return url.host + safePath(url);
 }
 
 /** Returns what a registry's modules may use to reach a repository. */
@@ -125,7 +126,7 @@ async function download(
   };
   await writeFile(join(scratch, 'archive'), receive());
   if (expected && hash.digest('hex') !== expected)
-    throw new LarderError('INTEGRITY', `${url.host}${url.pathname} does not have the ${kind} that its registry names`);
+    throw new LarderError('INTEGRITY', `${url.host}${safePath(url)} does not have the ${kind} that its registry names`);
 }
 
 function downloadError({ limits }: Workspace): RangeError {
@@ -151,6 +152,6 @@ async function readPage(url: URL, { client, upstream, signal }: FetchOptions): P
   if ('source' in location) return location;
   throw new LarderError(
     'NOT_MIRRORED',
-    `${url.host}${url.pathname} leads to s3, gcs, hg or oci, which cannot be mirrored`,
+    `${url.host}${safePath(url)} leads to s3, gcs, hg or oci, which cannot be mirrored`,
   );
 }

@@ -148,6 +148,7 @@ export class Remote {
 }
 
 const MEANINGS = [
+  ['BLOCKED', /^remote: .* is blocked: .*\n.*error: 410/m, undefined], // by another Larder
   [
     'UPSTREAM_REFUSED',
     /could not read Username|Authentication failed|error: 40[13]|Permission denied|Host key verif/,
