@@ -8,8 +8,10 @@ export interface Case {
   readonly name: string;
   /** Of the client when it asks the source itself; `installs` unless given. */
   readonly direct?: Verdict;
-  /** Words of docs/upstreams.md, when Larder deliberately comes to the other verdict. */
+  /** Words in the table of docs/upstreams.md, when Larder deliberately comes to the other verdict or to other files. */
   readonly differs?: string;
+  /** The installed paths that differ, when the verdict does not. */
+  readonly except?: RegExp;
   /** Is in Larder's log. */
   readonly reason?: RegExp;
   /** Larder's settings for the case's host, below `upstreams.hosts` and below `git`. */
@@ -36,8 +38,6 @@ export interface Wanted {
   readonly env?: Record<string, string>;
   /** Gives the case a Larder of its own, with these variables and settings for its host. */
   readonly larder?: { env?: Record<string, string>; upstream?: object };
-  /** Installed paths that deliberately differ. */
-  readonly except?: RegExp;
 }
 
 /** Changes the text of an answer. */

@@ -7,12 +7,20 @@ import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
-import type { Case, Verdict, Wanted } from './case.ts';
+import type { Case, Verdict } from './case.ts';
 
 const test = testWith('terraform', 'gpg', 'git');
 /** `CLIENT=tofu`, or the path of any release, compares with that one. */
 const cli = process.env['CLIENT'] ?? inject('cli');
 
+const manual = readFileSync(join(import.meta.dirname, '../../docs/upstreams.md'), 'utf8');
+const [, differences] = manual.split('## Deliberate differences');
+
+// What one run of the client cannot show is tested elsewhere:
+// - dead IPv6 addresses beside a slow handshake need a resolver of their own: upstream/dial.test.ts
+// - NO_PROXY with a range needs a host that is not on loopback: upstream/proxy.test.ts
+// - the client has no minimum rate, and would wait for ever: upstream/client.test.ts
+// - a platform that is added later, and Trivy's download without a version: e2e/partial-answers.test.ts
 const table: (Case & { topic: string; host: string })[] = [];
 for (const file of readdirSync(join(import.meta.dirname, 'cases'))) {
   const topic = file.replace('.ts', '');
@@ -28,7 +36,7 @@ const ca = join(inject('identity'), 'ca.pem');
 const shared = await startLarder({ registry, config: settingsFor(table) });
 
 test.for(table.map((row) => [row.topic, row.name, row] as const))('%s: %s', async ([, , row]) => {
-  const { host, direct: verdict = 'installs', differs, reason } = row;
+  const { host, direct: verdict = 'installs', differs, except, reason } = row;
   const wanted = await row.publish({ registry, host, repositories });
   const { providers = [], modules = [], lockFor, larder: own } = wanted;
   const config = settingsFor([{ ...row, upstream: { ...row.upstream, ...own?.upstream } }]);
@@ -49,15 +57,25 @@ test.for(table.map((row) => [row.topic, row.name, row] as const))('%s: %s', asyn
   const log = (): string => larder.output().slice(logged);
   expect(verdictOf(direct), `directly: ${direct.output}`).toBe(verdict);
   if (reason) await expect.poll(log).toMatch(reason);
-  if (differs) expect(readFileSync(join(import.meta.dirname, '../../docs/upstreams.md'), 'utf8')).toContain(differs);
+  if (differs || except) expect(differences).toContain(differs);
   const opposite = verdict === 'installs' ? 'fails' : 'installs';
+  const expected = differs && !except ? opposite : verdict;
   const mirrored = byMirror ? [byHost, byMirror] : [byHost];
-  for (const run of mirrored) expect(verdictOf(run), run.output + log()).toBe(differs ? opposite : verdict);
-  if (differs || verdict === 'fails') return;
+  for (const run of mirrored) expect(verdictOf(run), run.output + log()).toBe(expected);
+  if (expected === 'fails' || verdict === 'fails') return;
 
-  const files = readInstalled(direct.directory, wanted);
+  const files = readInstalled(direct.directory);
   expect(lockFor ? direct.lock : Object.keys(files)).not.toHaveLength(0);
-  for (const run of mirrored) expect(readInstalled(run.directory, wanted)).toEqual(files);
+  for (const run of mirrored) {
+    const installed = readInstalled(run.directory);
+    const names = Object.keys({ ...files, ...installed });
+    const excepted = names.filter((name) => except?.test(name));
+    const message = JSON.stringify({ direct: files, installed });
+    expect(
+      names.filter((name) => installed[name] !== files[name]),
+      message,
+    ).toEqual(excepted);
+  }
   expect(byHost.lock).toBe(direct.lock);
   // From a network mirror, clients record only the hashes of their own platform.
   if (byMirror) expect(direct.lock.split('\n')).toEqual(expect.arrayContaining(byMirror.lock.split('\n')));
@@ -76,7 +94,7 @@ function verdictOf({ exitCode }: { exitCode: unknown }): Verdict {
 }
 
 /** Describes the providers and the directory of each module, by `providers/PATH` and `NAME@VERSION/PATH`. */
-function readInstalled(directory: string, { except }: Wanted): Record<string, string> {
+function readInstalled(directory: string): Record<string, string> {
   const manifest = join(directory, '.terraform/modules/modules.json');
   const modules: Record<string, string>[] = existsSync(manifest)
     ? JSON.parse(readFileSync(manifest, 'utf8')).Modules
@@ -87,7 +105,7 @@ function readInstalled(directory: string, { except }: Wanted): Record<string, st
       Key ? describe(join(directory, Dir), `${Key}@${Version}`) : [],
     ),
   ];
-  return Object.fromEntries(files.filter(([name]) => !except?.test(name)));
+  return Object.fromEntries(files);
 }
 
 /** Lists files as a program reads them: through links, unless these lead nowhere or in a circle. Leaves out `.git`. */

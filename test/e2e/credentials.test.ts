@@ -1,12 +1,16 @@
 import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { beforeAll, expect, inject, vi } from 'vitest';
+import { withFields } from '../differential/case.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
+import { listen } from '../support/proxy.ts';
 import { startRedis } from '../support/redis.ts';
 import { type Registry, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
+import { zip } from '../support/zip.ts';
 
 const test = testWith('terraform', 'gpg', 'redis-server');
 
@@ -16,11 +20,19 @@ const SECRETS = {
   other: 'token-for-port-443',
   client: 'token-of-the-client',
   person: 'token-of-a-person',
+  archives: 'token-of-archives',
+  password: 'password-of-nexus',
+  basic: btoa('larder:password-of-nexus'),
 };
+const ARCHIVES = 'archives.example.test';
+const MODULE = zip({ 'main.tf': '' });
 
 let registry: Registry;
 let larder: Larder;
 let lostToken: string;
+/** A host without TLS, and the Authorization headers that it has got. */
+let plainHost: string;
+const inPlain: (string | undefined)[] = [];
 /** Where everything that is written ends up, except for the configuration. */
 let written: string[];
 
@@ -36,6 +48,19 @@ beforeAll(async () => {
   registry.serve(`https://${CORP}/.well-known/terraform.json`, {
     'providers.v1': 'https://api.example.test/v1/providers/',
   });
+  writeFileSync(join(secrets, 'nexus'), `${SECRETS.password}\n`);
+  plainHost = await listen(
+    createServer(({ headers }, res) => {
+      inPlain.push(headers.authorization);
+      res.writeHead(401).end();
+    }),
+  );
+  const archiveHosts = [
+    'Files.Example.test:443',
+    'port.example.test:8443',
+    plainHost,
+    { host: 'nexus.example.test', username: 'larder', tokenFile: join(secrets, 'nexus') },
+  ];
   const audit = join(temporaryDirectory(), 'audit.log');
   const ca = { ca: join(inject('identity'), 'ca.pem') };
   larder = await startLarder({
@@ -49,7 +74,8 @@ beforeAll(async () => {
         hosts: {
           'Registry.Example.test:8443': { ...ca, credentials: { tokenFile: join(secrets, 'corp') } },
           'registry.example.test:443': { ...ca, credentials: { token: SECRETS.other } },
-          'forward.example.test': { ...ca, credentials: { forward: true } },
+          'forward.example.test': { ...ca, credentials: { forward: true, archiveHosts: ['files.example.test'] } },
+          [ARCHIVES]: { ...ca, privateNetwork: true, credentials: { token: SECRETS.archives, archiveHosts } },
           'lost.example.test': { ...ca, credentials: { tokenFile: lostToken } },
           '10.0.0.1': {},
           [registry.host]: { privateNetwork: false },
@@ -156,6 +182,74 @@ test('a registry that decides by the tokens of clients is asked once for each of
   }
   expect(registry.count('own/versions')).toBe(2); // once more, to see that it needs a token
   expect(receivers(SECRETS.person)).toEqual(['forward.example.test']);
+});
+
+/** Has a module fetched from a URL. Returns the status and body of the answer. */
+async function fetchModuleAt(url: string): Promise<string> {
+  const name = `acme/m${registry.requests.length}/aws`;
+  registry.module(`${ARCHIVES}/${name}`, { '1.0.0': url });
+  const { status, body } = await get(`/registry/${ARCHIVES}/v1/modules/${name}/1.0.0/package.tar.gz`);
+  return `${status} ${body}`;
+}
+
+/** Returns the Authorization headers of the requests for a URL. */
+function loginsAt(url: string): (string | undefined)[] {
+  const requests = registry.requests.filter(({ host, path }) => `https://${host}${path}` === url);
+  return requests.map(({ authorization }) => authorization);
+}
+
+test("a listed archive host gets the registry's token for archives, SHA256SUMS and signatures", async () => {
+  const vault = registry.provider(`${ARCHIVES}/acme/vault`);
+  expect((await get(`/providers/${vault}/${vault.archive().name}`)).status).toBe(200);
+  const files = registry.requests.filter(({ host }) => host === 'files.example.test');
+  const sent = files.filter(({ authorization }) => authorization === `Bearer ${SECRETS.archives}`);
+  // The files of other registries are at the same host.
+  expect(sent.map(({ path }) => path).sort()).toEqual(
+    ['SHA256SUMS', 'SHA256SUMS.sig', 'linux_amd64.zip'].map(
+      (end) => `/${vault}/1.0.0/terraform-provider-vault_1.0.0_${end}`,
+    ),
+  );
+});
+
+test.for([
+  ['port.example.test:8443', `Bearer ${SECRETS.archives}`],
+  ['nexus.example.test', `Basic ${SECRETS.basic}`],
+  ['port.example.test', undefined],
+  ['nexus.example.test:8443', undefined],
+  [ARCHIVES, undefined],
+] as const)('an archive at %s is asked with %s', async ([host, login]) => {
+  const url = registry.serve(`https://${host}/exact.zip`, MODULE);
+  expect(await fetchModuleAt(url)).toMatch(/^200 /);
+  expect(loginsAt(url)).toEqual([login]);
+});
+
+test('the login of an archive host follows no redirect, not even to another listed host', async () => {
+  for (const host of ['files.example.test', 'nexus.example.test:8443']) {
+    const location = registry.serve(`https://${host}/target.zip`, MODULE);
+    registry.on('/redirect.zip', (_req, res) => res.writeHead(302, { location }).end());
+    expect(await fetchModuleAt('https://nexus.example.test/redirect.zip')).toMatch(/^200 /);
+    expect(loginsAt(location)).toEqual([undefined]);
+  }
+  expect(loginsAt('https://nexus.example.test/redirect.zip')).toEqual(Array(2).fill(`Basic ${SECRETS.basic}`));
+});
+
+test('a listed archive host gets no login without TLS', async () => {
+  const plain = registry.provider(`${ARCHIVES}/acme/plain`);
+  registry.on('acme/plain/1.0.0/download', withFields({ download_url: `http://${plainHost}/plain.zip` }));
+  expect((await get(`/providers/${plain}/${plain.archive().name}`)).status).toBe(502);
+  expect(new Set(inPlain)).toEqual(new Set([undefined]));
+});
+
+test('a refusal of an archive host names the setting, and does not repeat the login', async () => {
+  registry.on('/refused.zip', ({ headers }, res) =>
+    res.writeHead(401).end(headers.authorization && `wrong: ${headers.authorization} ${SECRETS.password}`),
+  );
+  expect(await fetchModuleAt('https://other.example.test/refused.zip')).toContain(
+    `set credentials.archiveHosts of ${ARCHIVES}`,
+  );
+  expect(await fetchModuleAt('https://nexus.example.test/refused.zip')).toMatch(
+    /^502 .*wrong: Basic \.\.\. \.\.\..*check the credentials configured for nexus.example.test/,
+  );
 });
 
 test('no secret is written anywhere', async () => {

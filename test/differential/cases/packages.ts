@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { writeFiles } from '../../support/freeze.ts';
 import { temporaryDirectory } from '../../support/resources.ts';
 import { zip } from '../../support/zip.ts';
 import { type Case, publishModule, type World } from '../case.ts';
@@ -17,6 +19,38 @@ function byScript(name: string, script: string): Case {
 }
 
 export const cases: Case[] = [
+  {
+    name: 'a module archive that needs a login',
+    upstream: { credentials: { archiveHosts: [{ host: 'login.example.test', username: 'me', token: 'secret' }] } },
+    publish(world) {
+      world.registry.on('login.example.test/', ({ headers }, res, next) =>
+        headers.authorization === `Basic ${btoa('me:secret')}` ? next() : res.writeHead(401).end(),
+      );
+      const netrc = writeFiles({ netrc: 'machine login.example.test login me password secret\n' });
+      const archive = world.registry.serve('https://login.example.test/net.zip', PLAIN);
+      return { ...publishModule(world, archive), env: { NETRC: join(netrc, 'netrc') } };
+    },
+  },
+  {
+    name: 'a password in the location',
+    differs: 'has a password',
+    reason: /location with a password/,
+    publish: (world) => publishModule(world, serve(world, 'net.zip', PLAIN).replace('//', '//me:secret@')),
+  },
+  {
+    name: 'a checksum in a file',
+    differs: 'checksum=file:URL',
+    reason: /with an unknown checksum/,
+    publish(world) {
+      const sums = serve(world, 'sums', Buffer.from(`${createHash('sha256').update(PLAIN).digest('hex')}  net.zip\n`));
+      return publishModule(world, `${serve(world, 'net.zip', PLAIN)}?checksum=file:${sums}`);
+    },
+  },
+  {
+    ...byScript('a link in a tar', 'echo text >target; ln -s target link; tar -cz main.tf target link'),
+    differs: 'has a link in a tar or zip',
+    except: /\/link$/,
+  },
   {
     name: 'a zip with an absolute name, and UTF-8 names that it does not declare',
     publish: (world) => publishModule(world, serve(world, 'net.zip', zip({ '/main.tf': '', 'größe.txt': 'a' }))),
