@@ -50,8 +50,8 @@ function Terragrunt(connection: Connection): VNode {
       {connection.needsToken && (
         <>
           <p class="notice warning">
-            With a source such as <code>tfr://registry.terraform.io/…</code>, Terragrunt sends your token for this
-            mirror to the public registry. Change those sources first.
+            Without this variable, or with a source such as <code>tfr://registry.terraform.io/…</code>, Terragrunt sends
+            your token for this mirror to the public registry. Set the variable and change those sources first.
           </p>
           <p>
             For <code>tfr:///</code> and <code>TG_PROVIDER_CACHE=1</code>, add this to the CLI configuration:
