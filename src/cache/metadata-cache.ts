@@ -100,7 +100,7 @@ export class MetadataCache {
       return await within(Math.max(0, since + this.options.patienceMs - performance.now()), answer, tooLate);
     } catch (error) {
       const stale = error as LarderError;
-      const isTrouble = !hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED', 'INTEGRITY');
+      const isTrouble = !hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
       if (known && isComplete(known.value) && isTrouble) return { ...known, stale };
       const value = await findStored?.();
       if (value !== undefined && isComplete(value)) return { value, fetchedAt: 0, stale };

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
 import type { Usage } from '../operations/usage.ts';
-import type { Client } from '../policy/clients.ts';
+import type { Client } from '../policy/client.ts';
 
 type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };
 

@@ -1,6 +1,6 @@
 import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
-import type { Client } from '../policy/clients.ts';
+import type { Client } from '../policy/client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Parts } from './mirrored.ts';
 

@@ -1,6 +1,6 @@
 import { isCli, type Module, type Provider } from '../address/address.ts';
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import type { Client } from '../policy/clients.ts';
+import type { Client } from '../policy/client.ts';
 import type { Parts } from './mirrored.ts';
 import { MirroredModule } from './mirrored-module.ts';
 import { MirroredCli, MirroredProvider } from './mirrored-provider.ts';

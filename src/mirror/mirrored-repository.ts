@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
-import { type Client, OPERATOR } from '../policy/clients.ts';
+import { type Client, OPERATOR } from '../policy/client.ts';
 import { type OpenFile, readChunks } from '../storage/files.ts';
 import { findCommit, type Revision, readTrees, type Tree, writeTrees } from '../upstream/git/checkout.ts';
 import { fetchAll } from '../upstream/git/fetch.ts';

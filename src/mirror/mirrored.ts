@@ -9,7 +9,7 @@ import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import { type Client, OPERATOR } from '../policy/clients.ts';
+import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
@@ -282,7 +282,13 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     // While the record cannot be read, the cached answer is all that is known of it, and is not replaced.
     const isUnreadable = recorded === undefined && this.outage !== undefined && freshMs > 0;
     const maxAgeMs = isUnreadable ? Number.POSITIVE_INFINITY : recorded ? freshMs : 0;
-    const reading = this.parts.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, load, {
+    // Another request may have loaded the release since the record was looked for.
+    const loadOnce = async (): Promise<T> => {
+      const isNew = !recorded && (await this.withoutOutage(this.parts.catalog.find(`${this.directory}/${record}`)));
+      const written = isNew ? await this.withoutOutage(this.readRecord<T>(record)) : undefined;
+      return written && isComplete(written) ? written : load();
+    };
+    const reading = this.parts.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, loadOnce, {
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),

@@ -1,7 +1,7 @@
 import { Module, Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { hasCode } from '../errors.ts';
-import type { Client } from '../policy/clients.ts';
+import type { Client } from '../policy/client.ts';
 import { apiUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { confirmToken } from './forwarded-tokens.ts';

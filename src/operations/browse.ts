@@ -9,7 +9,7 @@ import { describeWithheld, type Offer } from '../mirror/mirrored.ts';
 import { MirroredModule } from '../mirror/mirrored-module.ts';
 import type { MirroredProvider } from '../mirror/mirrored-provider.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
-import { type Client, OPERATOR } from '../policy/clients.ts';
+import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
 import type { Release } from '../upstream/provider-registry.ts';
 import { type Signer, verifySignature } from '../upstream/signature.ts';

@@ -6,8 +6,6 @@ import { type Client, createClient, EVERYTHING } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';
 
-export { type Client, OPERATOR } from './client.ts';
-
 export const ADMIN_TOKEN_FILE = 'state/admin-token';
 
 /** So that a changed token file counts within a second. */

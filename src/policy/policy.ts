@@ -1,7 +1,7 @@
 import type { Pattern, Subject } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import type { Blocks } from './blocks.ts';
-import type { Client } from './clients.ts';
+import type { Client } from './client.ts';
 import type { Rules } from './rules.ts';
 
 /** Decides what clients may have, for every protocol and every operation. */

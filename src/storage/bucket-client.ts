@@ -3,6 +3,9 @@ import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/clien
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 
+// On Node.js 20, the SDK would write lines of text about its future versions into the log.
+process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+
 /** For large requests, such as a part of an upload. */
 const SLOW_MS = 60_000;
 

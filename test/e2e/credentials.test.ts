@@ -77,7 +77,7 @@ beforeAll(async () => {
           'forward.example.test': { ...ca, credentials: { forward: true, archiveHosts: ['files.example.test'] } },
           [ARCHIVES]: { ...ca, privateNetwork: true, credentials: { token: SECRETS.archives, archiveHosts } },
           'lost.example.test': { ...ca, credentials: { tokenFile: lostToken } },
-          '10.0.0.1': {},
+          '127.0.0.2': {},
           [registry.host]: { privateNetwork: false },
         },
       },
@@ -152,18 +152,18 @@ test('a token that cannot be read keeps back nothing that is stored', async () =
 test('private addresses are not asked unless the registry may be there', async () => {
   const redirect = (path: string, location: string) =>
     registry.on(path, (_req, res) => res.writeHead(302, { location }).end());
-  redirect('/acme/redirected/versions', 'https://[::ffff:192.168.0.1]/versions');
+  redirect('/acme/redirected/versions', 'https://[::ffff:127.0.0.3]/versions');
   const widget = registry.provider('acme/widget');
   registry.on(/acme\/widget\/.*download/, (_req, res, next) => {
     res.setHeader('transfer-encoding', 'chunked'); // the length changes
-    const download_url = 'https://169.254.169.254/x.zip?signature=secret';
+    const download_url = 'https://127.0.0.4/x.zip?signature=secret';
     next((body) => [Buffer.from(JSON.stringify({ ...JSON.parse(`${body}`), download_url }))]);
   });
   const answers = [
-    ['/providers/10.0.0.1/acme/widget/index.json', '10.0.0.1'],
+    ['/providers/127.0.0.2/acme/widget/index.json', '127.0.0.2'],
     [`/providers/${registry.host}/acme/widget/index.json`, '127.0.0.1'],
-    ['/providers/registry.terraform.io/acme/redirected/index.json', '::ffff:c0a8:1'],
-    [`/providers/${widget}/${widget.archive().name}`, '169.254.169.254'],
+    ['/providers/registry.terraform.io/acme/redirected/index.json', '::ffff:7f00:3'],
+    [`/providers/${widget}/${widget.archive().name}`, '127.0.0.4'],
     [`/registry/${registry.host}/v1/modules/search`, '127.0.0.1'],
   ] as const;
   for (const [path, address] of answers) {

@@ -60,7 +60,7 @@ test('100 clients that need the same 6 providers cost one request for each thing
   });
   await Promise.all(clients);
   const asked = registry.requests.slice(length).map(({ host, path }) => host + path);
-  expect(asked).toHaveLength(new Set(asked).size);
+  expect(asked.filter((url, index) => asked.indexOf(url) !== index)).toEqual([]);
 });
 
 const endHalfway: Handler = (_req, res, next) => {

@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
-import type { Client } from '../../policy/clients.ts';
+import type { Client } from '../../policy/client.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import { type Access, clientOf } from '../access.ts';
 
