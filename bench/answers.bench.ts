@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { type Larder, startLarder } from '../test/support/larder.ts';
 import { serveDirectory } from '../test/support/nginx.ts';
+import { AUDIENCE, publishIssuer } from '../test/support/oidc.ts';
 import { startRegistry } from '../test/support/registry.ts';
 import { temporaryDirectory } from '../test/support/resources.ts';
 import { recordUnder, repeat, report } from './figures.ts';
@@ -29,9 +30,10 @@ async function compare(work: string, larder: Larder, requests: Request[], connec
   const nginx = await serveDirectory(root);
   pin(larder.pid);
   pin(nginx.pid);
+  const unit = work.endsWith('MiB/s') ? 'MiB' : 'answers';
   const rates = await repeat(7, async () => ({
-    larder: await load(larder.url, requests, connections),
-    nginx: await load(nginx.url, requests, connections),
+    larder: await load(larder.url, requests, connections, unit),
+    nginx: await load(nginx.url, requests, connections, unit),
   }));
   report(work, rates.larder, rates.nginx);
 }
@@ -75,6 +77,39 @@ test('with tokens', async () => {
   );
 });
 
+test('with OIDC tokens', async () => {
+  const registry = await startRegistry();
+  const { issuer, sign } = await publishIssuer(registry, 'https://ci.example.test');
+  const addresses = ['registry.terraform.io/acme/*'];
+  const tokens = Array.from({ length: 20 }, (_, index) => {
+    return { name: `team${index}`, token: randomBytes(32).toString('base64url'), addresses };
+  });
+  const rules = [{ claims: { repository_owner: 'acme' }, name: '{repository}', addresses }];
+  const issuers = [{ issuer, audience: AUDIENCE, ca: join(inject('identity'), 'ca.pem'), rules }];
+  const larder = await startLarder({ registry, config: { access: { anonymous: 'none', tokens, issuers } } });
+  // As long as a token of GitHub Actions: 1,500 characters.
+  const signFor = ({ name }) => sign({ repository_owner: 'acme', repository: `acme/${name}`, rest: 'x'.repeat(640) });
+  const signed = await Promise.all(tokens.map(signFor));
+  const provider = registry.provider('acme/many', { versions: VERSIONS, platforms: ['linux_amd64', 'darwin_arm64'] });
+  const archive = `/providers/${provider}/${provider.archive().name}`;
+  const documents = ['index.json', '1.0.0.json'].map((file) => `/providers/${provider}/${file}`);
+  await larder.get(archive, { headers: { authorization: `Bearer ${signed[0]}` } });
+  await larder.stored(1);
+  pin(larder.pid);
+
+  for (const [work, paths] of Object.entries({ documents, 'small archives, each counted as usage': [archive] })) {
+    const sentWith = (secrets: string[]) =>
+      secrets.flatMap((secret) =>
+        paths.map((path) => ({ path, headers: { authorization: `Bearer ${secret}`, 'accept-encoding': 'gzip' } })),
+      );
+    const rates = await repeat(11, async () => ({
+      oidc: await load(larder.url, sentWith(signed)),
+      fixed: await load(larder.url, sentWith(tokens.map(({ token }) => token))),
+    }));
+    report(`${work} with OIDC tokens, against static tokens, answers/s`, rates.oidc, rates.fixed);
+  }
+});
+
 test('anonymous', async () => {
   const registry = await startRegistry();
   const larder = await startLarder({ registry });
@@ -90,5 +125,5 @@ test('anonymous', async () => {
   await compare('anonymous index.json of 470 versions, answers/s', larder, [{ path: `/providers/${many}/index.json` }]);
   await compare('anonymous module package of 58 kB, answers/s', larder, [{ path: modulePath }]);
   await compare('archive of 150 MB, one client, MiB/s', larder, [{ path: archivePath }], 1);
-  await compare('the same, 50 clients', larder, [{ path: archivePath }], 50);
+  await compare('the same, 50 clients, MiB/s', larder, [{ path: archivePath }], 50);
 });

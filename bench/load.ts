@@ -16,8 +16,13 @@ export function pin(pid: number | undefined): void {
   execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`], { stdio: 'ignore' });
 }
 
-/** Sends the requests in turn, again and again. Returns the answers per second, or for archives the mebibytes. */
-export async function load(url: string, requests: readonly Request[], connections = 32): Promise<number> {
+/** Sends the requests in turn, again and again. Returns the answers or mebibytes per second. */
+export async function load(
+  url: string,
+  requests: readonly Request[],
+  connections = 32,
+  unit: 'answers' | 'MiB' = 'answers',
+): Promise<number> {
   const texts = requests.map(({ path, headers }) => {
     const lines = Object.entries({ host: new URL(url).host, ...headers }).map((header) => header.join(': '));
     return JSON.stringify([`GET ${path} HTTP/1.1`, ...lines, '', ''].join('\r\n'));
@@ -28,7 +33,7 @@ export async function load(url: string, requests: readonly Request[], connection
   const { exited, output } = start('taskset', ['-c', '1', 'wrk', ...options, url]);
   expect(await exited, output()).toBe(0);
   expect(output()).not.toMatch(/Non-2xx|Socket errors/);
-  const [, rate = '', unit = ''] = /Transfer\/sec: +([\d.]+)([MG])B/.exec(output()) ?? [];
-  if (requests[0]?.path.endsWith('.zip')) return Number(rate) * (unit === 'G' ? 1024 : 1);
+  const [, rate = '', prefix = ''] = /Transfer\/sec: +([\d.]+)([MG])B/.exec(output()) ?? [];
+  if (unit === 'MiB') return Number(rate) * (prefix === 'G' ? 1024 : 1);
   return Number(/Requests\/sec: +([\d.]+)/.exec(output())?.[1]);
 }
