@@ -1,109 +1,169 @@
-import { createHash } from 'node:crypto';
-import { createReadStream, createWriteStream } from 'node:fs';
-import { mkdir, readdir, rename, writeFile } from 'node:fs/promises';
+import { createWriteStream } from 'node:fs';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { archiveName, type Platform, Provider } from '../address/address.ts';
-import { parsePatterns } from '../address/pattern.ts';
-import { isVersion } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { isVersion, type Version } from '../address/version.ts';
+import { explain, LarderError } from '../errors.ts';
 import type { ExportedVersion } from '../mirror/mirrored-module.ts';
 import type { InventoryEntry } from '../operations/inventory.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
-import { attempt, reportItems, serverCommand, showProgress } from './command.ts';
+import {
+  hashBytes,
+  hashFile,
+  type Manifest,
+  parseManifest,
+  readManifestFile,
+  writeManifest,
+  writeWhole,
+} from '../operations/manifest.ts';
+import { isOldExport } from '../upgrade/exports.ts';
+import type { Release } from '../upstream/provider-registry.ts';
+import { carry, reportCarried, type State } from './carry.ts';
+import { serverCommand } from './command.ts';
+import { nameOf, select } from './export-selection.ts';
+import { type NeedOptions, withPlatforms } from './needs.ts';
 import type { Server } from './server.ts';
 
-export const exportCommand = serverCommand(
-  'export <directory> [patterns...]',
-  'write what is stored to a directory: for `larder import`, for any web server as a network mirror, for filesystem_mirror',
-  "larder export /mnt/usb 'registry.terraform.io/hashicorp/*'",
-  async (server, [directory = '', ...patterns]) => {
-    const items: ItemProgress[] = [];
-    for (const entry of await readInventory(server, patterns)) {
-      const name = `${entry.address} ${entry.version}`;
-      showProgress(name);
-      const copy = entry.kind === 'provider' ? exportProvider : exportModule;
-      items.push(await attempt(name, () => copy(server, directory, entry)));
+export const exportCommand = withPlatforms(
+  serverCommand<NeedOptions & { dryRun?: true }>(
+    'export <directory> [patterns...]',
+    'write what is stored to a directory: for `larder import`, for any web server as a network mirror, for filesystem_mirror',
+    "larder export /mnt/usb 'registry.terraform.io/hashicorp/*'",
+    async (server, [directory = '', ...args], { dryRun = false, ...options }) => {
+      const { files, absent: earlier } = await readManifest(directory);
+      const inventory = await server.json<InventoryEntry[]>('/admin/inventory');
+      const { entries, missing, problems } = await select(server, inventory, args, options);
+      const items = missing.map(({ item, reason }): ItemProgress => ({ item, state: 'failed', reason }));
+
+      // What an earlier run has left out stays absent until it is exported, or is no longer stored.
+      const stored = new Set(inventory.map(nameOf));
+      const absent = new Map(Object.entries(earlier).filter(([item]) => stored.has(item)));
+      for (const { item, reason } of missing) absent.set(item, reason);
+      for (const entry of entries) absent.set(nameOf(entry), 'the export was interrupted; run it again');
+      const save = async (): Promise<void> => {
+        if (!dryRun && entries.length > 0)
+          await writeManifest(directory, { files, absent: Object.fromEntries(absent) });
+      };
+
+      await save();
+      const exporter = new Exporter(server, directory, files, dryRun);
+      for (const entry of entries) {
+        const result = await carry(nameOf(entry), () => exporter.add(entry));
+        if (result.reason) absent.set(result.item, result.reason);
+        else absent.delete(result.item);
+        items.push(result);
+      }
+      await save();
+      return reportCarried(items, problems, dryRun);
+    },
+  ),
+)
+  .option('--client <name>', 'terraform or opentofu, when a path in place of a pattern selects what its files need')
+  .option('--dry-run', 'show what would be copied, and write nothing');
+
+async function readManifest(root: string): Promise<Manifest> {
+  const bytes = await readManifestFile(root);
+  if (!isOldExport(root, bytes)) return parseManifest(root, bytes);
+  const hint = 'name another directory';
+  throw new LarderError('INVALID_REQUEST', `${root} is a store or an export of Larder 0.1`, { hint });
+}
+
+/** Copies through routes that ask no upstream and count as no use. */
+class Exporter {
+  /** @param files gets the digest of each file that is written or found */
+  constructor(
+    private readonly server: Server,
+    private readonly root: string,
+    private readonly files: Manifest['files'],
+    private readonly isDryRun: boolean,
+  ) {}
+
+  add(entry: InventoryEntry): Promise<State> {
+    if (entry.kind === 'repository') return this.download(`repositories/${entry.address}.bundle`);
+    return entry.kind === 'provider' ? this.addProvider(entry) : this.addModule(entry);
+  }
+
+  private async addProvider({ address, version, platforms }: InventoryEntry): Promise<State> {
+    const [hostname = '', namespace = '', type = ''] = address.split('/');
+    const provider = Provider.parse(hostname, namespace, type);
+    const release = await this.server.json<Release>(`/admin/files/providers/${address}/${version}.release.json`);
+    await this.writeRecord(`${address}/${version}.release.json`, release);
+    const outcomes: unknown[] = [];
+    for (const platform of platforms) {
+      const path = `${address}/${archiveName({ provider, version, platform })}`;
+      outcomes.push(await this.download(path, `providers/${path}`).catch((error) => error));
     }
-    return reportItems(items);
-  },
-);
-
-/** Lists what is stored. @param patterns such as `registry.terraform.io/hashicorp/aws ~> 5.0`; none for everything */
-export async function readInventory(server: Server, patterns: readonly string[]): Promise<InventoryEntry[]> {
-  const isWanted = parsePatterns(patterns.length > 0 ? patterns : ['*']);
-  return (await server.json<InventoryEntry[]>('/admin/inventory')).filter(isWanted);
-}
-
-type State = 'present' | 'stored';
-
-async function exportProvider(server: Server, root: string, entry: InventoryEntry): Promise<State> {
-  const { address, version, platforms } = entry;
-  const [hostname = '', namespace = '', type = ''] = address.split('/');
-  const provider = Provider.parse(hostname, namespace, type);
-  const directory = join(root, address);
-  let state: State = 'present';
-  for (const platform of platforms) {
-    const name = archiveName({ provider, version, platform });
-    if ((await download(server, `/providers/${address}/${name}`, join(directory, name))) === 'stored') state = 'stored';
+    const errors = outcomes.filter((outcome) => outcome instanceof Error);
+    if (!this.isDryRun && errors.length < platforms.length) await this.writeMirrorFiles(provider, version, release);
+    if (errors.length > 0) throw new LarderError('STORAGE', errors.map(explain).join('; '));
+    return outcomes.includes('stored') ? 'stored' : 'present';
   }
-  const release = await server.json(`/admin/files/providers/${address}/${version}.release.json`);
-  await writeJson(join(directory, `${version}.release.json`), release);
 
-  // What a web server answers to clients, relative to these files.
-  const names = await readdir(directory);
-  const { archives } = await server.json<{ archives: Record<Platform, { hashes: string[] }> }>(
-    `/providers/${address}/${version}.json`,
-  );
-  const exported = Object.entries(archives)
-    .map(([platform, { hashes }]) => [platform, { url: archiveName({ provider, version, platform }), hashes }] as const)
-    .filter(([, { url }]) => names.includes(url));
-  await writeJson(join(directory, `${version}.json`), { archives: Object.fromEntries(exported) });
-  const versions = [`${version}.json`, ...names]
-    .map((name) => /^(.*)(?<!\.release)\.json$/.exec(name)?.[1] ?? '')
-    .filter(isVersion);
-  await writeJson(join(directory, 'index.json'), { versions: Object.fromEntries(versions.map((name) => [name, {}])) });
-  return state;
-}
-
-async function exportModule(server: Server, root: string, { address, version }: InventoryEntry): Promise<State> {
-  const [hostname = ''] = address.split('/');
-  const found = await server.json<ExportedVersion>(`/admin/files/modules/${address}/${version}.json`);
-  const file = join(root, 'modules', hostname, `${found.package}.tar.gz`);
-  const state = await download(server, `/registry/${hostname}/v1/modules/${found.package}/package.tar.gz`, file);
-  await writeJson(join(root, 'modules', address, `${version}.json`), found);
-  return state;
-}
-
-/** Downloads a file unless it is there. The server names its SHA-256 as the entity tag. */
-async function download(server: Server, path: string, file: string): Promise<State> {
-  const tag = await computeTag(file);
-  const { statusCode, headers, body } = await server.send(path, { headers: tag ? { 'if-none-match': tag } : {} });
-  if (statusCode === 304) {
-    await body.dump();
-    return 'present';
+  /** Writes what a web server answers to clients, relative to the archives. */
+  private async writeMirrorFiles(provider: Provider, version: Version, { packages }: Release): Promise<void> {
+    const directory = join(this.root, `${provider}`);
+    const names = await readdir(directory);
+    const hashes = await this.server.json<Record<Platform, string[]>>(
+      `/admin/files/providers/${provider}/${version}.json`,
+    );
+    const archives = Object.entries(packages).flatMap(([platform, { sha256 }]) => {
+      const url = archiveName({ provider, version, platform });
+      return names.includes(url) ? [[platform, { url, hashes: hashes[platform] ?? [`zh:${sha256}`] }]] : [];
+    });
+    await writeWhole(join(directory, `${version}.json`), JSON.stringify({ archives: Object.fromEntries(archives) }));
+    const versions = [`${version}.json`, ...names]
+      .map((name) => /^(.*)(?<!\.release)\.json$/.exec(name)?.[1] ?? '')
+      .filter(isVersion);
+    const index = { versions: Object.fromEntries(versions.map((name) => [name, {}])) };
+    await writeWhole(join(directory, 'index.json'), JSON.stringify(index));
   }
-  const partial = `${file}.partial`;
-  await mkdir(dirname(file), { recursive: true });
-  await pipeline(body, createWriteStream(partial)).catch(({ code, message }) => {
-    throw new LarderError('STORAGE', `${path} cannot be copied: ${code ?? message}`);
-  });
-  const { etag } = headers;
-  if (etag && etag !== (await computeTag(partial))) throw new LarderError('INTEGRITY', `${path} arrived damaged`);
-  await rename(partial, file);
-  return 'stored';
-}
 
-/** Returns undefined when the file cannot be read. */
-function computeTag(file: string): Promise<string | undefined> {
-  const hash = createHash('sha256');
-  return pipeline(createReadStream(file), hash).then(
-    () => `"${hash.digest('hex')}"`,
-    () => undefined,
-  );
-}
+  private async addModule({ address, version }: InventoryEntry): Promise<State> {
+    const [hostname = ''] = address.split('/');
+    const path = `modules/${address}/${version}.json`;
+    const found = await this.server.json<ExportedVersion>(`/admin/files/${path}`);
+    if (!found.sha256) throw new LarderError('NOT_FOUND', 'its package is not intact', { hint: 'run larder verify' });
+    const state = await this.download(`modules/${hostname}/${found.package}.tar.gz`);
+    await this.writeRecord(path, found);
+    return state;
+  }
 
-async function writeJson(file: string, value: unknown): Promise<void> {
-  await mkdir(dirname(file), { recursive: true });
-  await writeFile(file, JSON.stringify(value));
+  /** Downloads a file unless it is there. The server names its SHA-256 as the entity tag. */
+  private async download(path: string, source = path): Promise<State> {
+    const file = join(this.root, path);
+    const known = await hashFile(file);
+    const unless = this.isDryRun ? '*' : known && `"${known}"`;
+    const { headers, body } = await this.server.send(`/admin/files/${source}`, {
+      headers: unless ? { 'if-none-match': unless } : {},
+    });
+    const { etag } = headers;
+    const isPresent = known !== undefined && etag === `"${known}"`;
+    if (isPresent) this.files[path] = known;
+    if (isPresent || this.isDryRun) {
+      await body.dump();
+      return isPresent ? 'present' : 'stored';
+    }
+    const partial = `${file}.partial`;
+    try {
+      await mkdir(dirname(file), { recursive: true });
+      await pipeline(body, createWriteStream(partial));
+      const sha256 = await hashFile(partial);
+      if (!sha256 || (etag && etag !== `"${sha256}"`))
+        throw new LarderError('INTEGRITY', `${path} arrived damaged`, { hint: 'run larder verify' });
+      await rename(partial, file);
+      this.files[path] = sha256;
+      return 'stored';
+    } finally {
+      await body.dump();
+      await rm(partial, { force: true });
+    }
+  }
+
+  private async writeRecord(path: string, value: unknown): Promise<void> {
+    if (this.isDryRun) return;
+    const text = JSON.stringify(value);
+    await writeWhole(join(this.root, path), text);
+    this.files[path] = hashBytes(text);
+  }
 }

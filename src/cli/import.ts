@@ -1,46 +1,138 @@
 import { createReadStream } from 'node:fs';
-import { readdir, stat } from 'node:fs/promises';
-import { join, sep } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { archiveName } from '../address/address.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
-import { attempt, reportItems, serverCommand, showProgress } from './command.ts';
+import { upgradeExportedPath } from '../upgrade/exports.ts';
+import { carry, reportCarried, type State } from './carry.ts';
+import { serverCommand } from './command.ts';
+import { archiveAt, ExportReader, moduleAt } from './export-reader.ts';
 import type { Server } from './server.ts';
 
-export const importCommand = serverCommand(
+interface ImportOptions {
+  readonly sha256?: string;
+  readonly trust?: true;
+  readonly dryRun?: true;
+}
+
+const ARTIFACT = /\.(?:zip|tar\.gz|bundle)$/;
+const MODULE_RECORD = /^modules(?:\/[^/]+){4}\/\d+\.[^/]+\.json$/;
+const PACKAGE = /^modules(?:\/[^/]+){5}\.tar\.gz$/;
+const BUNDLE = /^repositories\/[\w.~+@%:/[\]-]+\.bundle$/;
+
+export const importCommand = serverCommand<ImportOptions>(
   'import <directory>',
   'store what is in a directory of `larder export`, `tofu providers mirror` or `terraform providers mirror`',
   'larder import /mnt/usb',
-  async (server, [directory = '']) => {
-    const names = (await readdir(directory, { recursive: true })).map((name) => name.replaceAll(sep, '/'));
-    const records = names.filter((name) => /\.release\.json$|^modules\/.*\.json$/.test(name));
-    const files = names.filter((name) =>
-      /\/(?:terraform|tofu)[-_][^/]*\.(?:zip|gz)$|^modules\/.*\.tar\.gz$/.test(name),
-    );
-    if (files.length === 0) throw new LarderError('NOT_FOUND', `${directory} holds no providers and no modules`);
+  async (server, [directory = ''], options) => {
+    const reader = await ExportReader.open(directory, options.sha256);
+    const importer = new Importer(server, reader, options);
     const items: ItemProgress[] = [];
-    // Files are compared with the records, so those come first.
-    for (const [index, name] of [...records, ...files].entries()) {
-      showProgress(`${index} of ${records.length + files.length}: ${name}`);
-      const path = name.startsWith('modules/') ? name : `providers/${name}`;
-      const item = await attempt(name, () => upload(server, join(directory, name), path));
-      if (index >= records.length || item.state === 'failed') items.push(item);
-    }
-    return reportItems(items);
+    for (const path of reader.paths)
+      if (MODULE_RECORD.test(path)) items.push(await carry(path, () => importer.addVersion(path)));
+    for (const path of reader.paths)
+      if (ARTIFACT.test(path) && !importer.packages.has(path)) items.push(await carry(path, () => importer.add(path)));
+    for (const [item, reason] of Object.entries(reader.manifest.absent))
+      items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
+    if (items.length === 0)
+      throw new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
+    return reportCarried(items, [], options.dryRun);
   },
-);
+)
+  .option('--sha256 <hex>', 'of its larder-export.json; nothing is taken that this does not list')
+  .option('--trust', 'also take archives and packages that neither a record nor a registry vouches for')
+  .option('--dry-run', 'compare the directory with its manifest and the mirror, and store nothing');
 
-/** @param path where the server stores the file */
-async function upload(server: Server, file: string, path: string): Promise<'present' | 'stored'> {
-  const isRecord = path.endsWith('.json');
-  // Clients are told the size of what is stored.
-  const door = path.replace(/^modules\/([^/]*)\/(.*)\.tar\.gz$/, 'registry/$1/v1/modules/$2/package.tar.gz');
-  const known = isRecord ? undefined : await server.send(`/${door}`, { method: 'HEAD' }).catch(() => undefined);
-  if (known?.headers['content-length']) return 'present';
-  const headers = {
-    'content-length': `${(await stat(file)).size}`,
-    'content-type': isRecord ? 'application/json' : 'application/octet-stream',
-  };
-  const { body } = await server.send(`/admin/files/${path}`, { method: 'PUT', headers, body: createReadStream(file) });
-  await body.dump();
-  return 'stored';
+class Importer {
+  /** The paths that the records of modules have named so far. */
+  readonly packages = new Set<string>();
+
+  constructor(
+    private readonly server: Server,
+    private readonly reader: ExportReader,
+    private readonly options: ImportOptions,
+  ) {}
+
+  /** Imports the record of a module, and then its package. */
+  async addVersion(path: string): Promise<State> {
+    const { module, version } = moduleAt(path);
+    const { record, packagePath } = await this.reader.readVersion(path);
+    this.packages.add(packagePath);
+    await this.reader.verify(packagePath);
+    const isStored = (): Promise<unknown> => this.findTag(`/admin/packages/${module}/${version}.tar.gz`);
+    if (await isStored()) return 'present';
+    if (this.options.dryRun) return 'stored';
+    await this.server.json(`/admin/files/modules/${module}/${version}.json`, 'PUT', record);
+    // Modules may share a package.
+    if (!(await isStored())) await this.upload(packagePath, `/admin/files/${upgradeExportedPath(packagePath)}`);
+    return 'stored';
+  }
+
+  /** Imports an archive, a bundle, or a package that has no record. */
+  add(path: string): Promise<State> {
+    if (BUNDLE.test(path)) return this.addRepository(path);
+    return PACKAGE.test(path) ? this.addPackage(path) : this.addArchive(path);
+  }
+
+  private async addArchive(path: string): Promise<State> {
+    const archive = archiveAt(path);
+    if (!archive) throw new LarderError('INVALID_ADDRESS', 'it is skipped: no archive of a provider has such a path');
+    const { provider, version } = archive;
+    const target = `${provider}/${archiveName(archive)}`;
+    const [sha256, release] = [await this.reader.verify(path), await this.reader.findRelease(path, archive)];
+    const tag = await this.findTag(`/admin/files/providers/${target}`);
+    if (tag === `"${sha256}"`) return 'present';
+    if (tag) throw new LarderError('INTEGRITY', 'the mirror has it with other bytes', { hint: 'purge those first' });
+    if (this.options.dryRun) return 'stored';
+    if (release) await this.server.json(`/admin/files/providers/${provider}/${version}.release.json`, 'PUT', release);
+    await this.upload(path, `/admin/files/providers/${target}`).catch((error) => {
+      if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
+      this.requireTrust(error.message);
+      return this.upload(path, `/admin/archives/${target}?sha256=${sha256}`);
+    });
+    return 'stored';
+  }
+
+  private async addPackage(path: string): Promise<State> {
+    const sha256 = await this.reader.verify(path);
+    if (this.reader.paths.has(path.replace(/tar\.gz$/, 'json')) || !/\/\d+\.\d[^/]*$/.test(path))
+      throw new LarderError('NOT_FOUND', 'it is skipped: no intact record names it');
+    const { module, version } = moduleAt(path);
+    const target = `/admin/packages/${module}/${version}.tar.gz`;
+    if (await this.findTag(target)) return 'present';
+    this.requireTrust('it has no record');
+    if (!this.options.dryRun) await this.upload(path, `${target}?sha256=${sha256}`);
+    return 'stored';
+  }
+
+  private async addRepository(path: string): Promise<State> {
+    const target = `/admin/files/${path}`;
+    const [sha256, tag] = [await this.reader.verify(path), await this.findTag(target)];
+    if (tag === `"${sha256}"`) return 'present';
+    if (this.options.dryRun) return 'stored';
+    await this.upload(path, target);
+    // The mirror writes its own bundle, and only when the refs have changed.
+    return tag && tag === (await this.findTag(target)) ? 'present' : 'stored';
+  }
+
+  private requireTrust(reason: string): void {
+    if (this.options.trust) return;
+    throw new LarderError('INTEGRITY', `it cannot be verified: ${reason}`, { hint: '--trust takes it as it is' });
+  }
+
+  /** Returns the entity tag of a file; undefined when it is not stored. @throws a refusal of the server */
+  private async findTag(target: string): Promise<string | undefined> {
+    // The answer to HEAD would have no reason for a refusal.
+    const answer = await this.server.send(target, { headers: { 'if-none-match': '*' } }).catch(ignoreNotFound);
+    await answer?.body.dump();
+    return answer?.headers['etag']?.toString();
+  }
+
+  private async upload(path: string, target: string): Promise<void> {
+    const file = join(this.reader.root, path);
+    const headers = { 'content-length': `${(await stat(file)).size}`, 'content-type': 'application/octet-stream' };
+    const { body } = await this.server.send(target, { method: 'PUT', headers, body: createReadStream(file) });
+    await body.dump();
+  }
 }

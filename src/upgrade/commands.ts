@@ -15,6 +15,12 @@ export function upgradeCommands(program: Command): void {
     if (count && count !== '1') console.error(`larder: --workers or LARDER_WORKERS ${NO_WORKERS}`);
   });
   extend('verify', '--heal'); // the default today
+  extend('export', '--terraform', (command) => {
+    if (command.getOptionValue('terraform')) command.setOptionValue('client', 'terraform');
+  });
+  extend('export', '--link', (command) => {
+    if (command.getOptionValue('link')) console.error('larder: --link has no effect; the files are copied');
+  });
   extend('ls', '--version <version>', joinVersion);
   extend('purge', '-y, --yes', (command) => {
     const isOld = joinVersion(command) || command.getOptionValue('yes');

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import {
+  GIT,
   gaps,
   initWith,
   needsIn,
@@ -39,6 +40,7 @@ test('three units are warmed, exported, imported into a sealed mirror, and initi
     'prod/app/terragrunt.hcl': `${INCLUDE + source('"#{get_parent_terragrunt_dir()}/modules//#{basename(get_terragrunt_dir())}"')}
       inputs = { net = "1.0.0" }`,
     'modules/app/main.tf': 'variable "net" {}\nmodule "net" {\n source = "acme/net/aws"\n version = var.net\n}',
+    'modules/app/leaf.tf': `module "leaf" {\n source = "git::${GIT}/acme/leaf.git?ref=v1"\n}`,
     'modules/app/versions.tf': requires('random', '2.0.0'), // which is overwritten
   });
   const carried = temporaryDirectory();
@@ -61,6 +63,7 @@ test('three units are warmed, exported, imported into a sealed mirror, and initi
       /random" \{\s+version += "1.1.0"/,
     );
   }
+  expect(readFileSync(join(directory, 'prod/app/.terraform.lock.hcl'), 'utf8')).toContain('hashicorp/tls'); // from git
   expect(registry.requests).toHaveLength(length);
 }, 120_000);
 

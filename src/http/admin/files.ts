@@ -3,7 +3,7 @@ import type { Response } from 'express';
 import * as z from 'zod';
 import { type Archive, archiveName } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
 import type { Download } from '../../mirror/mirrored.ts';
 import { exportedVersionSchema } from '../../mirror/mirrored-module.ts';
@@ -39,8 +39,20 @@ export function fileRoutes(parts: FileParts): Route[] {
       role: 'admin',
       answer: releaseSchema,
       handle: async ({ params }) => {
-        const { value } = await openProvider(providerIn(params)).release(parseVersion(params.version));
-        return value;
+        const [provider, version] = [providerIn(params), parseVersion(params.version)];
+        const stored = await ifStored(parts.sealed.openProvider(provider).release(version)).catch(ignoreNotFound);
+        return (stored ?? (await openProvider(provider).release(version))).value;
+      },
+    }),
+    route({
+      method: 'get',
+      path: `${PROVIDER}/:version.json`,
+      summary: 'Export the hashes of the stored archives of a version, by platform',
+      role: 'admin',
+      answer: z.record(z.string(), z.array(z.string())),
+      handle: async ({ params }) => {
+        const provider = parts.sealed.openProvider(providerIn(params));
+        return (await ifStored(provider.hashes(parseVersion(params.version)))).value;
       },
     }),
     route({
@@ -138,7 +150,18 @@ export async function sendArchive({ sealed, files }: FileParts, res: Response, a
 export async function sendStored(files: Files, res: Response, path: string, found: Download): Promise<void> {
   const absent = new LarderError('NOT_FOUND', `${path} is not stored, or has not been verified`);
   if (found.size === undefined) throw absent;
-  const open: Download['open'] = async () => (await files.open(path)) ?? Promise.reject(absent);
+  const open: Download['open'] = async () => {
+    const file = await files.open(path);
+    if (!file) throw absent;
+    return {
+      size: file.size,
+      read: (range) => {
+        res.removeHeader('Cache-Status'); // by which the metrics count downloads
+        return file.read(range);
+      },
+      close: () => file.close(),
+    };
+  };
   const { size, sha256, store } = found;
   await sendArtifact(
     res.req,

@@ -24,6 +24,10 @@ export function repositoryRoutes({ openRepository }: Mirror, repositories: Repos
         const sha256 = await repositories.findSha256(address);
         const file = await repositories.openBundle(address);
         if (sha256) res.set('ETag', `"${sha256}"`);
+        if (req.fresh) {
+          await file.close();
+          return res.status(304).end();
+        }
         res.type('application/octet-stream').set('Content-Length', `${file.size}`);
         const copies = async function* (): AsyncGenerator<Buffer> {
           if (req.method === 'HEAD') return;

@@ -1,0 +1,80 @@
+import { existsSync } from 'node:fs';
+import { parsePatterns } from '../address/pattern.ts';
+import type { Problem } from '../configuration/configuration.ts';
+import { LarderError } from '../errors.ts';
+import type { Gaps } from '../operations/gaps.ts';
+import type { InventoryEntry } from '../operations/inventory.ts';
+import { type NeedOptions, readNeeds } from './needs.ts';
+import type { Server } from './server.ts';
+
+export interface Selection {
+  readonly entries: readonly InventoryEntry[];
+  /** What the files need and the mirror lacks. */
+  readonly missing: Gaps['missing'];
+  readonly problems: readonly Problem[];
+}
+
+/** Picks from what is stored. @param args patterns, and paths of configurations; none for everything */
+export async function select(
+  server: Server,
+  inventory: readonly InventoryEntry[],
+  args: readonly string[],
+  options: NeedOptions,
+): Promise<Selection> {
+  const paths = args.filter((arg) => arg === '-' || (existsSync(arg) && !fitsAny(arg, inventory)));
+  const patterns = args.length > 0 ? args.filter((arg) => !paths.includes(arg)) : ['*'];
+  const { platform: named } = options;
+  const stored = inventory
+    .map((entry) => ({ ...entry, platforms: entry.platforms.filter((one) => named?.includes(plain(one)) ?? true) }))
+    .filter(({ kind, platforms }) => kind !== 'provider' || platforms.length > 0);
+  const fitting = new Set<InventoryEntry>(stored.filter(parsePatterns(patterns)));
+  const problems = patterns
+    .filter((pattern) => !fitsAny(pattern, stored))
+    .map((file) => ({ file, message: 'nothing that is stored fits; larder ls lists it' }));
+  if (paths.length === 0) return { entries: [...fitting], missing: [], problems };
+
+  const needed = await selectNeeded(server, stored, paths, options);
+  const entries = [...new Set([...fitting, ...needed.entries])];
+  return { entries, missing: needed.missing, problems: [...problems, ...needed.problems] };
+}
+
+export function nameOf({ address, version }: InventoryEntry): string {
+  return `${address} ${version}`.trim();
+}
+
+async function selectNeeded(
+  server: Server,
+  stored: readonly InventoryEntry[],
+  paths: string[],
+  options: NeedOptions,
+): Promise<Selection> {
+  const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(plain)))];
+  const needs = await readNeeds(paths, { ...options, platform });
+  const { there, missing, problems } = await server.json<Gaps & { there?: string[] }>('/admin/gaps', 'POST', needs);
+  if (!there) throw new LarderError('NOT_FOUND', 'the mirror does not list what files need', { hint: 'name patterns' });
+  const versionOf = (item: string): string => item.toLowerCase().split(' ', 2).join(' ');
+  const versions = new Set(there.map(versionOf));
+  const addresses = new Set(there.map((item) => item.split(' ')[0]));
+  // Submodules are repositories of their own, and no item names them.
+  const needsGit = stored.some(({ kind, address }) => kind === 'repository' && addresses.has(address));
+  return {
+    entries: stored.filter((entry) =>
+      entry.kind === 'repository' ? needsGit : versions.has(versionOf(nameOf(entry))),
+    ),
+    missing: missing.filter(({ item }) => options.platform || !versions.has(versionOf(item))),
+    problems,
+  };
+}
+
+/** Returns false also for a text that is no pattern. */
+function fitsAny(text: string, entries: readonly InventoryEntry[]): boolean {
+  try {
+    return entries.some(parsePatterns([text]));
+  } catch {
+    return false;
+  }
+}
+
+function plain(platform: string): string {
+  return platform.replace(/\.tar\.gz$/, '');
+}

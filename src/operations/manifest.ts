@@ -1,0 +1,79 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { dirname, join, sep } from 'node:path';
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import { parseDisposable } from '../storage/disposable.ts';
+import { computeSha256 } from '../storage/files.ts';
+import { decodeText } from '../text.ts';
+
+export const MANIFEST_FILE = 'larder-export.json';
+const FORMAT = 2;
+
+/** What operating systems keep at the top of a disk. */
+const OF_THE_SYSTEM = /^(?:[.$]|lost\+found$|System Volume Information$)/;
+
+const manifestSchema = z.object({
+  format: z.literal(FORMAT),
+  /** The SHA-256 of each file that `import` reads, by its path. */
+  files: z.record(z.string().regex(/^(?!(?:.*\/)?\.\.?\/)[^\\]+$/), z.string()),
+  /** Why something that was asked for is not in the export, by its name. */
+  absent: z.record(z.string(), z.string()),
+});
+export type Manifest = Omit<z.infer<typeof manifestSchema>, 'format'>;
+
+/** Returns undefined when a directory has no manifest. */
+export function readManifestFile(root: string): Promise<Buffer | undefined> {
+  return readFile(join(root, MANIFEST_FILE)).catch(ignoreMissing);
+}
+
+/** @throws INVALID_REQUEST when it is damaged or of a later release */
+export function parseManifest(root: string, bytes: Buffer | undefined): Manifest {
+  if (!bytes) return { files: {}, absent: {} };
+  const [file, text] = [join(root, MANIFEST_FILE), decodeText(bytes)];
+  const manifest = parseDisposable(manifestSchema, text);
+  if (manifest) return manifest;
+  const { format = 0 } = parseDisposable(z.object({ format: z.number() }), text) ?? {};
+  if (format > FORMAT)
+    throw new LarderError('INVALID_REQUEST', `${file} has the format ${format}`, { hint: 'use a later Larder' });
+  throw new LarderError('INVALID_REQUEST', `${file} is damaged`, { hint: 'remove it, and export again' });
+}
+
+export function writeManifest(root: string, { files, absent }: Manifest): Promise<void> {
+  return writeWhole(join(root, MANIFEST_FILE), `${JSON.stringify({ format: FORMAT, absent, files }, null, 2)}\n`);
+}
+
+/** Writes a file so that its name never stands for a part of it. */
+export async function writeWhole(file: string, text: string): Promise<void> {
+  await mkdir(dirname(file), { recursive: true });
+  await writeFile(`${file}.partial`, text);
+  await rename(`${file}.partial`, file);
+}
+
+/** Lists the paths below the directories of an export, without the `._` files that macOS adds. */
+export async function listPaths(root: string): Promise<string[]> {
+  const paths: string[] = [];
+  for (const top of await readdir(root, { withFileTypes: true })) {
+    if (top.isFile() || OF_THE_SYSTEM.test(top.name)) continue;
+    for (const name of await readdir(join(root, top.name), { recursive: true }))
+      paths.push(`${top.name}/${name.replaceAll(sep, '/')}`);
+  }
+  return paths.filter((path) => !path.includes('/._'));
+}
+
+/** Returns the SHA-256 in hexadecimal; undefined when there is no such file. */
+export function hashFile(file: string): Promise<string | undefined> {
+  async function* read(): AsyncGenerator<Buffer> {
+    yield* createReadStream(file);
+  }
+  return computeSha256({ read }).catch(ignoreMissing);
+}
+
+export function hashBytes(bytes: string | Buffer): string {
+  return createHash('sha256').update(bytes).digest('hex');
+}
+
+export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error;
+}
