@@ -8,7 +8,7 @@ import type { ItemProgress, Job } from '../operations/jobs.ts';
 
 const optionalText = z.string().optional();
 const diagnostic = z.object({ file: z.string(), at: optionalText, severity: z.literal('error'), message: z.string() });
-const diagnostics = z.array(diagnostic).meta({ deprecated: true });
+export const diagnostics = z.array(diagnostic).meta({ deprecated: true });
 
 const gap = z.object({
   kind: z.enum(['archive', 'provider', 'module', 'refused']),
@@ -21,10 +21,16 @@ const gap = z.object({
 });
 export const gapFields = z.object({ gaps: z.array(gap).meta({ deprecated: true }), diagnostics, client: optionalText });
 
-export const jobFields = z.object({
+const count = z.number();
+export const jobSummary = z.object({
+  id: z.string(),
+  state: z.enum(['running', 'done', 'cancelled']),
   createdAt: time,
   endedAt: time.optional(),
-  totals: z.record(z.enum(['items', 'waiting', 'present', 'stored', 'failed']), z.number()),
+  totals: z.object({ items: count, waiting: count, present: count, stored: count, unsupported: count, failed: count }),
+});
+
+export const jobFields = jobSummary.extend({
   diagnostics,
   items: z.array(jobItem.extend({ name: z.string(), outcome: optionalText })),
   next: z.number().optional().describe('The value of `after` for the next page'),
@@ -68,12 +74,15 @@ function describeGap({ item, reason, code, neededBy }: Gaps['missing'][number]):
   };
 }
 
+export function summarizeJob(job: Job): z.infer<typeof jobSummary> {
+  const totals = { ...countItems(job), unsupported: 0 }; // such items fail today
+  return { id: job.id, state: job.state, createdAt: job.startedAt, endedAt: endOf(job), totals };
+}
+
 /** Describes a job with its items from `start` to before `end`. */
 export function describeJob(job: Job, start: number, end: number): z.infer<typeof jobFields> {
   return {
-    createdAt: job.startedAt,
-    endedAt: endOf(job),
-    totals: countItems(job),
+    ...summarizeJob(job),
     diagnostics: job.problems.map(toDiagnostic),
     items: job.items
       .slice(start, end)

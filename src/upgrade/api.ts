@@ -4,7 +4,18 @@ import { type Input, parse, type Route, route } from '../http/admin/route.ts';
 import type { Gaps } from '../operations/gaps.ts';
 import type { Job, Jobs } from '../operations/jobs.ts';
 import type { CompletedLockFile } from '../operations/lock.ts';
-import { describeGaps, describeJob, describeScan, gapFields, jobFields, scan, toDiagnostic } from './answers.ts';
+import {
+  describeGaps,
+  describeJob,
+  describeScan,
+  diagnostics,
+  gapFields,
+  jobFields,
+  jobSummary,
+  scan,
+  summarizeJob,
+  toDiagnostic,
+} from './answers.ts';
 import { lockQuery, needsQuery, parseJson, readNeeds, readText } from './requests.ts';
 
 const selection = z.looseObject({ address: z.string().optional(), version: z.string().optional() });
@@ -20,7 +31,7 @@ export function upgradeRoutes(routes: readonly Route[], jobs: Jobs): Route[] {
     'post /gaps': (current) => withFields<Gaps>(withFiles(current), gapFields, describeGaps),
     'post /lock': withPlainLockFile,
     'get /jobs/:id': withPages,
-    'post /jobs/:id/cancel': (current) => [current, { ...current, method: 'delete', path: '/jobs/:id', status: 200 }],
+    'post /jobs/:id/cancel': (current) => cancelRoutes(current, jobs),
     'get /inventory': withAddressQuery,
     'post /purge': withAddressBody,
     'get /pins': withPins,
@@ -47,6 +58,14 @@ function withFields<Answer>(
       return { ...answer, ...(await describe(answer, input)) };
     },
   };
+}
+
+function cancelRoutes(current: Route, jobs: Jobs): Route[] {
+  const cancel = withFields<{ job: string }>(current, jobSummary, async ({ job: id }) => {
+    const job = await jobs.get(id);
+    return summarizeJob(job.state === 'running' ? { ...job, state: 'cancelled' } : job); // it ends in a moment
+  });
+  return [cancel, { ...cancel, method: 'delete', path: '/jobs/:id', status: 200 }];
 }
 
 function withFiles(current: Route): Route {
@@ -79,7 +98,10 @@ function withPlainLockFile(current: Route): Route {
     }
     return { text: completed, ...report };
   };
-  return { ...current, query: lockQuery, takesBytes: true, run };
+  const answer = (current.answer as z.ZodObject).extend({
+    diagnostics: diagnostics.optional().describe('For a lock file that is sent as it is'),
+  });
+  return { ...current, query: lockQuery, takesBytes: true, answer, run };
 }
 
 function withPages(current: Route): Route {
@@ -108,7 +130,9 @@ function withAddressBody(current: Route): Route {
     const kept = answer.pinned.map((name) => ({ ...describe(name), pinned: true }));
     return { ...answer, purged: [...answer.purged.map(describe), ...kept] };
   };
-  return { ...current, run };
+  const entry = z.object({ address: z.string(), version: z.string().optional(), pinned: z.boolean().optional() });
+  const purged = z.array(z.union([z.string(), entry.describe('For a request with `address`')]));
+  return { ...current, answer: (current.answer as z.ZodObject).extend({ purged }), run };
 }
 
 function withPins(current: Route): Route {
