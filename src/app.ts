@@ -307,7 +307,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks),
     ...pinRoutes(pins),
-    ...repositoryRoutes(mirrors.forMaintenance(), repositories),
+    ...repositoryRoutes(mirror, repositories),
     ...fileRoutes(transfer),
     ...uploadRoutes(transfer, scratch),
   ];

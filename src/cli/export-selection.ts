@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { parsePatterns } from '../address/pattern.ts';
 import type { Problem } from '../configuration/configuration.ts';
-import { LarderError } from '../errors.ts';
 import type { Gaps } from '../operations/gaps.ts';
 import type { InventoryEntry } from '../operations/inventory.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
@@ -50,8 +49,7 @@ async function selectNeeded(
 ): Promise<Selection> {
   const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(plain)))];
   const needs = await readNeeds(paths, { ...options, platform });
-  const { there, missing, problems } = await server.json<Gaps & { there?: string[] }>('/admin/gaps', 'POST', needs);
-  if (!there) throw new LarderError('NOT_FOUND', 'the mirror does not list what files need', { hint: 'name patterns' });
+  const { there, missing, problems } = await server.json<Gaps>('/admin/gaps', 'POST', needs);
   const versionOf = (item: string): string => item.toLowerCase().split(' ', 2).join(' ');
   const versions = new Set(there.map(versionOf));
   const addresses = new Set(there.map((item) => item.split(' ')[0]));

@@ -6,6 +6,8 @@ import { type Coverage, type Needs, type PlanOptions, plan } from './plan.ts';
 
 export interface Gaps extends Coverage {
   readonly missing: readonly Gap[];
+  /** The names of the items that are there. */
+  readonly there: readonly string[];
   /** How many items are there. */
   readonly present: { readonly archives: number; readonly packages: number };
 }
@@ -34,15 +36,19 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
   const items: { item: Item; neededBy: ReadonlySet<string> }[] = [];
   const coverage = await plan(needs, { ...options, mirror }, (item, neededBy) => items.push({ item, neededBy }));
   const missing: Gap[] = [];
+  const there: string[] = [];
   const present = { archives: 0, packages: 0 };
   for (const [index, { item, neededBy }] of items.entries()) {
     signal.throwIfAborted();
     onProgress?.(`${index} of ${items.length} items checked`);
     const cause = await findCause(item);
     if (cause) missing.push({ item: item.name, ...cause, neededBy: [...neededBy] });
-    else present[item.isPackage ? 'packages' : 'archives'] += 1;
+    else {
+      there.push(item.name);
+      present[item.isPackage ? 'packages' : 'archives'] += 1;
+    }
   }
-  return { missing, present, ...coverage };
+  return { missing, there, present, ...coverage };
 }
 
 /** Returns why an item is missing; undefined when it is there. */

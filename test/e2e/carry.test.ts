@@ -183,3 +183,22 @@ test('an export that was killed is not taken for a whole one', async () => {
     /acme\/leaf +it was not exported: the export was interrupted/,
   );
 });
+
+test('files select what they need, and what is not stored is named', async () => {
+  const directory = temporaryDirectory();
+  expect(await run(full, 0, 'export', directory, join(needs, 'net'))).toBe('1 stored\n');
+  const more = writeFiles({ 'main.tf': 'provider "random" {}' });
+  const output = await run(full, 1, 'export', directory, needs, more, '--terraform');
+  expect(output).toMatch(/hashicorp\/random +it is not stored\n1 failed, 3 stored, 1 present\n$/);
+});
+
+test('a repository is refused like a version, by both commands', async () => {
+  const [directory, patterns] = [temporaryDirectory(), ['git.example.test/acme/leaf']];
+  await run(full, 0, 'export', directory, ...patterns);
+  const other = await startLarder({ registry: upstreams.registry });
+  expect(await run(other, 1, 'import', directory)).toContain('acme/leaf is not mirrored here');
+  await full.admin('PUT', '/blocks', { patterns, reason: 'it leaks keys' });
+  const blocked = await full.command(['export', directory, ...patterns]);
+  await full.admin('DELETE', '/blocks', { patterns });
+  expect(blocked).toEqual({ exitCode: 1, output: expect.stringContaining('is blocked: it leaks keys') });
+});

@@ -66,6 +66,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       body: needs,
       answer: coverage.extend({
         missing: z.array(gap),
+        there: z.array(z.string()).describe('The names of the items that are there'),
         problems: problems.describe('What was not checked'),
         present: z.object({ archives: z.number(), packages: z.number() }).describe('How many items are there'),
       }),
@@ -107,6 +108,7 @@ async function withProgress(
       const message = `the check is over the limit of ${DEADLINE_MINUTES} minutes; check fewer directories at a time`;
       return {
         missing: [],
+        there: [],
         problems: [{ file: '.', message }],
         present: { archives: 0, packages: 0 },
         clients: [],
