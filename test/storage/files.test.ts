@@ -99,7 +99,7 @@ test('reading from a bucket goes on when the connection breaks', async () => {
 test('a bucket that cannot be used is named, with what to check', async () => {
   const missing = s3.open({ bucket: 'missing' });
   const error = { code: 'STORAGE', message: 'the bucket missing failed: NoSuchBucket' };
-  await expect(missing.readText('x')).rejects.toMatchObject({ ...error, hint: expect.stringContaining('check s3') });
+  await expect(missing.readText('x')).rejects.toMatchObject({ ...error, hint: expect.stringContaining('s3.bucket') });
 });
 
 /** Adds `large`. */

@@ -6,8 +6,8 @@ import { temporaryDirectory } from '../support/resources.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 const FILE_SETTING = /\b(ca|cert|key|file|\w+File|sshKey|knownHosts|cliConfig): (?!null)([\w./-]+)/g;
-/** What is in YAML too: a warm list, Prometheus, Compose and Kubernetes. */
-const NO_SETTINGS = /^(?:providers|scrape_configs|services|apiVersion):/m;
+/** What is in YAML too: a warm list, Prometheus, Compose, Kubernetes and pipelines. */
+const NO_SETTINGS = /^(?:providers|scrape_configs|services|apiVersion|steps|plan):/m;
 
 /** Loads an example, with the files and variables that it names. */
 function load(example: string): unknown {
