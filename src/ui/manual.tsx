@@ -5,6 +5,9 @@ import { Loading } from './components.tsx';
 import { Markdown } from './markdown.tsx';
 import { type PageProps, useParameters } from './page.ts';
 
+/** Screenshots are of no use in the application itself. */
+const IMAGE = /^!\[.*\)$/gm;
+
 /** Shows the documents of this release, which the build copies, so that they can be read without the internet. */
 export function Manual({ id }: PageProps): VNode {
   const path = /^(?:docs\/)?[\w-]+$/.test(id) ? id : 'README';
@@ -14,7 +17,10 @@ export function Manual({ id }: PageProps): VNode {
   useEffect(() => {
     fetch(`manual/${path}.md`)
       .then((response) => (response.ok ? response.text() : Promise.reject()))
-      .then(setText, () => setError(`The page ${path} cannot be loaded.`));
+      .then(
+        (page) => setText(page.replace(IMAGE, '')),
+        () => setError(`The page ${path} cannot be loaded.`),
+      );
   }, []);
   const resolve = (href: string): string | undefined => {
     const { pathname, hash } = new URL(href, `file:///${path}.md`);

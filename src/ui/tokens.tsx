@@ -12,7 +12,14 @@ export function Tokens(): VNode {
     if (confirm(`Revoke this token of ${name}?`)) await json('DELETE', 'tokens', { tokens: [id] }).then(reload);
   };
   const columns: Column<IssuedToken>[] = [
-    { name: 'Name', cell: ({ name }) => <b>{name}</b> },
+    {
+      name: 'Name',
+      cell: ({ name, id }) => (
+        <span class="address">
+          <b>{name}</b> <span class="note">{id}</span>
+        </span>
+      ),
+    },
     { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
     { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
     { name: 'Created by', cell: ({ by }) => by ?? 'signing in' },
@@ -63,15 +70,15 @@ function NewToken({ onCreated }: { onCreated: () => void }): VNode {
     <div class="panel">
       <Form action="Create" run={create}>
         <Field name="Name" example="renovate" value={name} onChange={setName} isRequired />
-        <Field name="Addresses" example="all" value={patterns} onChange={setPatterns} isWide />
+        <Field name="Addresses" example="all" value={patterns} onChange={setPatterns} />
         <Field name="Lifetime" value={lifetime} onChange={setLifetime} isRequired />
         <Choice name="Role" options={['read', 'admin']} value={role} onChange={setRole} />
       </Form>
       {created && (
-        <>
+        <div class="secret">
           <p>Copy the token of {created.name} now. It cannot be shown again.</p>
           <Snippet name="the token" text={created.token} />
-        </>
+        </div>
       )}
     </div>
   );
