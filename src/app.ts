@@ -111,7 +111,6 @@ interface Base extends Dependencies {
   readonly scratch: string;
   /** The data directory, also beside a bucket. */
   readonly local: DiskFiles;
-  readonly sealState: State<SealState>;
   readonly seal: Seal;
   readonly workers: Workers;
   readonly cliCredentials: CliCredentials | undefined;
@@ -119,12 +118,8 @@ interface Base extends Dependencies {
 }
 
 export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
-  const {
-    s3,
-    tls,
-    upstreams: { cliConfig, hosts },
-    access,
-  } = config;
+  const { s3, tls, access } = config;
+  const { cliConfig, hosts } = config.upstreams;
   const scratch = join(config.data, 'partial');
   const local = new DiskFiles(config.data, scratch);
   // These two are loaded only where they are used, because their packages are large.
@@ -168,7 +163,6 @@ export async function createBase(config: Config, version: string, logger: Logger
     workers,
     cliCredentials,
     upstreams,
-    issuers: new Issuers(access.issuers, client, files, logger),
     signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
     readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
     async close() {
@@ -182,7 +176,7 @@ export async function createBase(config: Config, version: string, logger: Logger
 /** Creates every part, from the storage up to the server. */
 export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
   const base = await createBase(config, version, logger);
-  const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, issuers, signIn } = base;
+  const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, signIn } = base;
   const { client: upstreamClient } = base;
   await mkdir(scratch, { recursive: true });
   await checkAccess(scratch, constants.W_OK);
@@ -264,6 +258,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   privatePackages.start();
   const adminToken = await addAdminToken(config.access, files);
   const issued = new IssuedTokens(files);
+  const issuers = new Issuers(config.access.issuers, upstreamClient, files, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(), clients.start()]);
   const tickets = new Tickets(config.access.links.lifetime, clients, files);

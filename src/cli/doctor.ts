@@ -16,11 +16,11 @@ export const doctorCommand: Command = serverCommand(
   diagnoseAlone,
 );
 
-/** Starts no server, because what is looked for may keep one from starting. */
+/** Starts no server, because the fault may keep one from starting. */
 async function diagnoseAlone(targets: string[], { config: file }: ServerOptions, version: string): Promise<Report> {
   const config = loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
   const base = await createBase(config, version, createLogger({ ...config.log, level: 'error' }));
-  await base.sealState.read().catch(() => {}); // the check of the store tells
+  await base.sealState.read().catch(() => {}); // the check of the store reports this
   return report(await diagnose(base, targets).finally(base.close));
 }
 

@@ -13,7 +13,7 @@ import { namedHost } from '../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];
 
-/** So long a key that its issuer has withdrawn may still count. */
+/** Keys are fetched this often, and a verified token is remembered this long. */
 export const REFRESH_EVERY_MS = 600_000;
 /** Anybody can send a token with an unknown key, so the issuer is not asked more often. */
 const PAUSE_MS = 10_000;
@@ -62,43 +62,20 @@ export class IssuerKeys {
     throw new LarderError('UPSTREAM_UNREACHABLE', message);
   };
 
-  /** Gets the current keys. @throws what the upstream client throws, UPSTREAM_INVALID */
-  async fetch(): Promise<KeySet> {
-    const { issuer, keysFile } = this.config;
-    const text = keysFile ? await readFile(keysFile).then(decodeText, () => '') : JSON.stringify(await this.download());
-    const keys = parseDisposable(keySet, text);
-    if (keys) return keys;
-    const source = keysFile ? `keysFile of ${issuer}` : `the answer of ${issuer}`;
-    throw new LarderError('UPSTREAM_INVALID', `${source} is no JSON Web Key Set`);
-  }
-
-  private async download(): Promise<unknown> {
-    const { issuer, keysUrl } = this.config;
-    const upstream = namedHost(keysUrl ?? issuer, this.config);
-    if (keysUrl) return (await this.client.getJson(upstream, new URL(keysUrl))).json;
-    const document = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
-    const { json } = await this.client.getJson(upstream, document);
-    const url = URL.parse(`${json['jwks_uri']}`);
-    if (json['issuer'] === issuer && url?.protocol === 'https:') return (await this.client.getJson(upstream, url)).json;
-    throw new LarderError('UPSTREAM_INVALID', `${document.host} does not name the keys of ${issuer}`, {
-      hint: 'write issuer exactly as the claim iss has it, or set keysUrl',
-    });
-  }
-
   private refresh(): Promise<unknown> {
     if (performance.now() - this.refreshedAt < PAUSE_MS) return this.refreshed;
     this.refreshedAt = performance.now();
     this.refreshed = this.update().catch(async (error) => {
       const { issuer } = this.config;
       if (!hasCode(error, 'SEALED')) this.logger.warn('the keys of an issuer cannot be fetched', { issuer, error });
-      await this.restore().catch(() => {}); // another replica may have had more luck
+      await this.restore().catch(() => {}); // another replica may have fetched them
       return error;
     });
     return this.refreshed;
   }
 
   private async update(): Promise<void> {
-    const keys = await this.fetch();
+    const keys = await fetchKeys(this.config, this.client);
     this.keys = createLocalJWKSet(keys);
     if (this.config.keysFile) return;
     await this.files.writeText(this.path, JSON.stringify(keys)).catch((error) => {
@@ -110,4 +87,31 @@ export class IssuerKeys {
     const keys = this.config.keysFile ? undefined : parseDisposable(keySet, await this.files.readText(this.path));
     if (keys) this.keys = createLocalJWKSet(keys);
   }
+}
+
+/** Gets the current keys of an issuer. @throws what the upstream client throws, UPSTREAM_INVALID */
+export async function fetchKeys(config: IssuerConfig, client: UpstreamClient): Promise<KeySet> {
+  const { issuer, keysFile } = config;
+  const source = `${keysFile ? 'keysFile' : 'the answer'} of ${issuer}`;
+  const unreadable = (cause: NodeJS.ErrnoException): never => {
+    throw new LarderError('UPSTREAM_UNREACHABLE', `${source} cannot be read: ${cause.code}`, { cause });
+  };
+  const keys = keysFile
+    ? parseDisposable(keySet, await readFile(keysFile).then(decodeText, unreadable))
+    : keySet.safeParse(await download(config, client)).data;
+  if (keys) return keys;
+  throw new LarderError('UPSTREAM_INVALID', `${source} is no JSON Web Key Set`);
+}
+
+async function download(config: IssuerConfig, client: UpstreamClient): Promise<unknown> {
+  const { issuer, keysUrl } = config;
+  const upstream = { ...namedHost(keysUrl ?? issuer, config), loginSetting: 'its tokenFile in access.issuers' };
+  if (keysUrl) return (await client.getJson(upstream, new URL(keysUrl))).json;
+  const document = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
+  const { json } = await client.getJson(upstream, document);
+  const url = URL.parse(`${json['jwks_uri']}`);
+  if (json['issuer'] === issuer && url?.protocol === 'https:') return (await client.getJson(upstream, url)).json;
+  throw new LarderError('UPSTREAM_INVALID', `${document.host} does not name the keys of ${issuer}`, {
+    hint: 'write issuer exactly as the claim iss has it, or set keysUrl',
+  });
 }

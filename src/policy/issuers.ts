@@ -8,7 +8,7 @@ import { cleanName, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
 import { type IssuerConfig, IssuerKeys, REFRESH_EVERY_MS } from './issuer-keys.ts';
 
-/** Only those with a public key: with any other, whoever knows the key could sign. */
+/** Only asymmetric ones. With any other, whoever knows the key could sign. */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
 const CLOCK_TOLERANCE_S = 30;
 
@@ -18,7 +18,7 @@ interface Issuer extends IssuerConfig {
 
 /** Verifies the OIDC tokens of CI jobs, each once. */
 export class Issuers {
-  readonly all: readonly Issuer[];
+  private readonly all: readonly Issuer[];
   private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
 
   constructor(configs: readonly IssuerConfig[], client: UpstreamClient, files: Files, logger: Logger) {

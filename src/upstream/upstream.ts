@@ -6,6 +6,8 @@ export interface Upstream {
   readonly token: () => Promise<string | undefined>;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */
   readonly archiveLogin?: (host: string) => Promise<string | undefined>;
+  /** Of a host that is no registry: the setting that gives it credentials, for errors. */
+  readonly loginSetting?: string;
   /** Whether the token is the client's own, so that the registry decides what the client may have. */
   readonly forwardsToken: boolean;
   /** @throws UPSTREAM_UNREACHABLE */

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
@@ -6,7 +6,7 @@ import { Larder, startLarder } from '../support/larder.ts';
 import { publishIssuer } from '../support/oidc.ts';
 import { startProxy } from '../support/proxy.ts';
 import { startRedis } from '../support/redis.ts';
-import { startRegistry } from '../support/registry.ts';
+import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
@@ -25,9 +25,13 @@ const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
 repositories.commit('acme/net.git', { 'main.tf': '' }, 'v1');
 registry.on(' git.example.test/', repositories.serve);
-const { issuer } = await publishIssuer(registry, 'https://ci.example.test');
+const { issuer, keys } = await publishIssuer(registry, 'https://ci.example.test');
+registry.on(' cluster.example.test/', status(403));
+const keysFile = join(temporaryDirectory(), 'keys.json');
+writeFileSync(keysFile, JSON.stringify(keys));
 
 const withRegistry = (settings) => ({ upstreams: { hosts: { [HOST]: settings } } });
+const trust = (settings) => ({ audience: 'larder', ca, rules: [{ claims: { sub: 'job' } }], ...settings });
 const RIGHT = {
   ...withRegistry({ credentials: { token: 'right-secret' } }),
   publicUrl: 'https://larder.example.test',
@@ -35,7 +39,7 @@ const RIGHT = {
   git: { 'git.example.test': { ca } },
   redis: { url: redis.url },
   s3: s3.settings,
-  access: { issuers: [{ issuer, audience: 'larder', ca, rules: [{ claims: { sub: 'job' } }] }] },
+  access: { issuers: [trust({ issuer }), trust({ issuer: 'offline', keysFile })] },
 };
 
 test('a server that is set up well passes, and a sealed one asks nobody', async () => {
@@ -49,9 +53,22 @@ test('a server that is set up well passes, and a sealed one asks nobody', async 
 
   await larder.admin('PUT', '/seal', { sealed: true });
   const { length } = registry.requests;
-  expect((await larder.command(['doctor'], '')).output).toMatch(new RegExp(`^not checked +${HOST} .* is sealed`, 'm'));
+  const sealed = await larder.command(['doctor'], '');
+  expect(sealed.output).toMatch(new RegExp(`^not checked +${HOST} .* is sealed`, 'm'));
+  expect(sealed.output).toMatch(/^ok +offline +keys/m);
   expect(registry.requests).toHaveLength(length);
   await larder.admin('PUT', '/seal', { sealed: false });
+});
+
+test('git hosts are trusted as git trusts them, and neither a target nor a damaged seal is passed over', async () => {
+  const larder = new Larder(0, { registry, config: { git: { 'git.example.test': {} } }, env: { GIT_SSL_CAINFO: ca } });
+  mkdirSync(join(larder.data, 'state'), { recursive: true });
+  writeFileSync(join(larder.data, 'state/seal.json'), '{');
+  const targets = ['absent', 'net'].map((name) => `https://git.example.test/acme/${name}.git`);
+  const { output } = await larder.command(['doctor', ...targets], '', { SSL_CERT_FILE: undefined });
+  expect(output).toMatch(/^failed +git git.example.test +repository acme\/absent.git/m);
+  expect(output).toMatch(/^ok +git git.example.test +repository acme\/net.git/m);
+  expect(output).toMatch(/^failed +data directory .*seal.json is damaged/m);
 });
 
 const proxy = await startProxy(registry, { login: 'me:right-secret' });
@@ -74,6 +91,11 @@ test.for([
     `${HOST} +credentials .*answered 401.*; check the credentials`,
   ],
   ['a missing token', withRegistry({}), `${HOST} +credentials .*answered 401.*no credentials were sent`],
+  [
+    'an issuer that wants a token',
+    { access: { issuers: [trust({ issuer: 'https://cluster.example.test' })] } },
+    'https://cluster.example.test +keys .*answered 403.*set its tokenFile in access.issuers',
+  ],
   ['a missing bucket', { s3: { ...s3.settings, bucket: 'absent' } }, 'bucket absent .*NoSuchBucket; create the bucket'],
   ['a wrong Redis user', { redis: { url: redis.url.replace('//', '//me:wrong-secret@') } }, 'Redis .*WRONGPASS'],
   ['a name that the certificate lacks', { publicUrl: 'https://larder.test' }, 'certificate .*but not for larder.test'],

@@ -10,14 +10,23 @@ export interface Check {
   readonly detail: string;
 }
 
-/** Returns what it has found, or why it could not look. Throws what is wrong. */
-export type Step = readonly [name: string, run: () => Promise<string | { notChecked: string }>];
+/** What a step has found, or why it could not look. It is rejected with what is wrong. */
+export type Outcome = Promise<string | { notChecked: string }>;
+export type Step = readonly [name: string, run: () => Outcome];
 
-/** Runs steps of which each needs those before it. */
-export async function runSteps(subject: string, steps: readonly Step[]): Promise<Check[]> {
+/** The checks of one host or part. */
+export interface Examination {
+  readonly subject: string;
+  /** Each needs those before it. */
+  readonly steps: readonly Step[];
+  /** These need all of `steps`, but not each other. */
+  readonly targets?: readonly Step[];
+}
+
+export async function examine({ subject, steps, targets = [] }: Examination): Promise<Check[]> {
   const checks: Check[] = [];
-  for (const [name, run] of steps) {
-    const failed = checks.find(({ verdict }) => verdict === 'failed');
+  for (const [name, run] of [...steps, ...targets]) {
+    const failed = checks.slice(0, steps.length).find(({ verdict }) => verdict === 'failed');
     try {
       const found = failed ? { notChecked: `${failed.name} has failed` } : await run();
       const isOk = typeof found === 'string';

@@ -8,19 +8,20 @@ import { CLIS, type Provider, parseAddress } from '../../address/address.ts';
 import type { Config } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import type { Upstreams } from '../../mirror/upstreams.ts';
-import type { Issuers } from '../../policy/issuers.ts';
+import { fetchKeys, type IssuerConfig } from '../../policy/issuer-keys.ts';
 import type { SignIn } from '../../policy/sign-in.ts';
 import type { Files } from '../../storage/files.ts';
 import { within } from '../../storage/guard.ts';
 import type { Redis } from '../../storage/redis.ts';
+import type { State } from '../../storage/state.ts';
 import { cliReleases, filesUrl } from '../../upstream/cli-releases.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import { runGit } from '../../upstream/git/process.ts';
-import { Remote, settingsOf } from '../../upstream/git/remote.ts';
-import { namedHost } from '../../upstream/named-host.ts';
+import { gitUpstream, Remote, settingsOf } from '../../upstream/git/remote.ts';
 import { hostOf } from '../../upstream/proxy.ts';
-import { type Check, runSteps, type Step } from './checks.ts';
-import { connectionSteps, dayOf, registrySteps } from './hosts.ts';
+import type { SealState } from '../seal.ts';
+import { type Check, type Examination, examine, type Outcome, type Step } from './checks.ts';
+import { connectionSteps, dayOf, ofRegistry } from './hosts.ts';
 
 const GIT_MS = 30_000;
 const REDIS_MS = 2_000;
@@ -31,14 +32,12 @@ export interface Dependencies {
   readonly redis: Redis | undefined;
   readonly client: UpstreamClient;
   readonly upstreams: Upstreams;
-  readonly issuers: Issuers;
   readonly signIn: SignIn | null;
+  readonly sealState: State<SealState>;
   readonly isSealed: () => boolean;
   /** Returns the server's certificate in PEM format, if it is in a file. */
   readonly readCertificate: () => Promise<string | undefined>;
 }
-
-type Outcome = ReturnType<Step[1]>;
 
 /**
  * Checks all that the mirror depends on. Changes nothing.
@@ -50,43 +49,51 @@ export async function diagnose(dependencies: Dependencies, targets: readonly str
   const client = dependencies.client.clone(); // so that no open connection or circuit hides what holds now
   const scratch = await mkdtemp(join(tmpdir(), 'larder-doctor-'));
   try {
-    const sealed: Step = ['connection', async () => ({ notChecked: 'the mirror is sealed' })];
     const remote = listRemote({ ...dependencies, client }, targets, scratch);
-    const all: (readonly [string, Step[]])[] = [
-      ...remote.map(([subject, steps]) => [subject, dependencies.isSealed() ? [sealed] : steps] as [string, Step[]]),
-      ...(signIn ? [[signIn.config.issuer, [['sign-in', () => checkSignIn(signIn)]]] as [string, Step[]]] : []),
-      ['git', [['program', () => checkGit(scratch)]]],
-      ['Redis', [['write', () => checkRedis(dependencies.redis)]]],
-      [config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory', [['write', () => checkStore(dependencies)]]],
-      ['certificate', [['names', () => checkCertificate(dependencies)]]],
+    const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
+    const all = [
+      ...(dependencies.isSealed() ? remote.map(skipAsSealed) : remote),
+      ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
+      ...(signIn ? [single(signIn.config.issuer, 'sign-in', () => checkSignIn(signIn))] : []),
+      single('git', 'program', () => checkGit(scratch)),
+      single('Redis', 'write', () => checkRedis(dependencies.redis)),
+      single(store, 'write', () => checkStore(dependencies)),
+      single('certificate', 'names', () => checkCertificate(dependencies)),
     ];
-    return (await Promise.all(all.map(([subject, steps]) => runSteps(subject, steps)))).flat();
+    return (await Promise.all(all.map(examine))).flat();
   } finally {
     await client.close();
     await rm(scratch, { recursive: true, force: true });
   }
 }
 
-/** Lists the steps for all hosts that a sealed mirror does not ask. */
-function listRemote(dependencies: Dependencies, targets: readonly string[], scratch: string): [string, Step[]][] {
-  const { config, client, upstreams, issuers } = dependencies;
+function single(subject: string, ...step: Step): Examination {
+  return { subject, steps: [step] };
+}
+
+function skipAsSealed({ subject }: Examination): Examination {
+  return single(subject, 'connection', async () => ({ notChecked: 'the mirror is sealed' }));
+}
+
+/** Lists the checks of all hosts that a sealed mirror does not ask. */
+function listRemote(dependencies: Dependencies, targets: readonly string[], scratch: string): Examination[] {
+  const { config, client, upstreams } = dependencies;
   const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
   const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
   const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
   const gitHosts = new Set([...Object.keys(config.git), ...repositories.map(({ host }) => host)]);
-  const remote: [string, Step[]][] = [];
+  const remote: Examination[] = [];
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
-    remote.push([host, registrySteps(client, upstreams.get(host), own)]);
+    remote.push(ofRegistry(client, upstreams.get(host), own));
   }
   for (const cli of Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname)))
-    remote.push([cli.hostname, publisherSteps(dependencies, cli)]);
+    remote.push(ofPublisher(dependencies, cli));
   for (const host of gitHosts) {
     const own = repositories.filter((url) => url.host === host);
-    remote.push([`git ${host}`, gitSteps(dependencies, host, own, scratch)]);
+    remote.push(ofGitHost(dependencies, host, own, scratch));
   }
-  for (const { issuer, keys } of issuers.all)
-    remote.push([issuer, [['keys', async () => `${(await keys.fetch()).keys.length} to verify tokens with`]]]);
+  for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));
   return remote;
 }
 
@@ -96,15 +103,17 @@ function parseRepository(text: string): URL {
   throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
 }
 
-function publisherSteps({ client, upstreams }: Dependencies, cli: Provider): Step[] {
+function ofPublisher({ client, upstreams }: Dependencies, cli: Provider): Examination {
   const upstream = upstreams.get(cli.hostname);
   const list = async (): Outcome =>
     `${(await cliReleases(client, upstream, cli).versions(cli)).versions.length} of ${cli.type} are listed`;
-  return [...connectionSteps(client, upstream, filesUrl(upstream, cli)), ['releases', list]];
+  const connection = connectionSteps(client, upstream, filesUrl(upstream, cli));
+  return { subject: cli.hostname, steps: [...connection, ['releases', list]] };
 }
 
-function gitSteps({ config, client }: Dependencies, host: string, repositories: URL[], scratch: string): Step[] {
-  const { url: standIn, ca, token, tokenFile, sshKey } = settingsOf(config.git, { host });
+function ofGitHost({ config, client }: Dependencies, host: string, repositories: URL[], scratch: string): Examination {
+  const settings = settingsOf(config.git, { host });
+  const { url: standIn, token, tokenFile, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
   const options = { hosts: config.git, client, scratch, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
@@ -115,12 +124,19 @@ function gitSteps({ config, client }: Dependencies, host: string, repositories: 
     token || tokenFile || sshKey
       ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
       : 'none are set';
-  const upstream = { ...namedHost(`https://${host}`, { ca }), privateNetwork: rights.privateNetwork };
-  return [
-    ...(sshKey && !standIn ? [] : connectionSteps(client, upstream, new URL(standIn ?? `https://${host}`))),
-    ...repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]),
-    ...(repositories.length === 0 ? [['credentials', noRepository] as const] : []),
-  ];
+  const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
+  const url = new URL(standIn ?? `https://${host}`);
+  const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
+  return {
+    subject: `git ${host}`,
+    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(host, settings, rights), url),
+    targets: listings.length > 0 ? listings : [['credentials', noRepository]],
+  };
+}
+
+function ofIssuer(client: UpstreamClient, config: IssuerConfig): Examination {
+  const count = async (): Outcome => `${(await fetchKeys(config, client)).keys.length} to verify tokens with`;
+  return single(config.issuer, 'keys', count);
 }
 
 async function checkSignIn(signIn: SignIn): Outcome {
@@ -144,9 +160,10 @@ async function checkRedis(redis: Redis | undefined): Outcome {
   return 'a key was written';
 }
 
-async function checkStore({ config, files }: Dependencies): Outcome {
+async function checkStore({ config, files, sealState }: Dependencies): Outcome {
   if (!config.s3.bucket && !existsSync(join(config.data, 'state')))
     return { notChecked: 'there is no store yet; the first start creates it' };
+  await sealState.read(); // no server starts without it
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);
   try {

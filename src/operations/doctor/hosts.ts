@@ -9,7 +9,7 @@ import { discover, discoveryUrl, type Services, serviceUrl } from '../../upstrea
 import { unreachable } from '../../upstream/failures.ts';
 import { proxyFor } from '../../upstream/proxy.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import type { Step } from './checks.ts';
+import type { Examination, Outcome, Step } from './checks.ts';
 
 const LOOKUP_MS = 10_000;
 
@@ -47,7 +47,7 @@ export function connectionSteps(client: UpstreamClient, upstream: Upstream, url:
 }
 
 /** Checks a registry. @param addresses private ones, with which it shows whether it accepts the credentials */
-export function registrySteps(client: UpstreamClient, upstream: Upstream, addresses: (Provider | Module)[]): Step[] {
+export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses: (Provider | Module)[]): Examination {
   const { hostname } = upstream;
   let services: Services = {};
   const checkDiscovery = async (): Promise<string> => {
@@ -63,29 +63,25 @@ export function registrySteps(client: UpstreamClient, upstream: Upstream, addres
       return checkCredentials(client, upstream, new URL(`${address.path}/versions`, base), true);
     },
   ];
-  const checkAnyAddress = (): ReturnType<Step[1]> => {
+  const checkAnyAddress = (): Outcome => {
     const { 'providers.v1': providers, 'modules.v1': modules } = services;
     const path = providers ? 'larder/doctor/versions' : 'larder/doctor/probe/versions';
     return checkCredentials(client, upstream, new URL(path, providers ?? modules), false);
   };
   const [first] = Object.values(upstream.services ?? {});
-  return [
-    ...connectionSteps(client, upstream, first ? new URL(`${first}`) : discoveryUrl(upstream)),
-    ['discovery', checkDiscovery],
-    ...(addresses.length > 0 ? addresses.map(checkAddressOf) : [['credentials', checkAnyAddress] as const]),
-  ];
+  const connection = connectionSteps(client, upstream, first ? new URL(`${first}`) : discoveryUrl(upstream));
+  return {
+    subject: hostname,
+    steps: [...connection, ['discovery', checkDiscovery]],
+    targets: addresses.length > 0 ? addresses.map(checkAddressOf) : [['credentials', checkAnyAddress]],
+  };
 }
 
 /**
  * Asks with the token and without it. Only a different answer shows that the registry has accepted it.
  * @param exists whether the URL is that of a real address
  */
-async function checkCredentials(
-  client: UpstreamClient,
-  upstream: Upstream,
-  url: URL,
-  exists: boolean,
-): ReturnType<Step[1]> {
+async function checkCredentials(client: UpstreamClient, upstream: Upstream, url: URL, exists: boolean): Outcome {
   if (upstream.forwardsToken) return { notChecked: 'clients send their own' };
   const ask = (asked: Upstream): Promise<LarderError | undefined> =>
     client.getJson(asked, url).then(

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { rm, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type Config, readToken } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
@@ -7,13 +8,14 @@ import { storing } from '../../storage/files.ts';
 import type { UpstreamClient } from '../client.ts';
 import { portOf, proxyFor } from '../proxy.ts';
 import { authorities, readAuthorities } from '../trust.ts';
+import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
 import { viaHeader } from '../via.ts';
 import { GitError, runGit } from './process.ts';
 
 const MAX_REDIRECTS = 10;
 
-export type GitHost = Partial<Config['git'][string]>;
+type GitHost = Partial<Config['git'][string]>;
 
 export interface RemoteOptions {
   /** By hostname, with the port unless it is the usual one. */
@@ -61,8 +63,9 @@ export class Remote {
       const connection = await this.connect();
       const caFile = resolve(scratch, randomUUID());
       const env = environmentOf(connection, caFile);
+      const trusted = authorities(connection.upstream.certificates().ca);
       try {
-        await storing(() => writeFile(caFile, `${authorities(connection.upstream.certificates().ca).join('\n')}\n`));
+        await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
         return await runGit(directory, args, { env, signal });
       } catch (error) {
         if (!(error instanceof GitError)) throw error;
@@ -84,22 +87,14 @@ export class Remote {
   /** Chooses the target and the credentials, and has the target admitted. */
   async connect(): Promise<Connection> {
     const { url, options } = this;
-    const { privateNetwork, withheld } = options.rightsFor(url);
+    const rights = options.rightsFor(url);
     const host = settingsOf(options.hosts, url);
     // Ssh cannot ask anonymously, and it would try the keys of the machine.
-    const own = withheld ? overHttps(url) : url;
+    const own = rights.withheld ? overHttps(url) : url;
     const target = host.url ? new URL(host.url + url.pathname) : own;
-    const token = withheld ? undefined : await readToken(host, url.host);
-    const authorization = token && `Basic ${Buffer.from(`${host.username ?? 'git'}:${token}`).toString('base64')}`;
-    const ca = await readTrusted(host, url);
-    const upstream: Upstream = {
-      hostname: 'git', // a label of metrics, and modules can name any host
-      token: async () => undefined,
-      forwardsToken: false,
-      certificates: () => ({ ca, cert: undefined, key: undefined }),
-      privateNetwork: privateNetwork || host.url !== undefined, // an operator has named it
-      signatures: 'ignore',
-    };
+    const token = rights.withheld ? undefined : await readToken(host, url.host);
+    const authorization = token && basicLogin(host.username ?? 'git', token);
+    const upstream = gitUpstream(url.host, host, rights);
     await options.client.admitProgram(upstream, target);
     return { target, host, authorization, upstream };
   }
@@ -170,13 +165,26 @@ export function overHttps(url: URL): URL {
   return url.protocol === 'ssh:' ? new URL(`https://${url.hostname}${url.pathname}`) : url;
 }
 
+/** Describes a git host for the requests that the mirror sends itself. */
+export function gitUpstream(name: string, host: GitHost, { privateNetwork, withheld }: Rights): Upstream {
+  return {
+    hostname: 'git', // a label of metrics, and modules can name any host
+    token: async () => undefined,
+    loginSetting: withheld ? `git.${name}.token and .registries` : `git.${name}.token`,
+    forwardsToken: false,
+    certificates: () => ({ ca: readTrusted(name, host), cert: undefined, key: undefined }),
+    privateNetwork: privateNetwork || host.url !== undefined, // an operator has named it
+    signatures: 'ignore',
+  };
+}
+
 /** Returns the authorities that git trusts beside the common ones, in PEM format. */
-async function readTrusted({ ca }: GitHost, { host }: URL): Promise<string> {
+function readTrusted(name: string, { ca }: GitHost): string {
   const fromEnvironment = readAuthorities(process.env['GIT_SSL_CAINFO'] ?? '');
   try {
-    return [...fromEnvironment, ca ? await readFile(ca, 'utf8') : ''].join('\n');
+    return [...fromEnvironment, ca ? readFileSync(ca, 'utf8') : ''].join('\n');
   } catch (cause) {
-    throw new LarderError('UPSTREAM_UNREACHABLE', `git.${host}.ca cannot be read`, { cause });
+    throw new LarderError('UPSTREAM_UNREACHABLE', `git.${name}.ca cannot be read`, { cause });
   }
 }
 
