@@ -8,7 +8,7 @@ import { type Client, createClient, type Grant, unlessExpired } from './client.t
 export const TOKEN_PREFIX = 'larder_';
 
 const MAX_TOKENS = 10_000;
-/** A further sign-in ends the oldest one. */
+/** A further sign-in of the same person ends their oldest one. */
 const MAX_SIGN_INS_OF_ONE = 20;
 const CODE_LIFETIME_MS = 120_000;
 
@@ -21,7 +21,14 @@ export interface IssuedToken extends Grant {
   readonly expiresAt: string;
 }
 
+/** What a person may do after signing in. */
+export interface PersonalGrant extends Grant {
+  /** The claim `sub`. A rule may give several people one name. */
+  readonly person: string;
+}
+
 interface Entry extends IssuedToken {
+  readonly person?: string | undefined;
   /** Of the secret, in hexadecimal. */
   readonly sha256: string;
   /** While the secret is an authorization code: what its client has to prove, and how long its token will last. */
@@ -88,7 +95,7 @@ export class IssuedTokens {
   }
 
   /** Returns an authorization code for a person who has signed in. @throws INVALID_REQUEST, STORAGE */
-  async createCode(grant: Grant, proof: string, lifetimeMs: number): Promise<string> {
+  async createCode(grant: PersonalGrant, proof: string, lifetimeMs: number): Promise<string> {
     const code = randomBytes(32).toString('base64url');
     const entry = { ...createEntry(code, grant, CODE_LIFETIME_MS), code: { proof, lifetimeMs } };
     await this.state.update((entries) => add(entries, entry));
@@ -118,20 +125,20 @@ export class IssuedTokens {
     return { ...describe(entry), token };
   }
 
-  /** Revokes the tokens with these IDs or names, or none. Returns them. @throws NOT_FOUND, STORAGE */
+  /**
+   * Revokes the tokens with these IDs or names, and returns them. Revokes none if one is unknown.
+   * @throws NOT_FOUND, STORAGE
+   */
   async revoke(names: readonly string[]): Promise<IssuedToken[]> {
     let revoked: Entry[] = [];
     await this.state.update((entries) => {
       const valid = entries.filter(isValid);
-      const unknown = names.find((name) => !valid.some((entry) => entry.id === name || entry.name === name));
-      if (unknown !== undefined) {
-        const hint = 'larder tokens lists them; those of the settings are removed there';
-        // The text may be a secret.
-        throw new LarderError(
-          'NOT_FOUND',
-          `no token has the ID or the name at position ${names.indexOf(unknown) + 1}`,
-          { hint },
-        );
+      const unknown = names.findIndex((name) => !valid.some((entry) => entry.id === name || entry.name === name));
+      if (unknown >= 0) {
+        // The text is not repeated, because it may be a secret.
+        throw new LarderError('NOT_FOUND', `no token has the ID or the name at position ${unknown + 1}`, {
+          hint: 'larder tokens lists them; those of the settings are removed there',
+        });
       }
       revoked = valid.filter(({ id, name }) => names.includes(id) || names.includes(name));
       return valid.filter((entry) => !revoked.includes(entry));
@@ -149,15 +156,24 @@ function createToken(): string {
   return TOKEN_PREFIX + randomBytes(32).toString('base64url');
 }
 
-function createEntry(secret: string, { name, roles, addresses }: Grant, lifetimeMs: number): Entry {
+function createEntry(secret: string, grant: Grant & Pick<Entry, 'person'>, lifetimeMs: number): Entry {
+  const { name, roles, addresses, person } = grant;
   const times = { createdAt: new Date().toISOString(), expiresAt: new Date(Date.now() + lifetimeMs).toISOString() };
-  return { id: randomBytes(6).toString('hex'), sha256: hash('sha256', secret), name, roles, addresses, ...times };
+  return {
+    id: randomBytes(6).toString('hex'),
+    sha256: hash('sha256', secret),
+    name,
+    roles,
+    addresses,
+    person,
+    ...times,
+  };
 }
 
 /** Adds an entry, and drops those that have expired. @throws INVALID_REQUEST */
 function add(entries: readonly Entry[], added: Entry): Entry[] {
   const all = [...entries.filter(isValid), added];
-  const ended = all.filter(({ name, by }) => name === added.name && !by).slice(0, -MAX_SIGN_INS_OF_ONE);
+  const ended = all.filter(({ person }) => person && person === added.person).slice(0, -MAX_SIGN_INS_OF_ONE);
   if (all.length - ended.length <= MAX_TOKENS) return all.filter((entry) => !ended.includes(entry));
   throw new LarderError('INVALID_REQUEST', `the mirror is at its limit of ${MAX_TOKENS} tokens`, {
     hint: 'an operator can revoke some, or shorten access.login.lifetime',
@@ -168,6 +184,6 @@ function isValid({ expiresAt }: Entry): boolean {
   return Date.parse(expiresAt) > Date.now();
 }
 
-function describe({ sha256: _sha256, code: _code, ...token }: Entry): IssuedToken {
+function describe({ sha256: _sha256, code: _code, person: _person, ...token }: Entry): IssuedToken {
   return token;
 }

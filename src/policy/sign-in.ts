@@ -8,7 +8,7 @@ import type { UpstreamClient } from '../upstream/client.ts';
 import { unreachable } from '../upstream/failures.ts';
 import { namedHost } from '../upstream/named-host.ts';
 import { cleanName, grantFor } from './claims.ts';
-import type { Grant } from './client.ts';
+import type { PersonalGrant } from './issued-tokens.ts';
 
 const TIMEOUT_S = 10;
 const DISCOVERY_MS = 300_000;
@@ -56,13 +56,13 @@ export class SignIn {
    * @param query of the request with which the browser has come back
    * @throws FORBIDDEN, UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID
    */
-  async finish(query: string, { state, nonce, verifier }: Attempt): Promise<Grant> {
+  async finish(query: string, { state, nonce, verifier }: Attempt): Promise<PersonalGrant> {
     const { authorizationCodeGrant, fetchUserInfo } = await import('openid-client');
     const provider = await this.connect();
     const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier: verifier };
     const tokens = await authorizationCodeGrant(provider, new URL(`?${query}`, this.callback), checks).catch(this.fail);
     const signed = tokens.claims() as oidc.IDToken; // which `expectedNonce` requires
-    // Some providers tell groups only here. Rules only grant, so nobody gets more without them.
+    // Some providers list groups only here. Rules only add rights, so a failure gives nobody more.
     const asked =
       provider.serverMetadata().userinfo_endpoint &&
       (await fetchUserInfo(provider, tokens.access_token, signed.sub)
@@ -73,7 +73,7 @@ export class SignIn {
     if (`${claims['email_verified']}` === 'false') delete claims['email'];
     const name = cleanName(`${claims['email'] ?? claims['preferred_username'] ?? signed.sub}`);
     const grant = grantFor(this.config.rules, claims, name);
-    if (grant) return grant;
+    if (grant) return { ...grant, person: signed.sub };
     throw new LarderError('FORBIDDEN', `no rule admits ${name}`, {
       hint: `an operator can add one to access.login.rules, on the claims ${cleanName(Object.keys(claims).join(', '))}`,
     });

@@ -4,6 +4,8 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
+import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
 import { hostBlocks } from '../../src/ui/snippets.ts';
 import { openPage } from '../support/browser.ts';
 import { startLarder } from '../support/larder.ts';
@@ -177,4 +179,14 @@ test('a created token works at once at every replica, expires with its links, an
   expect([...written, first.output(), second.output()].join()).not.toMatch(/larder_[\w-]{43}|sso~secret/);
   expect(await first.command(['create-token', 'bot', '--address', 'acme/*'])).toMatchObject({ exitCode: 2 });
   expect(await first.command(['revoke-token', 'nobody'])).toMatchObject({ exitCode: 2 });
+});
+
+test('a person has at most 20 sign-ins, and ends none of others with the same name', async () => {
+  const tokens = new IssuedTokens(new DiskFiles(temporaryDirectory(), temporaryDirectory()));
+  const ids = [];
+  for (const person of ['other', ...Array(21).fill('busy')]) {
+    const code = await tokens.createCode({ name: 'developer', roles: ['read'], person }, 'proof', 600_000);
+    ids.push((await tokens.redeemCode(code, 'proof')).id);
+  }
+  expect((await tokens.list()).map(({ id }) => id)).toEqual(ids.toSpliced(1, 1).reverse());
 });

@@ -29,12 +29,12 @@ function respond({ run, isChange, answer, status }: Route): RequestHandler {
 /** @throws UNAUTHENTICATED, FORBIDDEN */
 function requireRole(role: Route['role']): RequestHandler {
   return (_req, res, next) => {
-    const { name, token, addresses, isAdmin, refusal } = clientOf(res);
+    const { name, token, addresses, isAdmin, isAnonymous, refusal } = clientOf(res);
     if (isAdmin || (role === 'read' && addresses.length > 0)) return next();
     if (refusal) throw refusal;
     const hint = `send a token with the role ${role}${role === 'admin' ? '; LARDER_ADMIN_TOKEN sets one' : ''}`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });
-    const code = name === 'anonymous' ? 'UNAUTHENTICATED' : 'FORBIDDEN';
+    const code = isAnonymous ? 'UNAUTHENTICATED' : 'FORBIDDEN';
     throw new LarderError(code, `${name} does not have the role ${role}`, { hint });
   };
 }
