@@ -4,7 +4,7 @@ import { isVersion } from '../address/version.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { addressOf, type Content, listStoredFiles, removeStored, type StoredFile } from './stored-files.ts';
 
-export interface PurgeRequest {
+interface PurgeRequest {
   readonly patterns: readonly string[];
   /** Only the archives of this platform. */
   readonly platform?: Platform | undefined;

@@ -26,7 +26,7 @@ const PROXY_HINTS = [
 ] as const;
 
 /** An answer that is not the one asked for. */
-export interface WrongAnswer {
+interface WrongAnswer {
   readonly url: URL;
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;

@@ -21,7 +21,7 @@ const MAX_PAGES = 10;
 const MAX_PAGE_LENGTH = 65_536;
 const MEASURE_EVERY_MS = 500;
 
-export interface FetchOptions extends Workspace {
+interface FetchOptions extends Workspace {
   readonly client: UpstreamClient;
   /** The registry of the module. */
   readonly upstream: Upstream;

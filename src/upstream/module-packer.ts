@@ -7,7 +7,7 @@ import { storageError } from '../storage/files.ts';
 import type { Layout, RepackJob, RepackResult } from './repack.ts';
 import type { Limits } from './unpack.ts';
 
-export interface PackerOptions {
+interface PackerOptions {
   /** An existing directory for temporary files. */
   readonly scratch: string;
   readonly limits: Limits;

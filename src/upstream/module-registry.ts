@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { canonicalModuleVersion } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import type { LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
 import { anyCase, listOf } from './json.ts';
 import { type ModuleLocation, parseLocation } from './module-source.ts';
@@ -52,9 +52,7 @@ export class ModuleRegistry {
   }
 
   private invalid(what: string): LarderError {
-    const error = new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
-    this.client.noteTrouble(this.upstream, error);
-    return error;
+    return this.client.invalid(this.upstream, `${this.upstream.hostname} did not answer with ${what}`);
   }
 }
 

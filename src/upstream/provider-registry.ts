@@ -195,9 +195,7 @@ export class ProviderRegistry {
   }
 
   private invalid(what: string): LarderError {
-    const error = new LarderError('UPSTREAM_INVALID', `${this.upstream.hostname} did not answer with ${what}`);
-    this.client.noteTrouble(this.upstream, error);
-    return error;
+    return this.client.invalid(this.upstream, `${this.upstream.hostname} did not answer with ${what}`);
   }
 }
 

@@ -4,7 +4,7 @@ import { type Entry, openPromise } from 'yauzl';
 /** The size of a local file header without its name. */
 const HEADER_BYTES = 30;
 
-export interface ZipEntry {
+interface ZipEntry {
   /** Its name is in `fileNameRaw`. */
   readonly entry: Entry;
   open(): Promise<Readable>;

@@ -9,10 +9,10 @@ import { purge } from '../../operations/purge.ts';
 import { listDamaged } from '../../operations/verify.ts';
 import type { State } from '../../storage/state.ts';
 import { type Route, route } from './route.ts';
-import { patterns, startedJob, time } from './schemas.ts';
+import { kind, patterns, startedJob, time } from './schemas.ts';
 
 const entry = z.object({
-  kind: z.enum(['provider', 'module', 'repository']),
+  kind,
   address: z.string(),
   version: z.string().describe('Empty for a repository'),
   platforms: z.array(z.string()),

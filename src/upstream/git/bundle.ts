@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { findObjects, runGit } from './process.ts';
 
 /** The object of each ref. HEAD comes first and the default branch second: a bundle has no other way to name that. */
@@ -16,9 +16,7 @@ export async function listRefs(directory: string): Promise<Refs> {
 
 /** Returns a text that is the same for the same refs in the same order. */
 export function fingerprint(refs: Refs): string {
-  return createHash('sha256')
-    .update(JSON.stringify([...refs]))
-    .digest('hex');
+  return hash('sha256', JSON.stringify([...refs]));
 }
 
 export async function writeBundle(directory: string, refs: Refs, file: string): Promise<void> {

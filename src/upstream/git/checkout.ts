@@ -23,7 +23,7 @@ export interface Tree {
   readonly index: string;
 }
 
-export interface TreeOptions {
+interface TreeOptions {
   /** Provides a commit. @param ref undefined for the default branch */
   readonly open: (url: URL, ref: string | undefined, isSubmodule: boolean) => Promise<Revision>;
   /** Gets the size of each file, and throws to refuse the checkout. */

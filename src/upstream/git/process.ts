@@ -20,7 +20,7 @@ const ENVIRONMENT = {
   GIT_ATTR_NOSYSTEM: '1',
 };
 
-export interface RunOptions {
+interface RunOptions {
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string | Buffer | AsyncIterable<Uint8Array>;
   readonly signal?: AbortSignal;

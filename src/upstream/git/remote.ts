@@ -5,15 +5,13 @@ import { resolve } from 'node:path';
 import { type Config, readToken } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import { storing } from '../../storage/files.ts';
-import type { UpstreamClient } from '../client.ts';
+import { MAX_REDIRECTS, type UpstreamClient } from '../client.ts';
 import { portOf, proxyFor } from '../proxy.ts';
 import { authorities, readAuthorities } from '../trust.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
 import { viaHeader } from '../via.ts';
 import { GitError, runGit } from './process.ts';
-
-const MAX_REDIRECTS = 10;
 
 type GitHost = Partial<Config['git'][string]>;
 
