@@ -1,6 +1,6 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
-import { LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
@@ -44,7 +44,7 @@ export class Issuers {
   async verify(id: string, token: string): Promise<Client> {
     // Several clusters of Kubernetes may have one name.
     const client = await Promise.any(this.issuersOf(token).map((issuer) => verifyWith(issuer, id, token))).catch(
-      ({ errors: all }: AggregateError) => Promise.reject(all.find((error) => !isForeign(error.cause)) ?? all[0]),
+      ({ errors: all }: AggregateError) => Promise.reject(chooseReason(all)),
     );
     this.verified.set(id, client);
     return client;
@@ -77,6 +77,12 @@ async function verifyWith({ issuer, audience, rules, keys }: Issuer, id: string,
     });
   }
   return createClient(id, grant, Math.min((exp + CLOCK_TOLERANCE_S) * 1_000, Date.now() + REFRESH_EVERY_MS));
+}
+
+/** Prefers the refusal of the issuer that has signed, and then the error of one that could not check. */
+function chooseReason(all: readonly LarderError[]): LarderError | undefined {
+  const possible = all.filter(({ cause }) => !isForeign(cause));
+  return possible.find((error) => hasCode(error, 'TOKEN_REFUSED')) ?? possible[0] ?? all[0];
 }
 
 function isForeign(error: unknown): boolean {

@@ -24,6 +24,8 @@ registry.on(' kubernetes.example.test/', (req, res, next) =>
   req.headers.authorization === 'Bearer service-account' ? next() : res.writeHead(403).end(),
 );
 
+registry.on(' down.example.test/', status(500));
+
 const trust = ({ issuer }, rules, more = {}) => ({ issuer, audience: AUDIENCE, ca, rules, ...more });
 const ON_GITHUB = trust(github, [
   { claims: { repository_owner_id: 42 }, name: 'github:{repository}', addresses: ['*/acme/*'] },
@@ -33,6 +35,9 @@ const issuers = [
   ON_GITHUB,
   trust(gitlab, [{ claims: { namespace_path: 'acme/*', ref_protected: true }, name: '{project_path}' }]),
   trust(kubernetes, [{ claims: { 'kubernetes.io.namespace': 'ci' } }], { tokenFile }),
+  ...['https://down.example.test', gitlab.issuer, kubernetes.issuer].map((url, index) =>
+    trust({ issuer: 'cluster' }, [{ claims: { sub: `job ${index}` } }], { keysUrl: `${url}/keys`, tokenFile }),
+  ),
 ];
 const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
 const larder = await startLarder({ registry, config: { upstreams, access: { anonymous: 'none', issuers } } });
@@ -82,6 +87,13 @@ test('a token gets the roles and addresses of all rules that it fits', async () 
   const operator = await github.sign({ ...JOB, repository: 'acme/ops', ref: 'refs/tags/v1' });
   expect((await ask(operator, `/providers/${other}/index.json`)).status).toBe(200);
   expect((await ask(operator, '/admin/whoami')).json()).toEqual({ name: 'github:acme/ops', isAdmin: true });
+});
+
+test('of clusters that share an issuer, the one that has signed a token decides', async () => {
+  const whoami = async (sub) => ask(await kubernetes.sign({ iss: 'cluster', sub }), '/admin/whoami');
+  expect((await whoami('job 2')).status).toBe(200);
+  const refused = await whoami('job 1');
+  expect([refused.status, `${refused.body}`]).toEqual([401, expect.stringContaining('no rule admits job 1')]);
 });
 
 const asPss = await importPKCS8(await exportPKCS8(github.privateKey), 'PS256');
