@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { setPriority } from 'node:os';
+import { getPriority, setPriority } from 'node:os';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { LarderError } from '../../errors.ts';
@@ -61,7 +61,7 @@ export async function* streamGit(
   const ended = new Promise((resolve) => child.once('error', resolve).once('close', resolve));
   const { pid } = child;
   if (!pid) throw new GitError(`${await ended}`);
-  setPriority(pid, 10); // other requests come first
+  setPriority(pid, Math.max(10, getPriority())); // other requests come first; only root may raise a priority
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text) => {
     stderr = (stderr + text).slice(-100_000);
