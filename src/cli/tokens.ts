@@ -1,5 +1,6 @@
+import { hash } from 'node:crypto';
 import type { Command } from 'commander';
-import type { IssuedToken } from '../policy/issued-tokens.ts';
+import { type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
 
@@ -29,11 +30,20 @@ export const createTokenCommand: Command = serverCommand<{ admin?: true; address
 
 export const revokeTokenCommand: Command = serverCommand(
   'revoke-token <tokens...>',
-  'revoke tokens by their ID, or all that have a name',
+  'revoke tokens by their ID or their secret, or all that have a name',
   'larder revoke-token renovate',
-  async (server, tokens) => {
-    const value = await server.json<{ revoked: IssuedToken[] }>('/admin/tokens', 'DELETE', { tokens });
-    return { value, rows: value.revoked.map(({ id, name }) => [id, name, 'revoked']) };
+  async (server, names) => {
+    const tokens = names.map((name) =>
+      name.startsWith(TOKEN_PREFIX) && name.length > 40 ? hash('sha256', name) : name,
+    );
+    const value = await server.json<Record<'revoked' | 'remaining', IssuedToken[]>>('/admin/tokens', 'DELETE', {
+      tokens,
+    });
+    const rows = [
+      ...value.revoked.map(({ id, name }) => [id, name, 'revoked']),
+      ...value.remaining.map(({ id, name, by }) => [id, name, `is still valid, and ${by} may know its secret`]),
+    ];
+    return { value, rows };
   },
 );
 

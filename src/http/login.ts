@@ -67,11 +67,13 @@ export function login(signIn: SignIn, tokens: IssuedTokens, publicUrl: string): 
     const { request, attempt } = readCookie(req);
     checkTarget(request);
     const grant = await signIn.finish(req.url.replace(/^[^?]*\??/, ''), attempt);
+    if (request.client_id === 'cli' && !grant.roles.includes('read'))
+      throw new LarderError('FORBIDDEN', `no rule gives ${grant.name} the role read`);
     const { lifetime } = signIn.config;
     const proof = proofOf(request.code_challenge, request.redirect_uri);
     // A CLI keeps its token in a plain file under a registry's name, so that token only reads.
     const code = await (request.client_id === 'cli'
-      ? tokens.createCode({ ...grant, roles: grant.roles.filter((role) => role === 'read') }, proof, lifetime)
+      ? tokens.createCode({ ...grant, roles: ['read'] }, proof, lifetime)
       : tokens.createCode(grant, proof, Math.min(lifetime, LONGEST_SESSION_MS)));
     res.clearCookie(cookieName(attempt.state), cookieOptions);
     res.redirect(303, `${request.redirect_uri}?${new URLSearchParams({ code, state: request.state })}`);

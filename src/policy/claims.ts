@@ -36,6 +36,12 @@ export function grantFor(rules: readonly Rule[], payload: object, defaultName: s
   };
 }
 
+/** Lists the claims that rules name and a token lacks. */
+export function listAbsent(rules: readonly Rule[], payload: object): string[] {
+  const claims = new Map(flatten(payload));
+  return [...new Set(rules.flatMap((rule) => Object.keys(rule.claims)))].filter((name) => !claims.has(name));
+}
+
 /** Makes a claim fit for a line of a log or a terminal. */
 export function cleanName(text: string): string {
   return text.replace(/\p{C}/gu, ' ').slice(0, MAX_NAME_LENGTH);

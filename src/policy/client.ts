@@ -13,8 +13,8 @@ export interface Client {
   readonly isAnonymous?: boolean;
   /** The token that it sent, unless that is meant for the mirror. For registries with `credentials.forward`. */
   readonly token?: string | undefined;
-  /** Why a token that is meant for the mirror does not count. */
-  readonly refusal?: LarderError;
+  /** Why an OIDC token or an issued one does not count. */
+  readonly refusal?: LarderError | undefined;
   /** Whether it uses a download link, which is only given to clients that may have the file. */
   readonly hasTicket?: boolean;
   /** In milliseconds since the epoch. */

@@ -40,6 +40,7 @@ export class Clients {
   /** Returns the owner of a token, or an anonymous client. */
   async identify(token: string | undefined): Promise<Client> {
     const known = this.recall(token);
+    if (known?.token) return { ...known, refusal: this.issuers.explainForeign(known.token) };
     if (known || token === undefined) return known ?? this.anonymous;
     const id = hash('sha256', token);
     try {

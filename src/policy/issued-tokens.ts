@@ -126,21 +126,21 @@ export class IssuedTokens {
   }
 
   /**
-   * Revokes the tokens with these IDs or names, and returns them. Revokes none if one is unknown.
+   * Revokes the tokens with these IDs, names or SHA-256 hashes, and returns them. Revokes none if one is unknown.
    * @throws NOT_FOUND, STORAGE
    */
   async revoke(names: readonly string[]): Promise<IssuedToken[]> {
     let revoked: Entry[] = [];
     await this.state.update((entries) => {
       const valid = entries.filter(isValid);
-      const unknown = names.findIndex((name) => !valid.some((entry) => entry.id === name || entry.name === name));
+      const unknown = names.findIndex((name) => !valid.some((entry) => isNamed(entry, name)));
       if (unknown >= 0) {
         // The text is not repeated, because it may be a secret.
         throw new LarderError('NOT_FOUND', `no token has the ID or the name at position ${unknown + 1}`, {
           hint: 'larder tokens lists them; those of the settings are removed there',
         });
       }
-      revoked = valid.filter(({ id, name }) => names.includes(id) || names.includes(name));
+      revoked = valid.filter((entry) => names.some((name) => isNamed(entry, name)));
       return valid.filter((entry) => !revoked.includes(entry));
     });
     return revoked.map(describe);
@@ -178,6 +178,10 @@ function add(entries: readonly Entry[], added: Entry): Entry[] {
   throw new LarderError('INVALID_REQUEST', `the mirror is at its limit of ${MAX_TOKENS} tokens`, {
     hint: 'an operator can revoke some, or shorten access.login.lifetime',
   });
+}
+
+function isNamed({ id, name, sha256 }: Entry, text: string): boolean {
+  return [id, name.toLowerCase(), sha256].includes(text.toLowerCase());
 }
 
 function isValid({ expiresAt }: Entry): boolean {

@@ -13,8 +13,8 @@ import { namedHost } from '../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];
 
-/** Keys are fetched this often, and a verified token is remembered this long. */
-export const REFRESH_EVERY_MS = 600_000;
+/** A key that its issuer has withdrawn may count for so long. */
+const REFRESH_EVERY_MS = 600_000;
 /** Anybody can send a token with an unknown key, so the issuer is not asked more often. */
 const PAUSE_MS = 10_000;
 
@@ -24,6 +24,8 @@ type KeySet = z.infer<typeof keySet>;
 /** The public keys of an issuer. The last known ones are in the store, and serve while it cannot be asked. */
 export class IssuerKeys {
   private keys: JWTVerifyGetKey | undefined;
+  /** What `keys` was made from. */
+  private text = '';
   /** Resolves to why the keys may be out of date, if they may. */
   private refreshed: Promise<unknown> = Promise.resolve();
   private refreshedAt = Number.NEGATIVE_INFINITY;
@@ -34,6 +36,7 @@ export class IssuerKeys {
     private readonly client: UpstreamClient,
     private readonly files: Files,
     private readonly logger: Logger,
+    private readonly onChange: () => void,
   ) {
     this.path = `state/issuers/${hash('sha256', `${config.issuer} ${config.keysUrl ?? ''}`)}.json`;
   }
@@ -42,7 +45,7 @@ export class IssuerKeys {
   async start(): Promise<void> {
     await this.restore();
     void this.refresh();
-    setInterval(() => void this.refresh(), REFRESH_EVERY_MS).unref();
+    setInterval(() => void this.refresh(), this.config.keysFile ? 2 * PAUSE_MS : REFRESH_EVERY_MS).unref();
   }
 
   /** Finds the key of a token. @throws UPSTREAM_UNREACHABLE when the issuer may have a key that is not known here */
@@ -76,16 +79,24 @@ export class IssuerKeys {
 
   private async update(): Promise<void> {
     const keys = await fetchKeys(this.config, this.client);
-    this.keys = createLocalJWKSet(keys);
+    this.use(keys);
     if (this.config.keysFile) return;
-    await this.files.writeText(this.path, JSON.stringify(keys)).catch((error) => {
+    await this.files.writeText(this.path, this.text).catch((error) => {
       this.logger.warn('the keys of an issuer cannot be stored', { issuer: this.config.issuer, error });
     });
   }
 
   private async restore(): Promise<void> {
     const keys = this.config.keysFile ? undefined : parseDisposable(keySet, await this.files.readText(this.path));
-    if (keys) this.keys = createLocalJWKSet(keys);
+    if (keys) this.use(keys);
+  }
+
+  private use(keys: KeySet): void {
+    const text = JSON.stringify(keys);
+    if (text === this.text) return;
+    this.keys = createLocalJWKSet(keys);
+    this.text = text;
+    this.onChange();
   }
 }
 

@@ -6,7 +6,7 @@ import type { Files } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { cleanName, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
-import { type IssuerConfig, IssuerKeys, REFRESH_EVERY_MS } from './issuer-keys.ts';
+import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';
 
 /** Only asymmetric ones. With any other, whoever knows the key could sign. */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
@@ -22,7 +22,8 @@ export class Issuers {
   private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
 
   constructor(configs: readonly IssuerConfig[], client: UpstreamClient, files: Files, logger: Logger) {
-    this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, files, logger) }));
+    const forget = (): void => this.verified.clear(); // their key may be gone
+    this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, files, logger, forget) }));
   }
 
   /** @throws STORAGE */
@@ -50,13 +51,25 @@ export class Issuers {
     return client;
   }
 
+  /** Returns why a token that is not from these issuers does not count, if it is an OIDC token at all. */
+  explainForeign(token: string): LarderError | undefined {
+    const name = this.readIssuer(token);
+    if (name === undefined) return undefined;
+    return new LarderError('TOKEN_REFUSED', `no entry of access.issuers has the issuer "${cleanName(name)}"`);
+  }
+
   private issuersOf(token: string): Issuer[] {
-    if (this.all.length === 0 || !token.startsWith('ey')) return [];
+    const name = this.readIssuer(token);
+    return this.all.filter(({ issuer }) => issuer === name);
+  }
+
+  private readIssuer(token: string): string | undefined {
+    if (this.all.length === 0 || !token.startsWith('ey')) return undefined;
     try {
       const { iss } = decodeJwt(token);
-      return this.all.filter(({ issuer }) => issuer === iss);
+      return typeof iss === 'string' ? iss : undefined;
     } catch {
-      return [];
+      return undefined;
     }
   }
 }
@@ -76,7 +89,7 @@ async function verifyWith({ issuer, audience, rules, keys }: Issuer, id: string,
       hint: 'an operator can add one to access.issuers',
     });
   }
-  return createClient(id, grant, Math.min((exp + CLOCK_TOLERANCE_S) * 1_000, Date.now() + REFRESH_EVERY_MS));
+  return createClient(id, grant, (exp + CLOCK_TOLERANCE_S) * 1_000);
 }
 
 /** Prefers the refusal of the issuer that has signed, and then the error of one that could not check. */

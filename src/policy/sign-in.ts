@@ -6,8 +6,9 @@ import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { unreachable } from '../upstream/failures.ts';
+import { parseObject } from '../upstream/json.ts';
 import { namedHost } from '../upstream/named-host.ts';
-import { cleanName, grantFor } from './claims.ts';
+import { cleanName, grantFor, listAbsent } from './claims.ts';
 import type { PersonalGrant } from './issued-tokens.ts';
 
 const TIMEOUT_S = 10;
@@ -63,28 +64,39 @@ export class SignIn {
     const tokens = await authorizationCodeGrant(provider, new URL(`?${query}`, this.callback), checks).catch(this.fail);
     const signed = tokens.claims() as oidc.IDToken; // which `expectedNonce` requires
     // Some providers list groups only here. Rules only add rights, so a failure gives nobody more.
-    const asked =
-      provider.serverMetadata().userinfo_endpoint &&
-      (await fetchUserInfo(provider, tokens.access_token, signed.sub)
-        .catch(this.fail)
-        .catch((error) => void this.logger.warn('only the claims of the ID token are used', { error })));
+    const asking = async (): Promise<object> =>
+      fetchUserInfo(provider, tokens.access_token, signed.sub).catch(this.fail);
+    const asked = provider.serverMetadata().userinfo_endpoint ? await asking().catch((error: Error) => error) : {};
+    if (asked instanceof Error) this.logger.warn('only the claims of the ID token are used', { error: asked });
 
-    const claims: Record<string, unknown> = { ...asked, ...signed };
+    const claims: Record<string, unknown> = { ...(asked instanceof Error ? {} : asked), ...signed };
     if (`${claims['email_verified']}` === 'false') delete claims['email'];
     const name = cleanName(`${claims['email'] ?? claims['preferred_username'] ?? signed.sub}`);
     const grant = grantFor(this.config.rules, claims, name);
     if (grant) return { ...grant, person: signed.sub };
-    throw new LarderError('FORBIDDEN', `no rule admits ${name}`, {
-      hint: `an operator can add one to access.login.rules, on the claims ${cleanName(Object.keys(claims).join(', '))}`,
-    });
+    if (asked instanceof Error) throw asked;
+    const absent = listAbsent(this.config.rules, claims);
+    const hint =
+      absent.length > 0
+        ? `the provider has sent no claim ${absent.join(', ')}, so an operator should check access.login.scopes`
+        : 'an operator can add one to access.login.rules';
+    throw new LarderError('FORBIDDEN', `no rule admits ${name}`, { hint });
   }
 
   /** Reads the provider's discovery document. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
   async discover(): Promise<oidc.ServerMetadata> {
-    const { customFetch, discovery } = await import('openid-client');
-    const { issuer, clientId } = this.config;
-    const options = { [customFetch]: this.fetch, timeout: TIMEOUT_S };
-    return (await discovery(new URL(issuer), clientId, {}, undefined, options).catch(this.fail)).serverMetadata();
+    const { issuer } = this.config;
+    const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+    const signal = AbortSignal.timeout(TIMEOUT_S * 1_000);
+    const answer = await this.fetch(url, { method: 'GET', headers: {}, body: undefined, redirect: 'manual', signal });
+    const document = parseObject(await answer.text().catch(() => ''));
+    const named = answer.ok ? document?.['issuer'] : undefined;
+    if (typeof named === 'string' && URL.parse(named)?.href === new URL(issuer).href)
+      return document as oidc.ServerMetadata;
+    const found = named ? `names the issuer ${cleanName(`${named}`)}` : `answered ${answer.status} without an issuer`;
+    throw new LarderError('UPSTREAM_INVALID', `${url} ${found}`, {
+      hint: 'an operator can correct access.login.issuer',
+    });
   }
 
   private async connect(): Promise<oidc.Configuration> {

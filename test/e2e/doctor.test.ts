@@ -97,6 +97,16 @@ test.for([
     'https://cluster.example.test +keys .*answered 403.*set its tokenFile in access.issuers',
   ],
   ['a missing bucket', { s3: { ...s3.settings, bucket: 'absent' } }, 'bucket absent .*NoSuchBucket; create the bucket'],
+  [
+    'a data directory in a file',
+    { s3: { bucket: null }, data: join(empty, 'data') },
+    'data directory .*ENOTDIR; check data',
+  ],
+  [
+    'a wrong provider for sign-in',
+    { access: { login: { issuer: `${issuer}/realm`, clientId: 'larder', ca, rules: [{ claims: {} }] } } },
+    'https.* sign-in .*/realm/.well-known/openid-configuration answered 404.*access.login.issuer',
+  ],
   ['a wrong Redis user', { redis: { url: redis.url.replace('//', '//me:wrong-secret@') } }, 'Redis .*WRONGPASS'],
   ['a name that the certificate lacks', { publicUrl: 'https://larder.test' }, 'certificate .*but not for larder.test'],
 ])('without a server, %s is named with its fix', async ([, { env, ...config }, line]) => {

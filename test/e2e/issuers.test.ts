@@ -1,12 +1,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, UnsecuredJWT } from 'jose';
-import { expect, inject } from 'vitest';
+import { expect, inject, vi } from 'vitest';
+import { createLogger } from '../../src/logger.ts';
+import { Issuers } from '../../src/policy/issuers.ts';
 import { loadConfig } from '../../src/settings/load.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
 import { startLarder } from '../support/larder.ts';
 import { AUDIENCE, publishIssuer } from '../support/oidc.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
 const test = testWith('terraform', 'gpg');
@@ -101,7 +104,11 @@ const stranger = await generateKeyPair('RS256');
 test.for([
   ['audience', () => github.sign({ ...JOB, aud: 'https://github.com/acme' }), 'is not for the audience'],
   ['owner', () => github.sign({ ...JOB, repository_owner_id: '420' }), 'no rule admits repo:acme/net'],
-  ['issuer', () => github.sign({ ...JOB, iss: 'https://else.example.test' }), 'does not know the token'],
+  [
+    'issuer',
+    () => github.sign({ ...JOB, iss: 'https://else.example.test' }),
+    'no entry of access.issuers has the issuer',
+  ],
   ['issuer for its key', () => gitlab.sign({ ...JOB, iss: github.issuer }), 'not signed with one of its keys'],
   ['key', () => github.sign(JOB, 'RS256', stranger.privateKey), 'not signed with one of its keys'],
   ['algorithm for its key', () => github.sign(JOB, 'PS256', asPss), 'not signed with one of its keys'],
@@ -161,6 +168,23 @@ test('the last known keys serve in an outage and while sealed, also after a rest
   await mirror.restart();
   expect((await whoami(rotated)).status).toBe(200);
   expect(registry.count(' own.example.test/')).toBe(asked);
+});
+
+test('a token that was accepted ends with its key', async () => {
+  const own = await publishIssuer(registry, 'https://rotating.example.test');
+  const files = new DiskFiles(temporaryDirectory(), temporaryDirectory());
+  const keysFile = join(temporaryDirectory(), 'keys.json');
+  writeFileSync(keysFile, JSON.stringify(own.keys));
+  const config = { issuer: own.issuer, audience: AUDIENCE, keysFile, rules: [{ claims: {}, roles: ['read'] }] };
+  vi.useFakeTimers({ toFake: ['setInterval', 'performance'] });
+  atEnd(() => vi.useRealTimers());
+  const issuers = new Issuers([config], undefined, files, createLogger({ level: 'error', format: 'json' }));
+  await issuers.start();
+  await issuers.verify('id', await own.sign(JOB));
+  expect(issuers.find('id')).toBeDefined();
+  writeFileSync(keysFile, JSON.stringify(github.keys));
+  vi.advanceTimersByTime(20_000);
+  await expect.poll(() => issuers.find('id')).toBeUndefined();
 });
 
 const GITHUB = 'https://token.actions.githubusercontent.com';

@@ -190,3 +190,13 @@ test('a person has at most 20 sign-ins, and ends none of others with the same na
   }
   expect((await tokens.list()).map(({ id }) => id)).toEqual(ids.toSpliced(1, 1).reverse());
 });
+
+test('revoking takes a secret or a name in any case, and names what its owner has created', async () => {
+  const { token } = await first.admin('POST', '/tokens', { name: 'Leaver', roles: ['read', 'admin'] });
+  const created = await first.command(['create-token', 'script', '--token', token]);
+  const { output } = await first.command(['revoke-token', 'leaver']);
+  expect(output).toMatch(/Leaver +revoked\n.* script +is still valid, and Leaver may know its secret/);
+  expect((await first.command(['revoke-token', created.output.trim()])).output).toMatch(/script +revoked/);
+  expect(readFileSync(audit, 'utf8')).not.toContain(created.output.trim());
+  expect(await first.command(['create-token', 'anonymous'])).toMatchObject({ exitCode: 2 });
+});

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { type Config, duration, rights } from '../../config.ts';
+import { LarderError } from '../../errors.ts';
 import type { IssuedTokens } from '../../policy/issued-tokens.ts';
 import { checkReadable } from '../../policy/rules.ts';
 import { clientOf } from '../access.ts';
@@ -47,6 +48,10 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       status: 201,
       answer: issued.extend({ token: z.string().describe('The secret, which cannot be had again') }),
       handle: ({ body: { lifetime, ...grant }, res }) => {
+        if (grant.name === 'anonymous' || config.access.tokens.some(({ name }) => name === grant.name))
+          throw new LarderError('INVALID_REQUEST', `another client has the name ${grant.name}`, {
+            hint: 'choose another',
+          });
         for (const address of grant.addresses ?? []) checkReadable(address, config);
         res.set('Cache-Control', 'no-store');
         return tokens.create(grant, lifetime, clientOf(res).name);
@@ -57,9 +62,18 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       method: 'delete',
       summary: 'Revoke tokens and their download links',
       isChange: true,
-      body: z.strictObject({ tokens: z.array(z.string()).min(1).describe('IDs, or names for all of their tokens') }),
-      answer: z.object({ revoked: z.array(issued) }),
-      handle: async ({ body }) => ({ revoked: await tokens.revoke(body.tokens) }),
+      body: z.strictObject({
+        tokens: z.array(z.string()).min(1).describe('IDs, SHA-256 hashes, or names for all of their tokens'),
+      }),
+      answer: z.object({
+        revoked: z.array(issued),
+        remaining: z.array(issued).describe('What their owners have created for others, which stays valid'),
+      }),
+      handle: async ({ body }) => {
+        const revoked = await tokens.revoke(body.tokens);
+        const remaining = (await tokens.list()).filter(({ by }) => revoked.some(({ name }) => name === by));
+        return { revoked, remaining };
+      },
     }),
     route({
       method: 'post',

@@ -1,10 +1,12 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { access, constants, mkdtemp, rm } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { CLIS, type Provider, parseAddress } from '../../address/address.ts';
+import { Pattern } from '../../address/pattern.ts';
+import { compareVersions } from '../../address/version.ts';
 import type { Config } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import type { Upstreams } from '../../mirror/upstreams.ts';
@@ -23,6 +25,8 @@ import type { SealState } from '../seal.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from './checks.ts';
 import { connectionSteps, dayOf, ofRegistry } from './hosts.ts';
 
+/** The first that takes settings from the environment. */
+const OLDEST_GIT = '2.31';
 const GIT_MS = 30_000;
 const REDIS_MS = 2_000;
 
@@ -118,10 +122,12 @@ function ofGitHost({ config, client }: Dependencies, host: string, repositories:
   const options = { hosts: config.git, client, scratch, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
     await new Remote(url, { ...options, signal: AbortSignal.timeout(GIT_MS) }).requireRefs(scratch);
-    return 'git lists its branches and tags';
+    const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
+    const isServed = settings.serve?.some((text) => new Pattern(text, host).matches(address));
+    return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
   };
   const noRepository = async (): Outcome =>
-    token || tokenFile || sshKey
+    standIn || token || tokenFile || sshKey
       ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
       : 'none are set';
   const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
@@ -144,10 +150,12 @@ async function checkSignIn(signIn: SignIn): Outcome {
   return 'the provider answers; only a sign-in shows whether it accepts clientId and clientSecret';
 }
 
-function checkGit(scratch: string): Outcome {
-  return runGit(scratch, ['version']).catch(() => {
+async function checkGit(scratch: string): Outcome {
+  const found = await runGit(scratch, ['version']).catch(() => {
     throw new LarderError('NOT_FOUND', 'git cannot be run', { hint: 'install it, and put it on PATH' });
   });
+  if (compareVersions(/\d+\.\d+/.exec(found)?.[0] ?? '0', OLDEST_GIT) >= 0) return found;
+  throw new LarderError('INVALID_REQUEST', `${found} is too old`, { hint: `install ${OLDEST_GIT} or newer` });
 }
 
 async function checkRedis(redis: Redis | undefined): Outcome {
@@ -161,8 +169,7 @@ async function checkRedis(redis: Redis | undefined): Outcome {
 }
 
 async function checkStore({ config, files, sealState }: Dependencies): Outcome {
-  if (!config.s3.bucket && !existsSync(join(config.data, 'state')))
-    return { notChecked: 'there is no store yet; the first start creates it' };
+  if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   await sealState.read(); // no server starts without it
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);
@@ -173,6 +180,15 @@ async function checkStore({ config, files, sealState }: Dependencies): Outcome {
   } finally {
     await files.remove(`state/${name}`);
   }
+}
+
+/** Creates nothing, because this may run as another user than the server. */
+async function checkNewStore(directory: string): Outcome {
+  if (!existsSync(directory)) return checkNewStore(dirname(directory));
+  await access(`${directory}/`, constants.W_OK).catch(({ code }) => {
+    throw new LarderError('STORAGE', `no store can be created in ${directory}: ${code}`, { hint: 'check data' });
+  });
+  return 'there is no store yet, and the first start can create it';
 }
 
 async function checkCertificate({ config: { tls, publicUrl }, readCertificate }: Dependencies): Outcome {

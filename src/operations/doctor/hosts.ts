@@ -12,6 +12,8 @@ import type { Upstream } from '../../upstream/upstream.ts';
 import type { Examination, Outcome, Step } from './checks.ts';
 
 const LOOKUP_MS = 10_000;
+/** How the answer of another Larder begins. */
+const SEALED_THERE = '"the mirror is sealed';
 
 /** Checks DNS, the connection through the proxy if there is one, and the certificate. */
 export function connectionSteps(client: UpstreamClient, upstream: Upstream, url: URL): Step[] {
@@ -86,12 +88,17 @@ async function checkCredentials(client: UpstreamClient, upstream: Upstream, url:
   const ask = (asked: Upstream): Promise<LarderError | undefined> =>
     client.getJson(asked, url).then(
       () => undefined,
-      (error) => (hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED') ? error : Promise.reject(error)),
+      (error) =>
+        hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED') || error.message.includes(SEALED_THERE)
+          ? error
+          : Promise.reject(error),
     );
   const unknown = { notChecked: `name a private address, as in larder doctor ${upstream.hostname}/acme/widget` };
   const error = await ask(upstream);
+  if (error?.message.includes(SEALED_THERE)) return { notChecked: `${url.host} is a sealed mirror` };
   // A good token may be limited to other addresses than the made-up one.
-  if (error && (exists || error.message.includes(' answered 401 '))) throw error;
+  const isForAll = [' answered 401 ', `"${upstream.hostname} is not mirrored here"`];
+  if (error && (exists || isForAll.some((text) => error.message.includes(text)))) throw error;
   if (!(await upstream.token())) return hasCode(error, 'UPSTREAM_REFUSED') ? unknown : 'none are set or asked for';
   const without = await ask({ ...upstream, token: async () => undefined });
   const isAccepted = exists ? without : error?.code !== 'UPSTREAM_REFUSED' && without?.code === 'UPSTREAM_REFUSED';
