@@ -3,10 +3,12 @@ import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Catalog } from '../storage/catalog.ts';
+import { parseDisposable } from '../storage/disposable.ts';
 import { DiskFiles, type Files, type OpenFile, removeAbandoned, storageError } from '../storage/files.ts';
 import type { Redis } from '../storage/redis.ts';
 import { fingerprint, listRefs, readBundle, writeBundle } from '../upstream/git/bundle.ts';
@@ -20,12 +22,13 @@ const PATIENCE_MS = 60_000;
 const MARK_EVERY_MS = 3_600_000;
 
 /** The bundle that a local mirror was last read from or written to. */
-interface Note {
+const noteSchema = z.object({
   /** Its recorded SHA-256 and its size. */
-  readonly bundle: string;
+  bundle: z.string(),
   /** The fingerprint of its refs. */
-  readonly refs: string;
-}
+  refs: z.string(),
+});
+type Note = z.infer<typeof noteSchema>;
 
 interface Store {
   readonly files: Files;
@@ -222,9 +225,10 @@ export class Repositories {
     return entry && `${await this.store.catalog.readText(`${pathOf(address)}.sha256`)} ${entry.size}`;
   }
 
+  /** A damaged note names no bundle, so the mirror is read from the store again. */
   private async readNote(address: string): Promise<Note | undefined> {
     const text = await this.filesOf(address).readText(NOTE);
-    return text ? JSON.parse(text) : undefined;
+    return text === undefined ? undefined : (parseDisposable(noteSchema, text) ?? { bundle: '', refs: '' });
   }
 
   private writeNote(address: string, note: Note): Promise<void> {

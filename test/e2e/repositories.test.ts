@@ -116,6 +116,17 @@ test('a mirror of 0.2 is stored whole while sealed, and imports add to it', asyn
   expect(await listRefs(larder, 'old')).toBe(refs);
 }, 60_000);
 
+test('a damaged note in a local mirror stops neither the start nor a clone', async () => {
+  repositories.commit('acme/noted.git', { 'main.tf': '' });
+  const larder = await startLarder({ registry, config });
+  const refs = await listRefs(larder, 'noted');
+  expect(refs).toContain('refs/heads/main');
+  await seal(larder);
+  writeFileSync(join(larder.data, 'git/github.com/acme%2Fnoted.git/bundle.json'), '{"bun');
+  await larder.restart();
+  expect(await listRefs(larder, 'noted')).toBe(refs);
+});
+
 test('a repository that does not fit into the store is served, but is a gap', async () => {
   repositories.commit('acme/large.git', { 'main.tf': '' });
   const larder = await startLarder({ registry, config: { ...config, limits: { disk: '100B' } } });
