@@ -37,6 +37,11 @@ export class Tickets {
     this.reuseMs = Math.ceil(lifetimeMs / 4);
     this.issued = new LRUCache({ max: 10_000, ttl: this.reuseMs });
     this.rotated = new State<readonly Key[]>(files, 'state/ticket-keys.json', []);
+    // Read now, because the store may be down when the first client needs a link. After a failure, that client reads it.
+    files
+      .readText(KEY_FILE)
+      .then((secret) => secret && this.readFirstKey())
+      .catch(() => {});
   }
 
   /** Returns a function that tells whether the key is still the same. */

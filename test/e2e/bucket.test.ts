@@ -99,6 +99,22 @@ test('while the bucket is down, local copies are served and the rest comes verif
     .toEqual(expect.arrayContaining([`${fresh.archive().name}.h1`, '1.0.0.release.json']));
 });
 
+test('a replica that has been idle gives out links and OCI manifests while the bucket is down', async () => {
+  const headers = { authorization: `Bearer ${token}` };
+  await larder.get(`/providers/${hot}/1.0.0.json`, { headers }); // creates the key of links
+  const idle = await start(false);
+  await idle.admin('GET', '/status');
+  const repair = s3.on('', unreachable);
+  const { status, body } = await idle.get(`/providers/${hot}/1.0.0.json`, { headers });
+  expect.soft([status, `${body}`]).toEqual([200, expect.stringContaining('/get/')]);
+  const index = await idle.get(`/v2/providers/${hot}/manifests/1.0.0`);
+  expect.soft(index.status, `${index.body}`).toBe(200);
+  const blob = await idle.get(`/v2/providers/${hot}/blobs/sha256:${hot.archive().sha256}`);
+  expect(blob.body).toEqual(hot.archive().bytes);
+  repair();
+  await expect.poll(() => larder.admin('PUT', '/seal', { sealed: false })).toMatchObject({ sealed: false });
+});
+
 test('a bucket that falls silent leaves the registry time to answer', async () => {
   const provider = registry.provider('acme/unanswered');
   s3.on('acme/unanswered', () => {});

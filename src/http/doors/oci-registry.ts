@@ -26,7 +26,7 @@ type Entry = readonly [path: string, text: string];
  */
 export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {
   const router = Router();
-  /** The files that could not be written. With these, clients still get stored archives while the disk is full. */
+  /** The files that could not be written. With these, clients are served while the store is full or down. */
   const unwritten = new LRUCache<string, string>({ max: 10_000 });
   const fileOf = (provider: MirroredProvider, path: string) => `oci/${provider.address}/${path.replace(':', '-')}`;
 
@@ -42,8 +42,8 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
     const write = ([path, text]: Entry) => files.writeText(fileOf(provider, path), text);
-    if ((await files.size(fileOf(provider, index[0]))) !== undefined) return index[1];
     try {
+      if ((await files.size(fileOf(provider, index[0]))) !== undefined) return index[1];
       await Promise.all(others.map(write));
       await write(index); // last, because it says that the others are there
     } catch {
