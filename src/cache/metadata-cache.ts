@@ -97,14 +97,14 @@ export class MetadataCache {
     const tooLate = () =>
       new LarderError('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${address}`);
     try {
-      return await within(Math.max(0, since + this.options.patienceMs - performance.now()), answer, tooLate);
+      return await within(since + this.options.patienceMs - performance.now(), answer, tooLate);
     } catch (error) {
       const stale = error as LarderError;
       const isTrouble = !hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
       if (known && isComplete(known.value) && isTrouble) return { ...known, stale };
       const value = await findStored?.();
       if (value !== undefined && isComplete(value)) return { value, fetchedAt: 0, stale };
-      return within(Math.max(0, startedAt + this.options.deadlineMs - performance.now()), answer, tooLate);
+      return within(startedAt + this.options.deadlineMs - performance.now(), answer, tooLate);
     }
   }
 

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { Router } from 'express';
 import type { Config } from '../config.ts';
-import { within } from '../storage/guard.ts';
+import { unlessLate } from '../storage/guard.ts';
 import type { Connection } from '../ui/snippets.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
@@ -32,7 +32,7 @@ export function application(
   router.get('/connect.json', async (req, res) => {
     const connection = connectionTo(access.origin(req), config);
     const findOthers = async (hostname: string): Promise<Services['others']> => {
-      const services = within(DISCOVERY_PATIENCE_MS, discover(hostname), () => new Error('too late'));
+      const services = unlessLate(DISCOVERY_PATIENCE_MS, discover(hostname));
       return (await services.catch(() => undefined))?.others; // the block says that they are unknown
     };
     const others = connection.registries.map(async (hostname) => [

@@ -26,7 +26,7 @@ export async function noteFirstSeen(
   const added = listed.filter(({ version }) => seen[version] === undefined);
   if (added.length === 0) return seen;
   for (const { version } of added) seen[version] = text === undefined ? 0 : Date.now();
-  // A write that fails or is overwritten only makes a cooldown longer.
+  // A lost write makes a cooldown longer. If it was the first one, the next list counts as the first.
   await catalog.writeText(record, JSON.stringify(seen)).catch((error) => {
     logger.warn('a record could not be written', { record, error });
   });

@@ -30,10 +30,9 @@ export async function confirmToken(
     }
   };
   const key = `access ${name} ${client.token ? client.id : ''}`;
-  if (
-    !(await permissions.read(key, freshness.versions, () => isShown(client.token), { ...options, isComplete: Boolean }))
-      .value
-  ) {
+  const ask = () => isShown(client.token);
+  const { value: maySee } = await permissions.read(key, freshness.versions, ask, { ...options, isComplete: Boolean });
+  if (!maySee) {
     throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} refuses ${name} to this client`, {
       hint: `it needs a token of ${upstream.hostname}`,
     });

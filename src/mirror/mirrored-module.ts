@@ -1,8 +1,9 @@
+import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import * as z from 'zod';
 import type { Module } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
-import type { Artifact, Incoming } from '../cache/artifact-cache.ts';
+import type { Incoming } from '../cache/artifact-cache.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { ModuleRecord } from '../storage/catalog.ts';
@@ -11,7 +12,7 @@ import { ModuleRegistry } from '../upstream/module-registry.ts';
 import type { ModuleLocation } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
-import { type Download, digest, Mirrored } from './mirrored.ts';
+import { type Download, Mirrored } from './mirrored.ts';
 
 /** Where the files of a version are, at its registry and in the mirror. Cached and stored as JSON. */
 interface ModuleRelease {
@@ -50,13 +51,9 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const { location, package: name } = stored ?? (await this.release(version));
     if ('elsewhere' in location) {
       if (this.parts.unsupported === 'pass') return location;
-      throw new LarderError(
-        'NOT_MIRRORED',
-        `${this.address} ${version} is in s3, gcs, hg or oci and cannot be mirrored`,
-        {
-          hint: 'with modules.unsupported: pass, clients fetch it themselves',
-        },
-      );
+      const message = `${this.address} ${version} is in s3, gcs, hg or oci and cannot be mirrored`;
+      const hint = 'with modules.unsupported: pass, clients fetch it themselves';
+      throw new LarderError('NOT_MIRRORED', message, { hint });
     }
     return { package: name, subdir: location.subdir, sha256: stored?.sha256, anyCase: stored?.anyCase };
   }
@@ -92,10 +89,9 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** @param name the version or package that was asked for */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
-    if (!this.parts.isSealed()) await this.parts.confirmPackage(this.placeOf(path).path);
-    const { artifacts } = this.parts;
     const place = this.placeOf(path);
-    const artifact: Artifact = {
+    if (!this.parts.isSealed()) await this.parts.confirmPackage(place.path);
+    return this.downloadOf({
       ...place,
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) =>
@@ -106,10 +102,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
           throw error;
         }),
       hash: async (_file, sha256) => sha256,
-    };
-    const stored = await this.withoutOutage(artifacts.stored.find(place));
-    const [open, store] = [() => artifacts.open(artifact), () => artifacts.store(artifact)];
-    return { size: stored?.size, sha256: stored?.sha256, open, store, link: () => artifacts.link(artifact) };
+    });
   }
 
   /** Keeps what the `locate` of another mirror says about a version, unless it is stored. Its package may follow. */
@@ -132,8 +125,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     for (const { version, path } of await this.listRecords()) {
       if (path === undefined) continue;
       catalog.relate(this.directory, posix.dirname(path));
-      const [file, hash] = await Promise.all([catalog.find(path), catalog.find(`${path}.sha256`)]);
-      if (hash?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
+      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(`${path}.sha256`)]);
+      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
     }
     return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
   }
@@ -181,14 +174,14 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /**
    * Returns the path of a version's package. Modules in one repository share a package, so that the mirror fetches the
-   * repository once. The package belongs to the module that was asked for first. Its
-   * location is recorded separately, because that module may have moved when the package is made.
+   * repository once. The package belongs to the module that was asked for first. Its location is recorded separately,
+   * because that module may have moved when the package is made.
    */
   private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
     const source = 'source' in location && 'git' in location.source ? location.source : undefined;
     const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // a branch changes
     if (!isFixed) return `${this.address.path}/${version}`;
-    const id = digest(JSON.stringify(source));
+    const id = hash('sha256', JSON.stringify(source), 'base64url');
     const { hostname, path } = this.address;
     const { metadata } = this.parts;
     const key = `repository ${hostname} ${id}`;

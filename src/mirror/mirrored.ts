@@ -1,9 +1,8 @@
-import { createHash } from 'node:crypto';
 import type * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
 import { isVersion, type Version } from '../address/version.ts';
-import type { ArtifactCache } from '../cache/artifact-cache.ts';
+import type { Artifact, ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
@@ -27,7 +26,7 @@ import type { Repositories } from './repositories.ts';
 /** How long one request waits for the store in all. The registry needs the rest of the client's time. */
 const STORE_PATIENCE_MS = 3_000;
 
-/** What providers and modules are mirrored with. */
+/** What providers, modules and repositories are mirrored with. */
 export interface Parts {
   readonly client: UpstreamClient;
   readonly discover: (upstream: Upstream) => Promise<Services>;
@@ -56,7 +55,7 @@ export interface Parts {
   readonly logger: Logger;
 }
 
-/** A file for clients: a provider's archive or a module's package. */
+/** A file for clients: a provider's archive, a module's package or the files of a commit. */
 export interface Download {
   /** In bytes; undefined when it is not stored. */
   readonly size: number | undefined;
@@ -184,7 +183,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     this.subject = { ...this.subject, version };
   }
 
-  protected refusal(version?: Version, firstSeen?: number): LarderError | undefined {
+  private refusal(version?: Version, firstSeen?: number): LarderError | undefined {
     return this.client && this.parts.policy.refusal(this.client, { ...this.subject, version }, firstSeen);
   }
 
@@ -253,9 +252,23 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     }
   }
 
+  /** Replaces "not found" by the failure of the store, if there was one. */
   private readonly rethrow = (error: unknown): never => {
     throw (hasCode(error, 'NOT_FOUND') && this.outage) || error;
   };
+
+  /** Describes an artifact without fetching it. */
+  protected async downloadOf(artifact: Artifact): Promise<Download> {
+    const { artifacts } = this.parts;
+    const stored = await this.withoutOutage(artifacts.stored.find(artifact));
+    return {
+      size: stored?.size,
+      sha256: stored?.sha256,
+      open: () => artifacts.open(artifact),
+      store: () => artifacts.store(artifact),
+      link: () => artifacts.link(artifact),
+    };
+  }
 
   /** Reads the record of a version. Returns undefined when it is missing or damaged. @throws STORAGE */
   protected async readRecord<T>(name: string, directory: string = this.directory): Promise<T | undefined> {
@@ -355,9 +368,4 @@ function readWithheld(address: Provider | Module, { warnings }: VersionList): Of
       .filter(isVersion)
       .map((version) => ({ version, refusal: new LarderError(code, `${address} ${version} is ${reason}`, { hint }) }));
   });
-}
-
-/** Hashes a text, such as a secret that must not be part of a key. */
-export function digest(text: string): string {
-  return createHash('sha256').update(text).digest('base64url');
 }

@@ -1,5 +1,5 @@
-import { createHash, randomUUID } from 'node:crypto';
-import { createReadStream, existsSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
-import { DiskFiles, type Files, type OpenFile, removeAbandoned, storageError } from '../storage/files.ts';
+import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storageError } from '../storage/files.ts';
 import type { Redis } from '../storage/redis.ts';
 import { fingerprint, listRefs, readBundle, writeBundle } from '../upstream/git/bundle.ts';
 import { GitError, runGit } from '../upstream/git/process.ts';
@@ -84,7 +84,7 @@ export class Repositories {
   }
 
   /** Returns whether the store has all that the mirror has. Waits for no fetch. */
-  async isSaved(address: string): Promise<boolean> {
+  private async isSaved(address: string): Promise<boolean> {
     const note = await this.readNote(address);
     if (!note || note.bundle !== (await this.findBundle(address))) return false;
     return note.refs === fingerprint(await listRefs(this.directoryOf(address)));
@@ -280,10 +280,4 @@ function partialOf(directory: string): string {
 /** Rethrows the error unless it is about a damaged bundle, which the caller replaces. */
 function ignoreDamage(error: unknown): void {
   if (!hasCode(error, 'INTEGRITY')) throw error;
-}
-
-async function hashFile(file: string): Promise<string> {
-  const hash = createHash('sha256');
-  for await (const chunk of createReadStream(file)) hash.update(chunk);
-  return hash.digest('hex');
 }

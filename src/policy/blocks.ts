@@ -35,8 +35,7 @@ export class Blocks {
 
   /** Returns a function that tells whether the blocks are still the same. */
   watch(): () => boolean {
-    const { value } = this.state;
-    return () => this.state.value === value;
+    return this.state.watch();
   }
 
   /** Adds blocks, or replaces their reason. @throws INVALID_ADDRESS, STORAGE */

@@ -57,10 +57,8 @@ export class Policy {
     if (kind === 'repository') {
       const served = this.rules.served.get(host);
       if (served?.some((pattern) => pattern.matches(address))) return undefined;
-      return refuse(
-        address,
-        served ? `an operator can add it to git.${host}.serve` : `an operator can add ${host} to git`,
-      );
+      const remedy = served ? `add it to git.${host}.serve` : `add ${host} to git`;
+      return refuse(address, `an operator can ${remedy}`);
     }
     const registry = this.rules.registries.get(host);
     if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
@@ -79,13 +77,9 @@ export class Policy {
     if (refusal) return refusal;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
     if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
-    return new LarderError(
-      'UNAUTHENTICATED',
-      token ? 'this mirror does not know the token' : 'this mirror needs a token',
-      {
-        hint: "add a credentials block for the mirror's hostname to the CLI configuration",
-      },
-    );
+    const message = token ? 'this mirror does not know the token' : 'this mirror needs a token';
+    const hint = "add a credentials block for the mirror's hostname to the CLI configuration";
+    return new LarderError('UNAUTHENTICATED', message, { hint });
   }
 
   private blocked(subject: Subject): LarderError | undefined {

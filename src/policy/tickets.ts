@@ -46,8 +46,7 @@ export class Tickets {
 
   /** Returns a function that tells whether the key is still the same. */
   watch(): () => boolean {
-    const { value } = this.rotated;
-    return () => this.rotated.value === value;
+    return this.rotated.watch();
   }
 
   /** Replaces the key for all replicas. @param revoke whether to refuse the tickets of earlier keys */
@@ -63,7 +62,8 @@ export class Tickets {
   /** @throws STORAGE */
   async issue({ name, id, token }: Client, path: string): Promise<string> {
     const [secret = ''] = await this.readSecrets();
-    const known = this.issued.get(`${secret} ${id} ${path}`);
+    const key = `${secret} ${id} ${path}`;
+    const known = this.issued.get(key);
     if (known) return known;
     const ticket = await new EncryptJWT({ token, id: this.clients.find(id)?.id })
       .setProtectedHeader({ alg: 'dir', enc: 'A256GCM' })
@@ -71,7 +71,7 @@ export class Tickets {
       .setAudience(path)
       .setExpirationTime(new Date(Date.now() + this.lifetimeMs))
       .encrypt(Buffer.from(secret, 'base64url'));
-    this.issued.set(`${secret} ${id} ${path}`, ticket);
+    this.issued.set(key, ticket);
     return ticket;
   }
 

@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
 import { copyFile, link, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LRUCache } from 'lru-cache';
@@ -7,7 +6,7 @@ import type { Config } from '../config.ts';
 import { hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { BucketFiles } from './bucket.ts';
-import { computeSha256, DiskFiles, type FileInfo, type OpenFile } from './files.ts';
+import { computeSha256, DiskFiles, type FileInfo, hashFile, type OpenFile } from './files.ts';
 import { localCopyBytes } from './metrics.ts';
 
 /**
@@ -91,7 +90,7 @@ export class CachedBucket extends BucketFiles {
       await write(temporary);
       const { size } = await stat(temporary);
       if (size > this.copies.maxSize) return undefined;
-      const sha256 = await computeSha256({ read: () => createReadStream(temporary) });
+      const sha256 = await hashFile(temporary);
       await this.local.add(temporary, sha256).catch((error) => this.warn(error));
       this.copies.set(sha256, { size, isIntact: Promise.resolve(true) });
       localCopyBytes.set(this.copies.calculatedSize);

@@ -9,7 +9,7 @@ const SAVE_AFTER_MS = 5_000;
 
 const linkSchema = z.object({ package: z.string().optional(), anyCase: z.boolean().optional() });
 /** What the record of a module's version says about its package. Empty when the record is damaged. */
-export type PackageLink = z.infer<typeof linkSchema>;
+type PackageLink = z.infer<typeof linkSchema>;
 const indexSchema = z.array(z.tuple([z.string(), linkSchema.extend({ tag: z.string() })]));
 
 /**

@@ -1,13 +1,12 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
 import { isVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import { PackageIndex } from './catalog-packages.ts';
 import type { Files } from './files.ts';
-import { within } from './guard.ts';
+import { unlessLate } from './guard.ts';
 import {
   type Entry,
   isSameListing,
@@ -150,8 +149,7 @@ export class Catalog {
     if (listing && this.isFresh(path, directory)) return listing;
     const { since, done } = this.load(path);
     if (!listing) return done;
-    const tooLate = (): Error => new LarderError('STORAGE', `the store takes too long to list ${path}`);
-    return within(Math.max(0, since + PATIENCE_MS - performance.now()), done, tooLate).catch(() => listing);
+    return (await unlessLate(since + PATIENCE_MS - performance.now(), done).catch(() => undefined)) ?? listing;
   }
 
   /** Lists a directory as `survey` has counted it, which may lack what was changed by hand since the last scan. */
@@ -213,7 +211,7 @@ export class Catalog {
     const [directory, name] = splitPath(path);
     await this.files.writeText(path, text);
     // The tag that most buckets give it. Where it is another one, the text is read once more.
-    const tag = `"${createHash('md5').update(text).digest('hex')}"`;
+    const tag = `"${hash('md5', text)}"`;
     this.texts.set(`${tag} ${path}`, { text });
     if (directory.startsWith('modules/') && isModuleRecord(name)) this.packages.set(path, tag, text);
     this.edit(path, { size: Buffer.byteLength(text), modifiedAt: Date.now(), tag });

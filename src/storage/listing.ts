@@ -65,7 +65,7 @@ export async function* readListings(files: Files, root: string): AsyncGenerator<
       listing = new Map();
       open.set(directory, listing);
     }
-    // A copy of the name, because a slice keeps its whole source in memory, which may be a page of a bucket's list.
+    // Copies, because a slice keeps its whole source in memory, which may be a page of a bucket's list.
     listing.set(copyOf(name), { size, modifiedAt, tag: copyOf(tag ?? `${size} ${modifiedAt}`) });
   }
   yield* open;

@@ -24,6 +24,12 @@ export class State<T> {
     setInterval(() => void this.read().catch(() => {}), READ_EVERY_MS).unref();
   }
 
+  /** Returns a function that tells whether `value` is still the same. */
+  watch(): () => boolean {
+    const { value } = this;
+    return () => this.value === value;
+  }
+
   /** Returns the value that is stored now. @throws STORAGE */
   async read(): Promise<T> {
     const number = ++this.begun;

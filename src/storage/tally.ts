@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Logger } from '../logger.ts';
 import type { Files } from './files.ts';
-import { within } from './guard.ts';
+import { unlessLate } from './guard.ts';
 import { updateText } from './lock.ts';
 
 const WRITE_EVERY_MS = 30_000;
@@ -69,7 +69,7 @@ export class Tally<Key extends readonly (string | number)[]> {
       });
       return this.writing;
     });
-    await within(PATIENCE_MS, written, () => new Error('the write goes on')).catch(() => {});
+    await unlessLate(PATIENCE_MS, written).catch(() => {});
   }
 
   private async write(): Promise<void> {

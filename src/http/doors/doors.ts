@@ -39,7 +39,7 @@ export function listDoors({ mirrors, policy, access, files, upstreamClient }: Do
     '/terraform': cliReleases(CLIS.terraform, openProvider, access),
     '/tofu': cliReleases(CLIS.tofu, openProvider, access),
     '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, openProvider, access),
-    '/git/:hostname': git((client, url) => mirrors.for(client).openRepository(url), access),
+    '/git/:hostname': git(mirrors, access),
     '/v2': ociRegistry(openProvider, files, policy),
   };
 }

@@ -4,13 +4,10 @@ import express, { type Request, type Response, Router } from 'express';
 import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
 import { LarderError } from '../../errors.ts';
+import type { Mirrors } from '../../mirror/mirror.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
-import type { Client } from '../../policy/client.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import { type Access, clientOf } from '../access.ts';
-
-/** Opens a repository for a client. @throws NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN */
-export type OpenRepository = (client: Client, url: URL) => MirroredRepository;
 
 type Params = { hostname: string; path: string[] };
 
@@ -31,12 +28,14 @@ export function repositoryIn({ hostname, path }: Params): URL {
  * The parts of the protocols of git and Git LFS that read.
  * @see https://git-scm.com/docs/http-protocol
  */
-export function git(open: OpenRepository, access: Access): Router {
+export function git(mirrors: Mirrors, access: Access): Router {
   const router = Router({ mergeParams: true });
   const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
+  const open = (res: Response, params: Params): MirroredRepository =>
+    mirrors.for(clientOf(res)).openRepository(repositoryIn(params));
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
-    const repository = open(clientOf(res), repositoryIn(req.params));
+    const repository = open(res, req.params);
     const protocol = req.get('git-protocol') ?? '';
     const wanted = `${body ?? ''}`.matchAll(/(?:want|ref-prefix) (?!HEAD\s|refs\/)([\w./+-]+)/g);
     await repository.update(Array.from(wanted, ([, name = '']) => name));
@@ -65,7 +64,7 @@ export function git(open: OpenRepository, access: Access): Router {
   });
 
   router.post<Params>('/*path/info/lfs/objects/batch', express.json({ type: () => true }), async (req, res) => {
-    const repository = open(clientOf(res), repositoryIn(req.params));
+    const repository = open(res, req.params);
     const { data } = lfsBatch.safeParse(req.body);
     if (!data) throw new LarderError('INVALID_REQUEST', 'Git LFS files can only be downloaded here');
     await repository.requireLargeFiles(data.objects);
@@ -78,7 +77,7 @@ export function git(open: OpenRepository, access: Access): Router {
     res.type(LFS_TYPE).json({ objects });
   });
   router.get<Params & { oid: string; size: string }>('/*path/info/lfs/objects/:oid/:size', async (req, res) => {
-    const repository = open(clientOf(res), repositoryIn(req.params));
+    const repository = open(res, req.params);
     const { data: pointer } = pointerSchema.safeParse({ oid: req.params.oid, size: Number(req.params.size) });
     if (!pointer) throw new LarderError('INVALID_ADDRESS', 'no Git LFS file can have this name');
     await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
