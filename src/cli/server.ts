@@ -54,10 +54,16 @@ export class Server {
         : undefined;
       throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} does not answer: ${code ?? message}`, { hint });
     });
-    if (response.statusCode < 400) return response;
+    const { statusCode } = response;
+    if (statusCode < 300 || statusCode === 304) return response;
+    if (statusCode < 400) {
+      await response.body.dump();
+      const hint = 'redirects are not followed; give --server the address of the mirror itself';
+      throw new LarderError('UPSTREAM_INVALID', `${this.url} answered ${statusCode} for ${path}`, { hint });
+    }
     type Answer = { errors?: string[]; code?: ErrorCode; hint?: string };
     const { errors = [], code = 'UPSTREAM_INVALID', hint } = (await response.body.json().catch(() => ({}))) as Answer;
-    throw new LarderError(code, errors[0] ?? `${this.url} answered ${response.statusCode} for ${path}`, { hint });
+    throw new LarderError(code, errors[0] ?? `${this.url} answered ${statusCode} for ${path}`, { hint });
   }
 
   /** Sends a value, if there is one, and returns the answer. */

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   appendFileSync,
   cpSync,
@@ -10,6 +11,8 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { create } from 'tar';
 import { expect, inject } from 'vitest';
@@ -18,7 +21,7 @@ import { GIT, needsIn, startUpstreams, warm, writeFiles } from '../support/freez
 import { LARDER_ADMIN_TOKEN, type Larder, MAIN, startLarder } from '../support/larder.ts';
 import { serveDirectory } from '../support/nginx.ts';
 import { startRegistry } from '../support/registry.ts';
-import { start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
 const test = testWith('terraform', 'gpg', 'nginx', 'git');
@@ -168,6 +171,18 @@ test('an import takes what nothing vouches for only with --trust, and never with
   expect(await run(sealed, 1, 'import', directory)).toMatch(/--trust.*--trust.*2 failed, 1 stored/s);
   expect(await run(sealed, 0, 'import', directory, '--trust')).toBe('2 stored, 1 present\n');
 }, 60_000);
+
+test('an import that is redirected has stored nothing, and says so', async () => {
+  const proxy = createServer((req, res) => {
+    req.resume().on('end', () => res.writeHead(301, { location: full.url + req.url }).end());
+  }).listen(0, '127.0.0.1');
+  atEnd(() => proxy.close());
+  await once(proxy, 'listening');
+  const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  const { exitCode, output } = await full.command(['import', writeFiles({ [ARCHIVE]: 'PK' })], url);
+  expect(output).toContain(`${url} answered 301`);
+  expect(exitCode).toBe(1);
+});
 
 test('an export that was killed is not taken for a whole one', async () => {
   const directory = temporaryDirectory();
