@@ -1,9 +1,9 @@
 /** What a file says about the needs of `init`, by its name. The first that matches counts. */
 const KINDS = [
+  ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
   ['cliVersion', /^\.(?:terraform|opentofu)-version$/],
   ['repository', /^\.git$/], // an empty entry that marks the top of a repository
-  ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
   ['module', /\.(?:tf|tofu)(?:\.json)?$/],
   ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
   ['variables', /\.tfvars(?:\.json)?$/],

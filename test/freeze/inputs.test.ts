@@ -136,6 +136,11 @@ test.for<[name: string, stored: string[], Case?]>([
   ],
   ['links-to-parent', ['tf:null 2.0.0']],
   ['directory-named-tf', ['tf:null 2.0.0']],
+  [
+    'what macOS adds beside a lock file',
+    ['tf:random 1.0.0'],
+    { files: { 'main.tf': random, '.terraform.lock.hcl': lock('random'), '._.terraform.lock.hcl': '\0\x05\x16' } },
+  ],
 ])('a freeze holds for %s', async ([name, stored, options = {}], { skip }) => {
   const { files, paths, client = 'terraform', program = 'terraform', note = '' } = options;
   skip(program === 'terraform' && inject('cli') !== program);
