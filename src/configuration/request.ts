@@ -50,10 +50,13 @@ function withoutResources({ path, text }: ConfigFile): ConfigFile {
 /** Stands for a value in a file of variables that was not sent. */
 export const NOT_SENT = '(not sent)';
 
-/** Keeps only which of the variables a file may set. */
+/** Stands in such a file for the variables that no file of the request uses. A remote module may use them. */
+export const OTHER_VARIABLES = '__others__';
+
+/** Keeps only which of the variables a file may set. What looks like another name may be a part of a secret. */
 function withoutValues({ path, text }: ConfigFile, variables: ReadonlySet<string>): ConfigFile {
   const assigned = new Set(text.match(/(?<![\p{L}\d_-])[\p{L}_][\p{L}\d_-]*(?="?\s*[=:])/gu));
-  const names = [...assigned].filter((name) => variables.has(name));
+  const names = [...new Set([...assigned].map((name) => (variables.has(name) ? name : OTHER_VARIABLES)))];
   if (!path.endsWith('.json')) return { path, text: names.map((name) => `${name} = "${NOT_SENT}"\n`).join('') };
   return { path, text: JSON.stringify(Object.fromEntries(names.map((name) => [name, NOT_SENT]))) };
 }

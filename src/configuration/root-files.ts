@@ -7,7 +7,7 @@ import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
 import { type LockEntry, readLockFile } from './lock-file.ts';
 import { type Parser, remember } from './parser.ts';
-import { NOT_SENT } from './request.ts';
+import { NOT_SENT, OTHER_VARIABLES } from './request.ts';
 import { filesOf } from './roots.ts';
 import { Scope } from './scope.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from './sources.ts';
@@ -75,13 +75,15 @@ export function rootInputs(files: Directory, parser: Parser, unit: Unit | undefi
     return `${path.includes('.auto.tfvars') ? 1 : 0}${path.slice(path.lastIndexOf('/') + 1)}`;
   };
   const inOrder = filesOf(files, 'variables').sort((a, b) => Number(rank(a) > rank(b)) - Number(rank(a) < rank(b)));
+  const isRemote = unit?.source !== undefined && 'address' in unit.source;
   return async (name) => {
     if (unit?.setsVariables) throw cannotEvaluate(`var.${name}, which extra_arguments may set,`);
     for (const file of inOrder.toReversed()) {
       const { body } = await parser.parseFile(file).catch((error) => {
         throw new LarderError('INVALID_REQUEST', `${file.path}: ${problemOf(file.path, error).message}`);
       });
-      if (body[name] === NOT_SENT) throw cannotEvaluate(`var.${name}`, `name ${file.path} too, to send its values`);
+      if (body[name] === NOT_SENT || (isRemote && body[OTHER_VARIABLES] === NOT_SENT))
+        throw cannotEvaluate(`var.${name}`, `name ${file.path} too, to send its values`);
       if (Object.hasOwn(body, name)) return force(new Scope(parser).value(body[name]));
     }
     return unit?.inputs?.(name);

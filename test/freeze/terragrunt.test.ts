@@ -6,10 +6,12 @@ import {
   gaps,
   initWith,
   needsIn,
+  publishModule,
   requires,
   shortNames,
   startUpstreams,
   type Texts,
+  warm,
   writeFiles,
 } from '../support/freeze.ts';
 import { startLarder } from '../support/larder.ts';
@@ -66,6 +68,20 @@ test('three units are warmed, exported, imported into a sealed mirror, and initi
   expect(readFileSync(join(directory, 'prod/app/.terraform.lock.hcl'), 'utf8')).toContain('hashicorp/tls'); // from git
   expect(registry.requests).toHaveLength(length);
 }, 120_000);
+
+test('a file of variables that is not sent may set those of a remote module', async () => {
+  const call = 'variable "net" { default = "1.0.0" }\nmodule "net" {\n source = "acme/net/aws"\n version = var.net\n}';
+  publishModule(registry, 'acme/app/aws', { '1.0.0': { 'main.tf': call } });
+  const directory = writeFiles({
+    'terragrunt.hcl': source('"tfr:///acme/app/aws?version=1.0.0"'),
+    'terraform.tfvars': 'net = "1.1.0"',
+  });
+  const unsent = await warm(larder, await needsIn(directory));
+  expect(unsent.problems).toMatchObject([{ message: expect.stringContaining('name terraform.tfvars too') }]);
+  const sent = await warm(larder, await needsIn(directory, ['.', 'terraform.tfvars'], { client: 'opentofu' }));
+  expect(sent.problems).toEqual([]);
+  expect(shortNames(sent.items)).toEqual(['tofu:app/aws 1.0.0', 'tofu:net/aws 1.1.0']);
+});
 
 const UNIT = 'live/a/terragrunt.hcl';
 const absent = source('"tfr:///acme/absent/aws?version=1.0.0"');
