@@ -1,18 +1,19 @@
 import type { Problem } from '../configuration/configuration.ts';
-import { LarderError } from '../errors.ts';
+import { explain } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
-import { attempt, type Report, reportItems, showProgress } from './command.ts';
+import { type Report, reportItems, showProgress } from './command.ts';
 
 export type State = 'present' | 'stored';
 
-/** Exports or imports one item. A file that cannot be read or written fails only that item. */
-export function carry(item: string, act: () => Promise<State>): Promise<ItemProgress> {
+/** Exports or imports one item. A refusal of the server, or a file that cannot be read or written, fails only this item. */
+export async function carry(item: string, act: () => Promise<State>): Promise<ItemProgress> {
   showProgress(item);
-  return attempt(item, () =>
-    act().catch((error: NodeJS.ErrnoException) => {
-      throw error.code && !(error instanceof LarderError) ? new LarderError('STORAGE', error.message) : error;
-    }),
-  );
+  try {
+    return { item, state: await act() };
+  } catch (error) {
+    if (!(error as { code?: string }).code) throw error;
+    return { item, state: 'failed', reason: explain(error) };
+  }
 }
 
 export function reportCarried(items: readonly ItemProgress[], problems: readonly Problem[], isDryRun = false): Report {

@@ -1,6 +1,5 @@
 import { Command, Option } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
-import { explain, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
 import { type Server, type ServerOptions, withServer } from './server.ts';
 
@@ -60,16 +59,6 @@ export function serverCommand<Options>(
       if (text) console[report.toStderr ? 'error' : 'log'](text);
       if (report.isBad) process.exitCode = 1;
     });
-}
-
-/** Says how an item ends. The command goes on when the server refuses one. */
-export async function attempt(item: string, act: () => Promise<'present' | 'stored'>): Promise<ItemProgress> {
-  try {
-    return { item, state: await act() };
-  } catch (error) {
-    if (!(error instanceof LarderError)) throw error;
-    return { item, state: 'failed', reason: explain(error) };
-  }
 }
 
 /** Reports how many items ended in each state, and which failed and why. */

@@ -3,10 +3,11 @@ import { parsePatterns } from '../address/pattern.ts';
 import type { Problem } from '../configuration/configuration.ts';
 import type { Gaps } from '../operations/gaps.ts';
 import type { InventoryEntry } from '../operations/inventory.ts';
+import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
 import type { Server } from './server.ts';
 
-export interface Selection {
+interface Selection {
   readonly entries: readonly InventoryEntry[];
   /** What the files need and the mirror lacks. */
   readonly missing: Gaps['missing'];
@@ -49,7 +50,7 @@ async function selectNeeded(
 ): Promise<Selection> {
   const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(plain)))];
   const needs = await readNeeds(paths, { ...options, platform });
-  const { there, missing, problems } = await server.json<Gaps>('/admin/gaps', 'POST', needs);
+  const { there, missing, problems } = await askForGaps(server, needs);
   const versionOf = (item: string): string => item.toLowerCase().split(' ', 2).join(' ');
   const versions = new Set(there.map(versionOf));
   const addresses = new Set(there.map((item) => item.split(' ')[0]));

@@ -18,7 +18,7 @@ export const gapsCommand = withNeeds(
 );
 
 /** Shows the progress until the answer comes. @throws UPSTREAM_UNREACHABLE when none does */
-async function askForGaps(server: Server, needs: unknown): Promise<Gaps> {
+export async function askForGaps(server: Server, needs: unknown): Promise<Gaps> {
   const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
   const { body } = await server.send('/admin/gaps', { method: 'POST', headers, body: JSON.stringify(needs) });
   let loggedAt = performance.now();

@@ -1,8 +1,6 @@
-import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { pipeline } from 'node:stream/promises';
 import { Command } from 'commander';
 import { explain, LarderError } from '../errors.ts';
+import { hashFile } from '../operations/manifest.ts';
 
 export const hashCommand = new Command('hash')
   .description('print the h1: and zh: hashes of provider archives')
@@ -31,9 +29,9 @@ async function computeH1(file: string): Promise<{ h1: string; unpacked?: string 
 }
 
 async function computeZh(file: string): Promise<string> {
-  const hash = createHash('sha256');
-  await pipeline(createReadStream(file), hash).catch(({ code }) => {
+  const sha256 = await hashFile(file).catch(({ code }) => {
     throw new LarderError('INVALID_REQUEST', `${file} cannot be read: ${code}`);
   });
-  return `zh:${hash.digest('hex')}`;
+  if (!sha256) throw new LarderError('INVALID_REQUEST', `${file} does not exist`);
+  return `zh:${sha256}`;
 }

@@ -1,14 +1,53 @@
 import { Command } from 'commander';
 import { upgradeCommands } from '../upgrade/commands.ts';
-import { commands } from './commands.ts';
+import { blockCommand } from './block.ts';
+import { doctorCommand } from './doctor.ts';
+import { exportCommand } from './export.ts';
+import { gapsCommand } from './gaps.ts';
+import { hashCommand } from './hash.ts';
+import { importCommand } from './import.ts';
+import { rotateLinksCommand } from './links.ts';
+import { lockCommand } from './lock.ts';
+import { pinCommand, unpinCommand } from './pins.ts';
+import { sealCommand } from './seal.ts';
 import { serveCommand } from './serve.ts';
+import { statusCommand } from './status.ts';
+import { listCommand, purgeCommand, verifyCommand } from './store.ts';
+import { createTokenCommand, revokeTokenCommand, tokensCommand } from './tokens.ts';
+import { usageCommand } from './usage.ts';
+import { warmCommand } from './warm.ts';
+
+/** In the order of the help. */
+const COMMANDS: readonly Command[] = [
+  serveCommand,
+  warmCommand,
+  gapsCommand,
+  lockCommand,
+  hashCommand,
+  sealCommand,
+  exportCommand,
+  importCommand,
+  listCommand,
+  usageCommand,
+  blockCommand,
+  pinCommand,
+  unpinCommand,
+  purgeCommand,
+  verifyCommand,
+  statusCommand,
+  doctorCommand,
+  tokensCommand,
+  createTokenCommand,
+  revokeTokenCommand,
+  rotateLinksCommand,
+];
 
 export function createProgram(version: string): Command {
   const program = new Command('larder')
     .description('A caching pull-through mirror for OpenTofu and Terraform.')
     .version(version)
     .exitOverride(({ exitCode }) => process.exit(exitCode && 2));
-  for (const command of [serveCommand, ...commands]) program.addCommand(command.copyInheritedSettings(program));
+  for (const command of COMMANDS) program.addCommand(command.copyInheritedSettings(program));
   upgradeCommands(program);
   return program;
 }
