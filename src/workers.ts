@@ -9,7 +9,7 @@ import type * as tasks from './worker.ts';
 type Tasks = typeof tasks;
 
 export interface TaskOptions {
-  /** Ends the task, whether it waits or runs. */
+  /** Ends a task that runs. One that waits ends when its turn comes, without running. */
   readonly signal?: AbortSignal | undefined;
   /** Marks work that no `init` waits for. It has threads of its own, so clients never queue behind it. */
   readonly background?: boolean;

@@ -2,8 +2,9 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { archiveName, type Platform, Provider } from '../address/address.ts';
+import { archiveName, type Platform, type Provider } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
+import { parseProviderAddress } from '../configuration/sources.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { ExportedVersion } from '../mirror/mirrored-module.ts';
 import type { InventoryEntry } from '../operations/inventory.ts';
@@ -85,8 +86,7 @@ class Exporter {
   }
 
   private async addProvider({ address, version, platforms }: InventoryEntry): Promise<State> {
-    const [hostname = '', namespace = '', type = ''] = address.split('/');
-    const provider = Provider.parse(hostname, namespace, type);
+    const provider = parseProviderAddress(address);
     const release = await this.server.json<Release>(`/admin/files/providers/${address}/${version}.release.json`);
     await this.writeRecord(`${address}/${version}.release.json`, release);
     const outcomes: unknown[] = [];

@@ -30,7 +30,7 @@ export const CLI_NAMES = ['terraform', 'opentofu'] as const;
 export type CliName = (typeof CLI_NAMES)[number];
 
 /** What one directory of a configuration needs by itself. */
-export interface Requirements {
+interface Requirements {
   /** Without constraints any version will do. */
   readonly providers: { readonly provider: Provider; readonly constraints: string }[];
   readonly modules: ModuleCall[];
@@ -40,7 +40,7 @@ export interface Requirements {
 }
 
 /** The call of a module: a local one such as `./net`, one of a registry, or another. */
-export interface ModuleCall {
+interface ModuleCall {
   readonly file: string;
   readonly name: string;
   readonly source: string;

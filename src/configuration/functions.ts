@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { cannotEvaluate, firstDefined, force, joinTexts, known, knownText, objectOf, textOf } from './values.ts';
+import { ignoreNotFound } from '../errors.ts';
+import { cannotEvaluate, force, joinTexts, known, knownText, objectOf, textOf } from './values.ts';
 
 /** Functions of the language by name. Their arguments are lazy. */
 export type Functions = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>;
@@ -11,7 +12,15 @@ export const FUNCTIONS: Functions = {
   lower: async (text) => (await knownText(text)).toLowerCase(),
   trimspace: async (text) => (await knownText(text)).trim(),
   tostring: knownText,
-  try: (...values) => firstDefined(values),
+
+  // Only what is known to be absent is skipped, not what is unknown.
+  async try(...values) {
+    for (const value of values.slice(0, -1)) {
+      const found = await force(value).catch(ignoreNotFound);
+      if (found !== undefined) return found;
+    }
+    return values.at(-1);
+  },
 
   async coalesce(...values) {
     for (const value of values) if (((await known(value)) ?? '') !== '') return value;

@@ -1,6 +1,7 @@
-import { Provider } from '../address/address.ts';
+import type { Provider } from '../address/address.ts';
 import { parseVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
+import { parseProviderAddress } from './sources.ts';
 
 /** A provider in a lock file. */
 export interface LockEntry {
@@ -74,12 +75,11 @@ export function readLockFile(text: string): { entries: LockEntry[]; problems: { 
 function readEntry(address: string, body: string, bodyStart: number): LockEntry {
   const found = Array.from(body.matchAll(ARGUMENT));
   const text = (name: string) => found.find((argument) => argument[1] === name)?.[2] ?? '';
-  const [hostname = '', namespace = '', ...type] = address.split('/');
   const hashes = found.find((argument) => argument[1] === 'hashes' && argument[3] !== undefined);
   const last = hashes ?? found.at(-1);
   const end = bodyStart + (last ? last.index + last[0].length : 0);
   return {
-    provider: Provider.parse(hostname, namespace, type.join('/')),
+    provider: parseProviderAddress(address),
     version: parseVersion(text('version')),
     constraints: text('constraints'),
     hashes: Array.from(hashes?.[3]?.matchAll(/"([^"\n]*)"/g) ?? [], ([, hash = '']) => hash),

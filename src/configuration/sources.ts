@@ -5,6 +5,12 @@ import type { CliName } from './configuration.ts';
 /** The registries of providers and modules without a hostname. */
 export const DEFAULT_HOSTS = { terraform: 'registry.terraform.io', opentofu: 'registry.opentofu.org' };
 
+/** Reads `HOSTNAME/NAMESPACE/TYPE`. @throws INVALID_ADDRESS */
+export function parseProviderAddress(address: string): Provider {
+  const [hostname = '', namespace = '', ...type] = address.split('/');
+  return Provider.parse(hostname, namespace, type.join('/'));
+}
+
 /**
  * Reads the address of a provider as in `source` of `required_providers`, such as `aws`, `hashicorp/aws` or
  * `registry.example.com/acme/widget`. Returns undefined for the provider that is built into the CLIs.

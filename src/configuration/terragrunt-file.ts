@@ -6,7 +6,7 @@ import { type FileTree, MAX_LEVELS } from './file-tree.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
 import type { Parser } from './parser.ts';
 import { Scope } from './scope.ts';
-import { cannotEvaluate, force, knownText, lazy, shortText, UNKNOWN, unknown } from './values.ts';
+import { cannotEvaluate, force, knownText, lazy, shortText, UNKNOWN } from './values.ts';
 
 /** A Terragrunt file as one unit sees it. */
 export interface TerragruntFile {
@@ -73,7 +73,8 @@ export async function openFile(file: ConfigFile, context: Context, isIncluded = 
 
   const exposed: Record<string, unknown> = {};
   for (const layer of [{ body }, ...includes])
-    for (const name of Object.keys(layer.body)) exposed[name] = unknown(`${name} of ${file.path}`);
+    for (const name of Object.keys(layer.body))
+      exposed[name] = () => Promise.reject(cannotEvaluate(`${name} of ${file.path}`));
   exposed['locals'] = names['local'];
   if (includes.length === 0) {
     exposed['inputs'] = scope.value(body['inputs']);

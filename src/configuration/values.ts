@@ -2,10 +2,10 @@
  * A value is JSON in which any part may be lazy: a function that computes it. So a `source` is known even when other
  * locals of its file need the environment or a cloud.
  */
-import { ignoreNotFound, LarderError } from '../errors.ts';
+import { LarderError } from '../errors.ts';
 import { type Body, isBody } from './blocks.ts';
 
-export type Lazy = () => Promise<unknown>;
+type Lazy = () => Promise<unknown>;
 
 /** Stands in a text for a part that is not known. It is valid both inside and outside of quotes. */
 export const UNKNOWN = '__unknown__';
@@ -25,11 +25,6 @@ export function lazy(compute: Lazy): Lazy {
       isComputing = false;
     });
   };
-}
-
-/** Returns a value whose use fails. */
-export function unknown(what: string, hint?: string): Lazy {
-  return () => Promise.reject(cannotEvaluate(what, hint));
 }
 
 /** Computes a value, but not its members. */
@@ -81,15 +76,6 @@ export async function memberOf(value: unknown, key: string): Promise<unknown> {
   const members = (await known(value)) as Body | null;
   if (typeof members === 'object' && members !== null && Object.hasOwn(members, key)) return force(members[key]);
   throw new LarderError('NOT_FOUND', `${JSON.stringify(key.slice(0, 100))} is not defined`);
-}
-
-/** Returns the first value that is defined, as `try` does. One that is unknown is not skipped. @throws NOT_FOUND */
-export async function firstDefined(values: readonly unknown[]): Promise<unknown> {
-  for (const value of values.slice(0, -1)) {
-    const found = await force(value).catch(ignoreNotFound);
-    if (found !== undefined) return found;
-  }
-  return force(values.at(-1));
 }
 
 /** Joins values to a text. @throws INVALID_REQUEST */

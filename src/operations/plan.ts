@@ -161,7 +161,7 @@ class Planner {
 
   finish(): Coverage {
     const { findings, platforms } = this;
-    // A request that needs nothing is rather a mistake.
+    // A request that needs nothing probably names the wrong files.
     if (findings.isEmpty)
       findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
     if (this.clients.size === 0) this.chooseClients([]);
@@ -174,19 +174,16 @@ class Planner {
     for (const cli of this.chooseClients(told)) {
       const init = new Init(this.context, cli);
       const provider = kind === 'providers' && parseProviderSource(source, cli);
-      if (provider) init.providers.add(provider, constraints);
+      if (provider) await init.addProvider(provider, constraints);
       if (kind === 'modules') await init.addModule(source, constraints);
-      await init.addProviders();
     }
   }
 
   private async addCli(provider: Provider, constraints: string, file?: string): Promise<void> {
     const cli = provider === CLIS.tofu ? 'opentofu' : 'terraform';
-    // Having a CLI does not mean that the configurations were checked for it.
+    // A CLI names the client only when nothing else does: the configurations may not have been checked for it.
     if (this.clients.size === 0) this.clients.add(cli);
-    const init = new Init(this.context, cli, file);
-    init.providers.add(provider, constraints);
-    await init.addProviders();
+    await new Init(this.context, cli, file).addProvider(provider, constraints);
   }
 
   /** Returns the clients to cover, and records them for the answer. @param told those that files tell of */

@@ -6,7 +6,7 @@ import type { ItemProgress, Progress } from './jobs.ts';
 import type { Item } from './plan/findings.ts';
 import { type Needs, type PlanOptions, plan } from './plan.ts';
 
-export interface WarmOptions extends PlanOptions {
+interface WarmOptions extends PlanOptions {
   /** Lets so many items be fetched at the same time. */
   readonly limit: IPolicy;
 }

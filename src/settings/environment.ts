@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { parseHostname } from '../address/address.ts';
 import type { Config } from '../config.ts';
 import type { Tree } from '../configuration/yaml.ts';
 import { decodeText } from '../text.ts';
+import { canonicalHostname } from './normalize.ts';
 
 /** The variables that replace a setting, by setting. */
 export const SHORTCUTS: Record<string, string> = {
@@ -26,7 +26,8 @@ export function addTokens(config: Config, env: NodeJS.ProcessEnv, warn: (message
   if (adminToken) config.access.tokens.push({ name: 'admin', token: adminToken, roles: ['read', 'admin'] });
   for (const [variable, token] of Object.entries(env)) {
     if (!variable.startsWith('TF_TOKEN_')) continue;
-    const credentials = config.upstreams.hosts[hostnameOf(variable)]?.credentials;
+    const hostname = canonicalHostname(variable.replace('TF_TOKEN_', '').replaceAll('__', '-').replaceAll('_', '.'));
+    const credentials = config.upstreams.hosts[hostname]?.credentials;
     if (credentials?.token || credentials?.tokenFile || credentials?.forward) continue;
     if (!credentials) warn(`${variable} is not used: it names none of upstreams.hosts`);
     else if (!token) warn(`${variable} is not used: it is empty`);
@@ -37,21 +38,13 @@ export function addTokens(config: Config, env: NodeJS.ProcessEnv, warn: (message
   }
 }
 
-function hostnameOf(variable: string): string {
-  try {
-    return parseHostname(variable.replace('TF_TOKEN_', '').replaceAll('__', '-').replaceAll('_', '.'));
-  } catch {
-    return '';
-  }
-}
-
 function isOwnToken({ access }: Config, candidate: string): boolean {
   return access.tokens.some(({ token, tokenFile, sha256 }) => {
     if (!tokenFile) return token === candidate || sha256 === hash('sha256', candidate);
     try {
       return decodeText(readFileSync(tokenFile)).trim() === candidate;
     } catch {
-      return true;
+      return true; // the file may hold this token
     }
   });
 }

@@ -78,11 +78,12 @@ function resolvePath(text: string, path: PropertyKey[], { directory, warn }: Con
   return found ?? text;
 }
 
-function canonicalHostname(text: string): string {
+/** Returns a text that is no hostname as it is. */
+export function canonicalHostname(text: string): string {
   try {
     return parseHostname(text);
   } catch {
-    return text; // the schema will report it
+    return text;
   }
 }
 

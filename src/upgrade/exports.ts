@@ -3,8 +3,9 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import * as z from 'zod';
-import { type Archive, archiveName, type Module, Provider } from '../address/address.ts';
+import { type Archive, archiveName, type Module } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
+import { parseProviderAddress } from '../configuration/sources.ts';
 import type { ExportedVersion } from '../mirror/mirrored-module.ts';
 import { hashBytes, ignoreMissing, type Manifest } from '../operations/manifest.ts';
 import { parseDisposable } from '../storage/disposable.ts';
@@ -45,7 +46,9 @@ export async function upgradeManifest(
   const read = (path: string): Promise<Buffer | undefined> => readFile(join(root, spell(path))).catch(ignoreMissing);
   const files: Manifest['files'] = {};
   for (const { address, version, platform, sha256 } of old.archives)
-    files[spell(`providers/${address}/${archiveName({ provider: providerAt(address), version, platform })}`)] = sha256;
+    files[
+      spell(`providers/${address}/${archiveName({ provider: parseProviderAddress(address), version, platform })}`)
+    ] = sha256;
   for (const { address, version, subdir, sha256 } of old.packages) {
     const path = `modules/${address}/${version}`;
     const record = await read(`${path}.json`);
@@ -54,7 +57,7 @@ export async function upgradeManifest(
     files[spell(`${path}.tar.gz`)] = sha256;
   }
   for (const { address, version, sha256 } of old.releases) {
-    const names = releasePaths(`providers/${address}`, providerAt(address).type, version);
+    const names = releasePaths(`providers/${address}`, parseProviderAddress(address).type, version);
     const contents = await Promise.all(names.map(read));
     const pieces = contents.flatMap((content) => [Buffer.from(`${content?.length ?? '-'}\n`), content ?? Buffer.of()]);
     const agrees = hashBytes(Buffer.concat(pieces)) === sha256;
@@ -92,9 +95,4 @@ export async function readOldRelease(
 export function upgradeModuleRecord(text: string, { path }: Module, version: Version): ExportedVersion | undefined {
   const old = parseDisposable(packageRecordSchema, text);
   return old && { package: `${path}/${version}`, subdir: old.subdir, sha256: old.sha256, anyCase: true };
-}
-
-function providerAt(address: string): Provider {
-  const [hostname = '', namespace = '', type = ''] = address.split('/');
-  return Provider.parse(hostname, namespace, type);
 }

@@ -28,7 +28,7 @@ const MAX_CALLS = 10_000;
 
 /** Follows one run of `init`, and adds what it would download to the findings. */
 export class Init {
-  readonly providers: RequiredProviders;
+  private readonly providers: RequiredProviders;
   /** The modules that need the same whatever their inputs are, and have been read. */
   private readonly settled = new Set<string>();
   private calls = 0;
@@ -57,10 +57,17 @@ export class Init {
     await this.addProviders();
   }
 
-  /** Adds a module that is not local, and collects what it needs. @throws what cannot be checked */
+  /** Adds a provider by itself. */
+  async addProvider(provider: Provider, constraints: string): Promise<void> {
+    this.providers.add(provider, constraints);
+    await this.addProviders();
+  }
+
+  /** Adds a module that is not local, and what it needs. @throws what cannot be checked */
   async addModule(source: string, constraints: string): Promise<void> {
     const place = await this.fetch(source, constraints);
     if (place) await this.follow(place, undefined, 1);
+    await this.addProviders();
   }
 
   /** Applies a lock file. @param isAllNeeded whether entries count that nothing is known to require */
@@ -78,7 +85,7 @@ export class Init {
   }
 
   /** Adds the archives of the providers that have been collected. */
-  async addProviders(): Promise<void> {
+  private async addProviders(): Promise<void> {
     for (const { provider, constraints } of this.providers.byAddress.values()) {
       await this.addArchives(provider, [...constraints]).catch((error) => {
         this.context.findings.add(unavailable([provider, ...constraints].join(' '), error), this.root);

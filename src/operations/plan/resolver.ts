@@ -55,7 +55,7 @@ export class Resolver {
   async module(module: Module, constraints: string): Promise<Package> {
     const open = () => this.mirror.openModule(module);
     const pick = (versions: Version[]): Version | undefined => newestModule(versions, constraints);
-    pick([]);
+    pick([]); // throws when the constraints cannot be read
     let name = `${module} ${constraints}`.trim();
     try {
       const version = await this.choose(`${module}`, constraints, () => open().versions(), pick);
@@ -100,7 +100,10 @@ export class Resolver {
       const refused = pick(withheld.map(({ version }) => version));
       throw (
         withheld.find(({ version }) => version === refused)?.refusal ??
-        new LarderError('NOT_FOUND', `there is no version of ${address} that satisfies ${constraints || 'all'}`)
+        new LarderError(
+          'NOT_FOUND',
+          `there is no version of ${address}${constraints && ` that satisfies ${constraints}`}`,
+        )
       );
     });
   }

@@ -8,8 +8,9 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import type { BulkheadPolicy } from 'cockatiel';
 import * as z from 'zod';
-import { type Archive, archiveName, Provider, parseArchiveName } from '../../address/address.ts';
+import { type Archive, archiveName, type Provider, parseArchiveName } from '../../address/address.ts';
 import { isVersion, type Version } from '../../address/version.ts';
+import { parseProviderAddress } from '../../configuration/sources.ts';
 import { hasCode } from '../../errors.ts';
 import { hashZip } from '../../mirror/hash-zip.ts';
 import { parseDisposable } from '../../storage/disposable.ts';
@@ -23,7 +24,7 @@ export interface Upgrade {
   /** The directory of the store; undefined for a bucket. */
   readonly root: string | undefined;
   readonly scratch: string;
-  /** For versions. */
+  /** Bounds how many versions are upgraded at the same time. */
   readonly limit: BulkheadPolicy;
   /** Is called for each archive and package. One with a problem gets no hash file, so it is not served. */
   report(path: string, problem?: string): void;
@@ -46,12 +47,11 @@ export async function upgradeDirectory(upgrade: Upgrade, path: string): Promise<
   if (!provider && !/^modules(?:\/[^/]+){4}$/.test(path)) return;
   for await (const file of upgrade.files.walk(path)) listing.set(file.path.slice(path.length + 1), file);
   const directory = { ...upgrade, path, listing };
-  const steps = provider ? planProvider(directory, provider) : planModule(directory);
-  await Promise.all(steps.map((step) => upgrade.limit.execute(step)));
+  await Promise.all(provider ? upgradeProvider(directory, provider) : upgradeModule(directory));
 }
 
-function planProvider(directory: Directory, provider: Provider): (() => Promise<void>)[] {
-  const { listing } = directory;
+function upgradeProvider(directory: Directory, provider: Provider): Promise<void>[] {
+  const { listing, limit } = directory;
   const versions = new Map<Version, Archive[]>();
   for (const name of listing.keys()) {
     const archive = listing.has(`${name}.h1`) ? undefined : parseArchiveName(provider, name);
@@ -61,19 +61,16 @@ function planProvider(directory: Directory, provider: Provider): (() => Promise<
     if (isVersion(version) && !versions.has(version) && !listing.has(`${version}.release.json`))
       versions.set(version, []);
   }
-  return Array.from(
-    versions,
-    ([version, archives]) =>
-      () =>
-        upgradeRelease(directory, provider, version, archives),
+  return Array.from(versions, ([version, archives]) =>
+    limit.execute(() => upgradeRelease(directory, provider, version, archives)),
   );
 }
 
-function planModule(directory: Directory): (() => Promise<void>)[] {
+function upgradeModule(directory: Directory): Promise<void>[] {
   return [...directory.listing].flatMap(([name, file]) => {
     const [, version = ''] = /^(.+)\.tar\.gz$/.exec(name) ?? [];
     const isOld = isVersion(version) && !directory.listing.has(`${name}.sha256`);
-    return isOld ? [() => upgradePackage(directory, version, file)] : [];
+    return isOld ? [directory.limit.execute(() => upgradePackage(directory, version, file))] : [];
   });
 }
 
@@ -205,9 +202,8 @@ function isWholeGzip(path: string): Promise<boolean> {
 
 /** Returns undefined unless the path is the directory of a provider. */
 function providerAt(path: string): Provider | undefined {
-  const [root, hostname = '', namespace = '', type = '', ...rest] = path.split('/');
   try {
-    return root === 'providers' && rest.length === 0 ? Provider.parse(hostname, namespace, type) : undefined;
+    return path.startsWith('providers/') ? parseProviderAddress(path.slice('providers/'.length)) : undefined;
   } catch (error) {
     if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
   }

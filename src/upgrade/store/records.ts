@@ -35,7 +35,7 @@ const statementSchema = z.object({
 });
 
 /** SHA256SUMS, its signature, and the JSON file with the keys. */
-export type ReleaseFiles = { readonly [Name in 'shasums' | 'signature' | 'statement']?: Buffer | undefined };
+type ReleaseFiles = { readonly [Name in 'shasums' | 'signature' | 'statement']?: Buffer | undefined };
 
 /** Reads what `VERSION.json` says about the archives of a version. */
 export function parseClaims(text: string | undefined): Map<Platform, Claim> {
