@@ -262,6 +262,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(), clients.start()]);
   const tickets = new Tickets(config.access.links.lifetime, clients, files);
+  await tickets.start();
   const access = new Access(config, clients, tickets);
 
   const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));

@@ -119,6 +119,13 @@ export function parseRange(text: string): (version: Version) => boolean {
   };
 }
 
+/** Returns whether any version can be in the range of the constraints. @throws INVALID_ADDRESS */
+export function isPossible(text: string): boolean {
+  const boundaries = parseConstraints(text).map(([, boundary]) => boundary);
+  const justAbove = boundaries.map((boundary) => boundary.replace(/\+.*/, '').concat('.0.1'));
+  return ['0.0.0-0', ...boundaries, ...justAbove].some(parseRange(text));
+}
+
 /** Returns the newest version that satisfies all constraints together. @throws INVALID_ADDRESS */
 export function newestOf(versions: Iterable<Version>, constraints: readonly string[]): Version | undefined {
   const all = constraints.flatMap(parseConstraints);

@@ -7,7 +7,12 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   async (server, patterns, { remove, list }) => {
     const method = list || patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
     const value = await server.json<{ patterns: string[] }>('/admin/pins', method, method && { patterns });
-    return { value, rows: value.patterns.map((pattern) => [pattern]) };
+    const rows = value.patterns.map((pattern) => [pattern]);
+    for (const pattern of method === 'PUT' ? patterns : []) {
+      const stored = await server.json<unknown[]>(`/admin/inventory?${new URLSearchParams({ pattern })}`);
+      if (stored.length === 0) console.error(`larder: ${pattern} fits nothing that is stored now`);
+    }
+    return { value, rows };
   },
 )
   .option('--remove', 'pin it no longer')

@@ -39,8 +39,12 @@ export const purgeCommand = serverCommand<{ platform?: string; unused?: string; 
   "larder purge 'registry.terraform.io/hashicorp/aws < 4.0'",
   async (server, patterns, { platform, unused, pinned, dryRun }) => {
     const value = await server.json<Purged>('/admin/purge', 'POST', { patterns, platform, unused, pinned, dryRun });
+    const outcome = dryRun ? 'would be removed' : 'removed';
     const rows = [
-      ...value.purged.map((name) => [platform ? `${name} ${platform}` : name, dryRun ? 'would be removed' : 'removed']),
+      ...value.purged.map((name) => [
+        platform ? `${name} ${platform}` : name,
+        outcome + (value.despitePins.includes(name) ? ', although it is pinned' : ''),
+      ]),
       ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
     ];
     return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad: value.purged.length === 0 };

@@ -32,5 +32,9 @@ export function describeUsage({ items, total, since }: UsageReport): string[][] 
   ]);
   if (total === 0) rows.push(['no download was counted']);
   if (total > items.length) rows.push([`and ${total - items.length} more; larder usage lists them`]);
-  return [...rows, [`counted since ${minuteOf(since)}; clients that install from their own cache are not seen`]];
+  return [
+    ...rows,
+    [`counted since ${minuteOf(since)}; the last 30 s of other processes may be missing`],
+    ['clients that install from their own cache are not seen'],
+  ];
 }

@@ -57,8 +57,9 @@ function* blocksOfSettings(settings: Body): Blocks {
     const body = isBody(value) ? value : { version: value };
     if (name !== '//') yield [`declaration ${name}`, { kind: 'declaration', name, body }];
   }
+  const [local = {}] = [...blocksIn(settings['backend'], 1)].find(([, type]) => type === 'local') ?? [];
   for (const name of ['backend', 'cloud', 'state_store'])
-    if (settings[name]) yield ['backend', { kind: 'backend', name, body: {} }];
+    if (settings[name]) yield ['backend', { kind: 'backend', name, body: { path: local['path'] } }];
 }
 
 function* usesIn(path: string, root: Body): Blocks {

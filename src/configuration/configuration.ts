@@ -36,6 +36,8 @@ interface Requirements {
   readonly modules: ModuleCall[];
   /** Whether it names a place for its state. */
   readonly hasBackend: boolean;
+  /** The `path` of the backend `local`, as it is written. */
+  readonly statePath: string | undefined;
   readonly problems: Problem[];
 }
 
@@ -66,7 +68,14 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
   const problems: Problem[] = [];
   const blocks = await mergeBlocks(files, options, problems);
   const scope = scopeOf(blocks, options);
-  const requirements: Requirements = { providers: [], modules: [], hasBackend: blocks.has('backend'), problems };
+  const statePath = blocks.get('backend')?.body['path']?.toString();
+  const requirements: Requirements = {
+    providers: [],
+    modules: [],
+    hasBackend: blocks.has('backend'),
+    statePath,
+    problems,
+  };
   const argument = async (body: Body | undefined, name: string, fallback?: string): Promise<string> =>
     knownText((await force(scope.value(body?.[name]))) ?? fallback);
 

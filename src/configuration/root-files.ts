@@ -22,6 +22,9 @@ const MAX_LOCK_LENGTH = 2 ** 20;
 export class RequiredProviders {
   readonly byAddress = new Map<string, { readonly provider: Provider; readonly constraints: Set<string> }>();
 
+  /** The entries of the lock file that `init` keeps, by address. */
+  readonly locked = new Map<string, LockEntry>();
+
   constructor(private readonly cli: CliName) {}
 
   add(provider: Provider, constraints = ''): void {
@@ -47,12 +50,13 @@ export class RequiredProviders {
     if (file && file.text.length > MAX_LOCK_LENGTH)
       return { unused: [], problems: [{ file: file.path, message: 'the file is over the limit of 1 MiB' }] };
     const { entries, problems } = readLockFile(file?.text ?? '');
-    const locked = new Set(entries.map(({ provider }) => `${provider}`));
+    const named = new Set(entries.map(({ provider }) => `${provider}`));
     const unused: LockEntry[] = [];
     for (const entry of entries) {
       const provider = this.migrate(entry.provider);
       const isMigrated = provider !== entry.provider;
-      if (isMigrated && locked.has(`${provider}`)) continue;
+      if (isMigrated && named.has(`${provider}`)) continue;
+      if (!isMigrated) this.locked.set(`${provider}`, entry);
       if (!this.byAddress.has(`${provider}`)) unused.push({ ...entry, provider });
       // Of Terraform's choices, OpenTofu keeps those for the providers that it builds itself.
       else if (!isMigrated || provider.namespace === 'hashicorp') this.add(provider, entry.version);

@@ -207,6 +207,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   /** @param name the version or package that was asked for */
   private async pack(path: string, name: string, signal: AbortSignal, freshMs?: number) {
     const { client, packer, git } = this.parts;
+    if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
     const directory = `modules/${this.address.hostname}`;
     let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));

@@ -170,7 +170,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     await confirmToken(parts, upstream, client, `${this.address}`, request, { startedAt, validity });
   }
 
-  /** Applies all rules to a version that the mirror does not fetch itself. @throws a refusal of the policy */
+  /** Applies all rules to a version, also when its release is known. @throws a refusal of the policy */
   async checkWithCooldown(version: Version): Promise<void> {
     this.check(version);
     if (this.parts.policy.hasCooldown(`${this.address}`)) await this.find(version);

@@ -130,7 +130,7 @@ export class Repositories {
     return this.store.files.readText(`${pathOf(address)}.sha256`);
   }
 
-  /** Adds the refs of a bundle to those that are stored. @throws INVALID_REQUEST */
+  /** Adds the refs of a bundle to those that are stored. @throws INVALID_REQUEST; INTEGRITY for a tag that stays */
   importBundle(address: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     const invalid = (cause?: unknown): LarderError =>
       new LarderError('INVALID_REQUEST', `this is no complete git bundle of ${address}`, { cause });
@@ -138,13 +138,23 @@ export class Repositories {
       await writeFile(file, bytes);
       await this.inTurn(address, async () => {
         await this.load(address).catch(ignoreDamage);
-        await this.edit(address, async (directory) => {
+        const kept = await this.edit(address, async (directory) => {
           const refs = await readBundle(directory, file, false).catch((error) => {
             throw error instanceof GitError ? invalid(error.cause) : error;
           });
           if (![...refs.keys()].some((name) => name !== 'HEAD')) throw invalid();
+          const ours = await listRefs(directory);
+          return [...refs.keys()].filter((name) => name.startsWith('refs/tags/') && ours.get(name) !== refs.get(name));
         });
         await this.write(address);
+        if (kept.length === 0) return;
+        throw new LarderError(
+          'INTEGRITY',
+          `the mirror has a later commit for ${kept.slice(0, 10).join(', ')}, which stays`,
+          {
+            hint: `if the tag was set back, purge ${address} and import again`,
+          },
+        );
       });
     });
   }

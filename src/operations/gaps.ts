@@ -34,7 +34,9 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
     openModule: (module) => checkTokens(sealed.openModule(module)),
   };
   const items: { item: Item; neededBy: ReadonlySet<string> }[] = [];
-  const coverage = await plan(needs, { ...options, mirror }, (item, neededBy) => items.push({ item, neededBy }));
+  const coverage = await plan(needs, { ...options, mirror, comparesHashes: true }, (item, neededBy) =>
+    items.push({ item, neededBy }),
+  );
   const missing: Gap[] = [];
   const there: string[] = [];
   const present = { archives: 0, packages: 0 };

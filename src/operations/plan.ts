@@ -48,6 +48,8 @@ export interface Planning {
 export interface PlanOptions extends Planning {
   readonly mirror: Mirror;
   readonly signal: AbortSignal;
+  /** Whether to compare the hashes of lock files with what is stored. */
+  readonly comparesHashes?: boolean;
   /** Is told what is being done, such as `12 of 200 directories read`. */
   readonly onProgress?: (text: string) => void;
 }
@@ -104,12 +106,19 @@ class Planner {
     private readonly options: PlanOptions,
     private readonly findings: Findings,
   ) {
-    const { config, mirror, signal, workers } = options;
+    const { config, mirror, signal, workers, comparesHashes = false } = options;
     const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
     this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
     const parser = new Parser(workers, signal);
     const resolver = new Resolver(mirror, parser, this.platforms, signal);
-    this.context = { parser, resolver, findings, registriesByName: registriesByName(config), reached: new Set() };
+    this.context = {
+      parser,
+      resolver,
+      findings,
+      comparesHashes,
+      registriesByName: registriesByName(config),
+      reached: new Set(),
+    };
   }
 
   async addRoots(tree: FileTree): Promise<void> {

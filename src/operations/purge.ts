@@ -21,6 +21,8 @@ export interface Purged {
   readonly purged: readonly string[];
   /** Those that stay because they are pinned. */
   readonly pinned: readonly string[];
+  /** Those of `purged` that are pinned. */
+  readonly despitePins: readonly string[];
   readonly files: readonly string[];
   readonly bytes: number;
 }
@@ -46,6 +48,7 @@ export async function purge(catalog: Catalog, pins: readonly string[], request: 
   const named = isWhole ? (await listRecords(catalog)).filter(isNamed) : [];
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
   const records = named.filter((record) => !isSpared(record));
+  const purged = [...records, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
     // The files first: after an interruption, only the records tell whose packages are left.
     for (const file of files) await removeStored(catalog, file);
@@ -53,7 +56,8 @@ export async function purge(catalog: Catalog, pins: readonly string[], request: 
   }
   return {
     dryRun,
-    purged: namesOf([...records, ...files.flatMap(({ contents }) => contents)]),
+    purged: namesOf(purged),
+    despitePins: namesOf(purged.filter(parsePatterns(pins))),
     pinned: namesOf([...named, ...meant.flatMap(({ contents }) => contents)].filter(isSpared)),
     files: files.map(({ path }) => path).sort(),
     bytes: files.reduce((sum, { size }) => sum + size, 0),

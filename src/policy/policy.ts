@@ -74,9 +74,9 @@ export class Policy {
     { kind, address }: Subject,
   ): LarderError | undefined {
     if (addresses.some((pattern) => pattern.matches(address))) return undefined;
-    if (refusal) return refusal;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
     if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
+    if (refusal) return refusal;
     const message = token ? 'this mirror does not know the token' : 'this mirror needs a token';
     const hint = "add a credentials block for the mirror's hostname to the CLI configuration";
     return new LarderError('UNAUTHENTICATED', message, { hint });

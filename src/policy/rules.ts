@@ -1,5 +1,7 @@
 import { HOSTNAME_HINT, isHostname, Pattern } from '../address/pattern.ts';
+import { isPossible } from '../address/version.ts';
 import type { Config } from '../config.ts';
+import { DEFAULT_HOSTS } from '../configuration/sources.ts';
 import { explain, LarderError } from '../errors.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
@@ -96,15 +98,19 @@ export function checkReadable(text: string, config: Config): void {
   checkNoVersions(withHost(text, config));
 }
 
+/** Returns whether a pattern can fit an address of any registry. */
+export function isOnRegistry(pattern: Pattern, config: Config): boolean {
+  return registriesOf(config).some((host) => pattern.matchesHost(host));
+}
+
 /** Refuses a block that could never apply. @throws INVALID_ADDRESS */
 export function checkBlock(text: string, config: Config): void {
   const pattern = new Pattern(text);
-  const isOnRegistry = registriesOf(config).some((host) => pattern.matchesHost(host));
   const isOnGitHost = Object.keys(config.git).some((host) => pattern.matchesHost(host));
-  if (!isOnRegistry && !isOnGitHost)
+  if (!isOnRegistry(pattern, config) && !isOnGitHost)
     throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, { hint: HOSTNAME_HINT });
   if (!isOnGitHost) checkRegistryPath(pattern);
-  if (!isOnRegistry) checkNoVersions(pattern);
+  if (!isOnRegistry(pattern, config)) checkNoVersions(pattern);
 }
 
 function withHost(text: string, config: Config): Pattern {
@@ -120,6 +126,10 @@ function registriesOf({ clis, upstreams }: Config): string[] {
 
 function checkRegistryPath(pattern: Pattern): void {
   const [host, ...path] = pattern.parts;
+  if (!isPossible(pattern.constraints))
+    throw pattern.invalid('no version fits all of its constraints; write a pattern for each version');
+  if (path[0] === 'providers' && path.length === 3 && Object.values<unknown>(DEFAULT_HOSTS).includes(host))
+    throw pattern.invalid(`this is the address of a web page; write ${host}/${path.slice(1).join('/')}`);
   const wrong = path.find((part, index) => /[^\p{L}\p{N}_*-]/u.test(part) || (index > 2 && part !== '*'));
   if (wrong === undefined) return;
   throw pattern.invalid(`no address of ${host} can have the part ${wrong}; write it like ${host}/acme/widget >= 1.2`);

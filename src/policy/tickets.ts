@@ -37,11 +37,11 @@ export class Tickets {
     this.reuseMs = Math.ceil(lifetimeMs / 4);
     this.issued = new LRUCache({ max: 10_000, ttl: this.reuseMs });
     this.rotated = new State<readonly Key[]>(files, 'state/ticket-keys.json', []);
-    // Read now, because the store may be down when the first client needs a link. After a failure, that client reads it.
-    files
-      .readText(KEY_FILE)
-      .then((secret) => secret && this.readFirstKey())
-      .catch(() => {});
+  }
+
+  /** Reads the keys now, because the store may be down when the first client needs a link. After a failure, that one does. */
+  async start(): Promise<void> {
+    await this.readFirstKey().catch(() => {});
   }
 
   /** Returns a function that tells whether the key is still the same. */
@@ -107,7 +107,9 @@ export class Tickets {
 
   /** All replicas use one key, which the first of them creates. */
   private readFirstKey(): Promise<string> {
-    this.firstKey ??= Promise.all([this.files.createText(KEY_FILE, createSecret()), this.rotated.read()]).then(
+    const read = async (): Promise<string> =>
+      (await this.files.readText(KEY_FILE)) ?? this.files.createText(KEY_FILE, createSecret()); // the disk may be full
+    this.firstKey ??= Promise.all([read(), this.rotated.read()]).then(
       ([secret]) => secret,
       (error) => {
         this.firstKey = undefined;

@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type * as z from 'zod';
+import { Pattern } from '../address/pattern.ts';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
 import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
 import { LarderError } from '../errors.ts';
-import { checkRules, listRights } from '../policy/rules.ts';
+import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from '../upgrade/settings.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
@@ -65,6 +66,10 @@ export function loadConfig(
   for (const { path, roles, addresses } of listRights(config)) {
     if (!addresses || !roles.includes('admin')) continue;
     warn(path, 'addresses limit only reading; with the role admin it can change everything');
+  }
+  for (const [index, { address }] of config.cooldown.patterns.entries()) {
+    if (!isOnRegistry(new Pattern(address), config))
+      warn(['cooldown', 'patterns', index], 'it names none of upstreams.hosts');
   }
   addTokens(config, env, onWarning);
   return config;

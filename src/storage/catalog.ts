@@ -115,6 +115,11 @@ export class Catalog {
     this.expiredAt = performance.now();
   }
 
+  /** Throws while the store is down. `list` hides that where it has an old listing. */
+  async requireStore(): Promise<void> {
+    await this.files.size('state/probe');
+  }
+
   /** Also makes the next `survey` scan the store. */
   expireAll(): void {
     this.expire();

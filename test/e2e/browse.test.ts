@@ -172,7 +172,9 @@ test('downloads and failures of all replicas add up, and outlast a replica', asy
 
 test('the commands usage and block say who has downloaded a version', async () => {
   const usage = await larder.command(['usage', `${WIDGET} < 5.100`]);
-  expect(usage.output).toMatch(/^\S+widget 5\.31\.0 +team +1 download +last .*\n.*their own cache are not seen\n$/);
+  expect(usage.output).toMatch(
+    /^\S+widget 5\.31\.0 +team +1 download +last .*\n.*30 s.*\n.*their own cache are not seen\n$/,
+  );
   const block = await larder.command(['block', `${WIDGET} < 5.100`, '--reason', 'old']);
   expect(block.output).toMatch(/team +1 download.*blocked by/s);
   await expect(larder.admin('GET', '/usage?pattern=acme/widget')).rejects.toThrow('begin with the registry');

@@ -90,6 +90,9 @@ test('while the bucket is down, local copies are served and the rest comes verif
   ).not.toBe(200);
   expect((await redirecting.get(pathOf(hot))).body.equals(hot.archive().bytes)).toBe(true);
   await expect(larder.admin('PUT', '/seal', { sealed: true })).rejects.toThrow('the bucket larder-tests failed');
+  await expect(larder.admin('POST', '/gaps', { providers: [`${hot}`] })).rejects.toThrow(
+    'the bucket larder-tests failed',
+  );
 
   repair();
   await expect.poll(readMetrics, { timeout: 10_000 }).toContain('\nlarder_store_up 1');
@@ -101,7 +104,6 @@ test('while the bucket is down, local copies are served and the rest comes verif
 
 test('a replica that has been idle gives out links and OCI manifests while the bucket is down', async () => {
   const headers = { authorization: `Bearer ${token}` };
-  await larder.get(`/providers/${hot}/1.0.0.json`, { headers }); // creates the key of links
   const idle = await start(false);
   await idle.admin('GET', '/status');
   const repair = s3.on('', unreachable);

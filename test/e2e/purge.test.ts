@@ -33,6 +33,9 @@ test('purge selects by platform and last use, spares pins then, and can only sho
 
   const { output } = await larder.command(['purge', `${provider}`, '--unused', '90d', '--dry-run']);
   expect(output).toMatch(/^\S+ 1.0.0 +would be removed\n\S+ 2.0.0 +is pinned and stays.*\n$/);
+  expect((await larder.command(['purge', `${provider}`, '--dry-run'])).output).toMatch(
+    /2.0.0 +would be removed, although it is pinned\n/,
+  );
   expect(await list(`${provider}`)).toHaveLength(3);
   expect(await list(`${provider}&unused=90d`)).toHaveLength(2);
   await larder.admin('POST', '/purge', { patterns, unused: '90d' });

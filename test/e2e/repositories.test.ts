@@ -106,6 +106,9 @@ test('a mirror of 0.2 is stored whole while sealed, and imports add to it', asyn
   for (const bundle of [older, newer, older]) expect(await put(bundle)).toBe(200);
   rmSync(join(larder.data, 'git'), { recursive: true });
   expect(await listRefs(larder, 'copy')).toBe(refs);
+  atHost('old', 'tag', '--force', 'v2', 'v1');
+  expect(await put(atHost('old', 'bundle', 'create', '-', '--all'))).toBe(502); // a tag that was set back
+  atHost('old', 'tag', '--force', 'v2', /(\w{40}) refs\/tags\/v2\n/.exec(refs)[1]);
 
   writeFileSync(join(larder.data, 'repositories/github.com/acme/old.bundle'), newer.subarray(0, -30));
   expect(await listRefs(larder, 'old')).toContain('old.bundle is damaged in the store');

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { Pattern, parsePatterns } from '../../src/address/pattern.ts';
+import { isPossible } from '../../src/address/version.ts';
 import { loadConfig } from '../../src/settings/load.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
@@ -109,6 +110,21 @@ test.for([
   expect(await offered(larder, provider)).toEqual(expected);
 });
 
+test('a cooldown that is set later holds for a module that is known but not stored', async () => {
+  const config = { freshness: { versions: '0s' }, cooldown: '1ms' };
+  const path = `/registry/${HOST}/v1/modules/acme/later/aws`;
+  const earlier = await startLarder({ registry, config });
+  publishModule('acme/later/aws', '1.0.0');
+  await earlier.get(`${path}/versions`);
+  publishModule('acme/later/aws', '1.0.0', '2.0.0');
+  await expect.poll(async () => (await earlier.get(`${path}/2.0.0/download`)).status).toBe(204);
+  await earlier.stop();
+  const later = await startLarder({ registry, config: { data: earlier.data, cooldown: '7d' } });
+  expect((await later.get(`${path}/2.0.0/package.tar.gz`)).json().errors).toEqual([
+    expect.stringContaining('held back'),
+  ]);
+});
+
 test('a process without a cooldown releases only what it stores, also with a shared Redis', async () => {
   const redis = { url: (await startRedis()).url };
   const careful = await startLarder({ registry, config: { redis, cooldown: '7d' } });
@@ -162,3 +178,16 @@ test('a block fails init with its reason, gaps names it, and lifting it needs no
   expect(await larder.command(['block', '--remove', pattern])).toMatchObject({ exitCode: 0 });
   for (const { exitCode, output } of await run({ lock, modules: [module] })) expect(exitCode, output).toBe(0);
 });
+
+test.for([
+  [`${HOST}/acme/widget 2.1.0, 2.2.0`, 'write a pattern for each version'],
+  [`${HOST}/acme/widget > 3, < 2`, 'no version fits'],
+  ['registry.opentofu.org/providers/acme/widget', 'write registry.opentofu.org/acme/widget'],
+])('a block of %s is refused, because it could never apply', async ([pattern, fix]) => {
+  await expect(larder.admin('PUT', '/blocks', { patterns: [pattern], reason: 'bad' })).rejects.toThrow(fix);
+});
+
+test.for(['', '< 0.0.1', '> 3.0.0, < 3.0.1', '!= 1.0.0', '1.0.0+b1', '> 1.0.0-rc1, < 1.0.0', '~> 1.2, >= 1.4'])(
+  'the range "%s" has versions',
+  (constraints) => expect(isPossible(constraints)).toBe(true),
+);

@@ -57,6 +57,7 @@ function copyInput(name: string): string {
 const call = (source: string, more = '', name = 'm'): string =>
   `module "${name}" {\n source = "${source}"\n ${more}\n}\n`;
 const lock = (type: string): string => `provider "registry.terraform.io/hashicorp/${type}" {\n version = "1.0.0"\n}\n`;
+const localState = (path: string): string => `terraform {\n backend "local" { path = "${path}" }\n}\n`;
 const versioned = `variable "v" { default = "2.0.0" }\n${call('acme/net/aws', 'version = var.v')}`;
 
 interface Case {
@@ -180,6 +181,15 @@ test.for<[name: string, problem: string, Texts?]>([
   ],
   ['a value that is not sent', 'name terraform.tfvars too', { 'a.tf': versioned, 'terraform.tfvars': 'v = "1.0.0"' }],
   ['a module that calls itself', 'does a module call itself?', { 'a.tf': call('./') }],
+  ['a local state of another name', 'the state state.json is no', { 'a.tf': localState('state.json') }],
+  ['a local state outside', 'the state ../prod.tfstate is no', { 'a.tf': localState('../prod.tfstate') }],
+  ...['https://me@git.example.test', 'ssh://git.example.test', 'https://Git.example.test', `${GIT}:443`].map(
+    (start) => [
+      `git at ${start}, which insteadOf does not rewrite,`,
+      'git comes here only if',
+      { 'a.tf': call(`git::${start}/acme/leaf.git`) },
+    ],
+  ),
   ['a version that is computed', '--cli', { '.terraform-version': 'min-required' }],
 ])('%s is not checked, and the rest is', async ([name, problem, files]) => {
   const directory = files ? writeFiles({ ...files, 'app/main.tf': 'provider "null" {}' }) : copyInput(name);
@@ -254,4 +264,25 @@ test('the settings name the client and the platforms, and gaps names what a bloc
     clients: ['terraform'],
     platforms: ['windows_amd64'],
   });
+});
+
+test('a lock file that init would refuse is a gap', async () => {
+  const mirror = await startLarder({ registry, config });
+  const withHash = lock('random').replace('}', ` hashes = ["h1:${'A'.repeat(43)}="]\n}`);
+  const directory = writeFiles({
+    'other/main.tf': random,
+    'other/.terraform.lock.hcl': withHash,
+    'old/main.tf': requires('tls', '>= 2.0'),
+    'old/.terraform.lock.hcl': lock('tls'),
+  });
+  const { answer } = await freeze(mirror, await needsIn(directory, ['.'], { client: 'terraform' }));
+  expect(answer.missing).toMatchObject([
+    {
+      neededBy: ['old'],
+      reason: expect.stringContaining('the lock file has 1.0.0, which the constraints do not allow'),
+    },
+    { neededBy: ['other'], reason: expect.stringContaining('the lock file has none of its hashes') },
+  ]);
+  const { exitCode, output } = await initWith('terraform', join(directory, 'other'), mirror);
+  expect([exitCode, output.replace(/\s+/g, ' ')]).toEqual([1, expect.stringContaining('match any of the checksums')]);
 });

@@ -5,9 +5,9 @@ import type { Registry } from './registry.ts';
 import type { TestS3 } from './s3.ts';
 import { init } from './terraform.ts';
 
-/** What a replica reads on a timer, with or without clients. */
+/** What a replica reads on a timer, and the counts that it writes on one. */
 const PERIODIC =
-  /^(?:GET \w+\/(?:state\/[\w-]+|catalog\/changes)\.json|GET \w+\/state\/probe|LIST \w+\/state\/jobs\/.*)$/;
+  /^(?:GET \w+\/(?:state\/[\w-]+|catalog\/changes)\.json|GET \w+\/state\/probe|LIST \w+\/state\/jobs\/.*|\w+ \w+\/state\/(?:counts-v1|locks)\/.*)$/;
 const PATIENT = { timeout: 20_000, interval: 100 };
 
 /** Returns the requests to the bucket for a warm `init` of 10 providers: on a new replica, and again. */

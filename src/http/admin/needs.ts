@@ -70,7 +70,8 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
         problems: problems.describe('What was not checked'),
         present: z.object({ archives: z.number(), packages: z.number() }).describe('How many items are there'),
       }),
-      handle: ({ body, res }) => {
+      handle: async ({ body, res }) => {
+        await catalog.requireStore();
         catalog.expire(); // so that changes by hand and by replicas count
         const mirror = mirrors.sealedFor(clientOf(res));
         return withProgress(res, (signal, onProgress) =>

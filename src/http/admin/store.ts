@@ -69,6 +69,7 @@ export function storeRoutes(
         dryRun: z.boolean(),
         purged: z.array(z.string()),
         pinned: z.array(z.string()).describe('What stays because it is pinned'),
+        despitePins: z.array(z.string()).describe('What is removed although it is pinned'),
         files: z.array(z.string()),
         bytes: z.number(),
       }),

@@ -1,7 +1,8 @@
 import { posix } from 'node:path';
 import { Module, type Provider } from '../../address/address.ts';
+import { newestOf } from '../../address/version.ts';
 import { type CliName, type ConfigFile, type Inputs, readModule } from '../../configuration/configuration.ts';
-import { LOCK_FILE } from '../../configuration/file-kinds.ts';
+import { kindOf, LOCK_FILE } from '../../configuration/file-kinds.ts';
 import type { FileTree, Place } from '../../configuration/file-tree.ts';
 import type { Parser } from '../../configuration/parser.ts';
 import { RequiredProviders, rootInputs } from '../../configuration/root-files.ts';
@@ -19,6 +20,7 @@ export interface InitContext {
   readonly findings: Findings;
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
+  readonly comparesHashes: boolean;
   /** Collects the modules that any run has read. */
   readonly reached: Set<string>;
 }
@@ -34,6 +36,8 @@ export class Init {
   private calls = 0;
   /** Whether a remote state, or a module that was not read, may need more providers. */
   private mayNeedMore = false;
+  /** Where the backend `local` of the root module keeps the state. */
+  private statePath: string | undefined;
 
   /** @param root where it runs; empty for what operators list themselves */
   constructor(
@@ -53,6 +57,7 @@ export class Init {
     if (unit?.hasBackend || filesOf(files, 'module').length === 0) this.mayNeedMore = true;
     await this.follow(place, rootInputs(files, parser, unit), 0);
     findings.report(this.providers.addStates(files));
+    if (!files.has(LOCK_FILE)) this.requireState(request);
     await this.addLocked(files.get(LOCK_FILE), this.mayNeedMore);
     await this.addProviders();
   }
@@ -75,6 +80,10 @@ export class Init {
     const { findings } = this.context;
     const { unused, problems } = this.providers.lock(file);
     findings.report(problems);
+    for (const [address, entry] of this.context.comparesHashes ? this.providers.locked : []) {
+      if (!isAllNeeded && !this.providers.byAddress.has(address)) continue;
+      for (const item of await this.context.resolver.mismatches(entry, `${file?.path}`)) findings.add(item, this.root);
+    }
     for (const { provider, version } of unused) {
       await this.addArchives(provider, [version]).catch((error) => {
         const name = `${provider} ${version}`;
@@ -96,6 +105,13 @@ export class Init {
   private async addArchives(provider: Provider, constraints: string[]): Promise<void> {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
+    const { version } = this.providers.locked.get(`${provider}`) ?? {};
+    if (version && !newestOf([version], constraints)) {
+      const hint = 'run init -upgrade, or change the constraints';
+      throw new LarderError('INVALID_REQUEST', `the lock file has ${version}, which the constraints do not allow`, {
+        hint,
+      });
+    }
     for (const item of await resolver.archives(provider, constraints)) findings.add(item, this.root);
   }
 
@@ -112,7 +128,7 @@ export class Init {
     }
     reached.add(id);
     let usesInputs = false;
-    const { providers, modules, hasBackend, problems } = await readModule(tree.filesIn(directory), {
+    const { providers, modules, hasBackend, statePath, problems } = await readModule(tree.filesIn(directory), {
       cli: this.cli,
       tests: depth === 0,
       parser,
@@ -122,6 +138,7 @@ export class Init {
       },
     });
     findings.report(problems);
+    if (depth === 0) this.statePath = statePath;
     if (problems.length > 0 || (hasBackend && depth === 0)) this.mayNeedMore = true;
     for (const { provider, constraints } of providers) this.providers.add(provider, constraints);
     for (const { file, name, source, version, inputs } of modules) {
@@ -173,6 +190,17 @@ export class Init {
     } catch (error) {
       this.report(file.path, `source: ${explain(error)}`);
     }
+  }
+
+  /** Reports a local state that may exist without having been sent. Those that were sent count by themselves. */
+  private requireState(request: FileTree): void {
+    const path = this.statePath;
+    if (path === undefined || /^(?:\.\/)?[^/\\]+\.tfstate$/.test(path)) return;
+    if (kindOf(path) === 'state' && request.find(request.resolve(this.root, path))) return;
+    this.report(
+      this.root,
+      `the state ${path} is no .tfstate among the files; add a lock file, which covers its providers`,
+    );
   }
 
   private report(file: string, message: string): void {

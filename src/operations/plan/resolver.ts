@@ -2,6 +2,7 @@ import type { Module, Platform, Provider } from '../../address/address.ts';
 import { newestOf, type Version } from '../../address/version.ts';
 import type { ConfigFile } from '../../configuration/configuration.ts';
 import { FileTree } from '../../configuration/file-tree.ts';
+import type { LockEntry } from '../../configuration/lock-file.ts';
 import { type Parser, remember } from '../../configuration/parser.ts';
 import { newestModule } from '../../configuration/sources.ts';
 import { hasCode, LarderError } from '../../errors.ts';
@@ -24,6 +25,7 @@ export interface Package {
 export class Resolver {
   private readonly offers = new Map<string, Promise<{ value: Offer }>>();
   private readonly choices = new Map<string, Promise<Version>>();
+  private readonly hashes = new Map<string, Promise<Record<Platform, string[]>>>();
   private readonly packages = new Map<string, Promise<Package>>();
   /** By package, which several modules may share. */
   private readonly contents = new Map<string, Promise<ConfigFile[]>>();
@@ -49,6 +51,28 @@ export class Resolver {
         return mirrored.findArchive(version, platform);
       },
     }));
+  }
+
+  /** Returns the stored archives that `init` would refuse, because a lock file has none of their hashes. */
+  async mismatches({ provider, version, hashes }: LockEntry, file: string): Promise<Item[]> {
+    if (hashes.length === 0) return [];
+    const known = await remember(
+      this.hashes,
+      `${provider} ${version}`,
+      async (): Promise<Record<Platform, string[]>> => {
+        try {
+          return (await this.mirror.openProvider(provider).hashes(version)).value;
+        } catch {
+          return {}; // the provider is reported as a gap already
+        }
+      },
+    );
+    const differs = (platform: Platform): boolean => known[platform]?.every((hash) => !hashes.includes(hash)) ?? false;
+    return this.platforms.filter(differs).map((platform) => {
+      const hint = `larder lock --fetch --platform ${platform} adds them`;
+      const error = new LarderError('INTEGRITY', 'it is stored, but the lock file has none of its hashes', { hint });
+      return unavailable(`${provider} ${version} ${platform} in ${file}`, error);
+    });
   }
 
   /** Fetches a module of a registry. @throws INVALID_ADDRESS for constraints that cannot be read */
@@ -128,12 +152,22 @@ function parseGitSource(source: string): { url: URL; ref: string | undefined; su
     // In this short form, a directory may follow a single slash.
     const explicit = source.replace(/^(github\.com\/[^/?]+\/[^/?]+)\/(?=[^/?])/, '$1//');
     const location = parseLocation(explicit, new URL('https://localhost'));
-    if ('source' in location && 'git' in location.source)
-      return { url: new URL(location.source.git), ref: location.source.ref, subdir: location.subdir };
+    if ('source' in location && 'git' in location.source) {
+      const url = new URL(location.source.git);
+      requireUsualSpelling(source, url);
+      return { url, ref: location.source.ref, subdir: location.subdir };
+    }
   } catch (error) {
     if (!hasCode(error, 'UPSTREAM_INVALID')) throw error;
   }
   throw notMirrored(source);
+}
+
+/** Git compares addresses with its `insteadOf` lines as text. @throws INVALID_ADDRESS */
+function requireUsualSpelling(source: string, { host }: URL): void {
+  const prefixes = [`${host}/`, `https://${host}/`, `ssh://git@${host}/`, `git@${host}:`];
+  if (prefixes.some((prefix) => source.replace(/^git::/, '').startsWith(prefix))) return;
+  throw notMirrored(source, `git comes here only if the address begins with ${prefixes.slice(1).join(' or ')}`);
 }
 
 function notMirrored(source: string, hint?: string): LarderError {
