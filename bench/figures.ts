@@ -35,11 +35,12 @@ function median(values: number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
-/** Returns the median, with the smallest and the largest. */
+/** Returns the median, with the smallest and the largest where they differ. */
 function show(values: number[]): string {
   if (values.length === 0) return '';
   const text = (value: number) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
-  return `${text(median(values))} (${text(Math.min(...values))}–${text(Math.max(...values))})`;
+  const [least, most] = [text(Math.min(...values)), text(Math.max(...values))];
+  return least === most ? least : `${text(median(values))} (${least}–${most})`;
 }
 
 /** Replaces the table under a heading of the README when all tests of this file have passed, unless it was a quick look. */
