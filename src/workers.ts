@@ -4,6 +4,7 @@ import { type BulkheadPolicy, bulkhead } from 'cockatiel';
 import { Piscina } from 'piscina';
 import { type ErrorCode, LarderError } from './errors.ts';
 import { waitingTasks } from './metrics.ts';
+import { NICE_INCREMENT } from './priority.ts';
 import type * as tasks from './worker.ts';
 
 type Tasks = typeof tasks;
@@ -87,7 +88,7 @@ export class Workers {
       minThreads: 0,
       maxThreads,
       idleTimeout: 60_000,
-      niceIncrement: 19, // requests come first
+      niceIncrement: NICE_INCREMENT,
       resourceLimits: { maxOldGenerationSizeMb: this.memoryMiB },
     });
     threads.on('error', () => {}); // of a thread without a task, which is replaced

@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Workers } from '../src/workers.ts';
@@ -9,6 +10,7 @@ const file = join(temporaryDirectory(), 'tasks.mjs');
 writeFileSync(
   file,
   `import { createRequire } from 'node:module';
+  export { getPriority } from 'node:os';
   import '${root}/dist/worker.js';
   export const echo = (input) => input;
   export const spin = () => { for (;;); };
@@ -17,6 +19,13 @@ writeFileSync(
 );
 const workers = new Workers(file, 64);
 atEnd(() => workers.close());
+
+test.for([false, true])(
+  'a task yields to requests, but a busy machine does not starve it (background: %s)',
+  async (background) => {
+    expect(await workers.run('getPriority', 0, { background })).toBe(Math.min(getPriority() + 5, 19));
+  },
+);
 
 test('a task ends at its deadline', async () => {
   await expect(workers.run('spin', '', { timeoutMs: 100 })).rejects.toThrow('it takes more than 0.1 s');

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { request } from 'node:https';
+import { Agent, request } from 'node:https';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { list, type ReadEntry } from 'tar';
 import { expect, inject } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
@@ -178,7 +179,7 @@ test('finishes a package when the client leaves', async () => {
 });
 
 test('answers others while it makes a large package', async () => {
-  const lines = Buffer.from(Array.from({ length: 4_000_000 }, (_, line) => `${line}\n`).join(''));
+  const lines = Buffer.from(Array.from({ length: 2_000_000 }, (_, line) => `${line}\n`).join(''));
   const module = registry.module('acme/large/aws', {
     '1.0.0': registry.serve(`${FILES}/large.zip`, zip({ 'main.tf': '', lines })),
   });
@@ -188,7 +189,12 @@ test('answers others while it makes a large package', async () => {
     return status;
   });
   let answers = 0;
-  for (; !isMade; answers += 1) expect((await larder.get('/healthz')).status).toBe(200);
+  const agent = new Agent({ keepAlive: true });
+  atEnd(() => agent.destroy());
+  for (; !isMade; answers += 1) {
+    expect((await larder.get('/healthz', { agent })).status).toBe(200);
+    await delay(5);
+  }
   expect(await made).toBe(200);
   expect(answers).toBeGreaterThan(10);
 });

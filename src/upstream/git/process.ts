@@ -1,8 +1,9 @@
 import { spawn } from 'node:child_process';
-import { getPriority, setPriority } from 'node:os';
+import { constants, getPriority, setPriority } from 'node:os';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { LarderError } from '../../errors.ts';
+import { NICE_INCREMENT } from '../../priority.ts';
 import { storageError } from '../../storage/files.ts';
 
 /** Longer than any git command that makes progress should take. */
@@ -61,7 +62,7 @@ export async function* streamGit(
   const ended = new Promise((resolve) => child.once('error', resolve).once('close', resolve));
   const { pid } = child;
   if (!pid) throw new GitError(`${await ended}`);
-  setPriority(pid, Math.max(10, getPriority())); // other requests come first; only root may raise a priority
+  setPriority(pid, Math.min(getPriority() + NICE_INCREMENT, constants.priority.PRIORITY_LOW));
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text) => {
     stderr = (stderr + text).slice(-100_000);
