@@ -37,6 +37,7 @@ import { login } from './http/login.ts';
 import { createServer } from './http/server.ts';
 import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
+import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Parts } from './mirror/mirrored.ts';
 import { Repositories } from './mirror/repositories.ts';
@@ -226,6 +227,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     artifacts,
     catalog,
     files,
+    firstSeen: new FirstSeenRecords(catalog, logger),
     hashZip: (file) => workers.run('hashZip', file),
     git: {
       hosts: config.git,

@@ -1,34 +1,49 @@
+import { LRUCache } from 'lru-cache';
 import type { Version } from '../address/version.ts';
+import type { Logger } from '../logger.ts';
+import type { Catalog } from '../storage/catalog.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
-import type { Parts } from './mirrored.ts';
 
 /** When a registry first listed each version, in milliseconds since the epoch. Those of the first list have 0. */
 export type FirstSeen = Record<Version, number>;
 
-/**
- * Returns the dates of all listed versions, and stores the new ones. The dates are not part of the cached list, which a
- * process without a cooldown may have written.
- * @throws STORAGE when they cannot be read
- */
-export async function noteFirstSeen(
-  { catalog, logger }: Parts,
-  directory: string,
-  listed: readonly ListedVersion[],
-): Promise<FirstSeen> {
-  const record = `${directory.toLowerCase()}/first-seen.json`; // most registries accept any spelling of a module
-  const text = await catalog.readText(record);
-  const seen: FirstSeen = {};
-  try {
-    Object.assign(seen, JSON.parse(text ?? '{}'));
-  } catch (error) {
-    logger.warn('a record is damaged, so all versions count as new; remove it to count them as old', { record, error });
+/** The dates for cooldowns. They are not part of the cached list, which a process without a cooldown may have written. */
+export class FirstSeenRecords {
+  /** What the store has refused. Without it, the next list would count as the first, and have no cooldown. */
+  private readonly unwritten = new LRUCache<string, FirstSeen>({ max: 10_000 });
+
+  constructor(
+    private readonly catalog: Catalog,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Returns the dates of all listed versions, and stores the new ones. @throws STORAGE when they cannot be read */
+  async note(directory: string, listed: readonly ListedVersion[]): Promise<FirstSeen> {
+    const record = `${directory.toLowerCase()}/first-seen.json`; // most registries accept any spelling of a module
+    const stored = await this.read(record);
+    const unwritten = this.unwritten.get(record);
+    const seen = { ...unwritten, ...stored };
+    const added = listed.filter(({ version }) => seen[version] === undefined);
+    if (added.length === 0 && !unwritten) return seen;
+    for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
+    try {
+      await this.catalog.writeText(record, JSON.stringify(seen));
+      this.unwritten.delete(record);
+    } catch (error) {
+      this.unwritten.set(record, { ...seen });
+      this.logger.warn('a record could not be written', { record, error });
+    }
+    return seen;
   }
-  const added = listed.filter(({ version }) => seen[version] === undefined);
-  if (added.length === 0) return seen;
-  for (const { version } of added) seen[version] = text === undefined ? 0 : Date.now();
-  // A lost write makes a cooldown longer. If it was the first one, the next list counts as the first.
-  await catalog.writeText(record, JSON.stringify(seen)).catch((error) => {
-    logger.warn('a record could not be written', { record, error });
-  });
-  return seen;
+
+  private async read(record: string): Promise<FirstSeen | undefined> {
+    const text = await this.catalog.readText(record);
+    try {
+      return text === undefined ? undefined : { ...JSON.parse(text) };
+    } catch (error) {
+      const message = 'a record is damaged, so all versions count as new; remove it to count them as old';
+      this.logger.warn(message, { record, error });
+      return {};
+    }
+  }
 }

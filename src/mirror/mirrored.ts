@@ -19,7 +19,7 @@ import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { Packer } from '../upstream/module-packer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
-import { type FirstSeen, noteFirstSeen } from './first-seen.ts';
+import type { FirstSeen, FirstSeenRecords } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import type { Repositories } from './repositories.ts';
 
@@ -36,6 +36,7 @@ export interface Parts {
   readonly artifacts: ArtifactCache;
   readonly catalog: Catalog;
   readonly files: Files;
+  readonly firstSeen: FirstSeenRecords;
   /** Computes the `h1:` hash of an archive. */
   readonly hashZip: (file: string) => Promise<string>;
   readonly git: {
@@ -176,8 +177,8 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     if (this.parts.policy.hasCooldown(`${this.address}`)) await this.find(version);
   }
 
-  /** @throws a refusal of the policy */
-  protected check(version?: Version): void {
+  /** Applies the rules, except for a cooldown. @throws a refusal of the policy */
+  check(version?: Version): void {
     const refusal = this.refusal(version);
     if (refusal) throw refusal;
     this.subject = { ...this.subject, version };
@@ -343,7 +344,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   }
 
   private async readFirstSeen(listed: readonly ListedVersion[]): Promise<FirstSeen> {
-    return this.parts.policy.hasCooldown(`${this.address}`) ? noteFirstSeen(this.parts, this.directory, listed) : {};
+    return this.parts.policy.hasCooldown(`${this.address}`) ? this.parts.firstSeen.note(this.directory, listed) : {};
   }
 }
 

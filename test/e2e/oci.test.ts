@@ -143,6 +143,21 @@ testWithTofu('OpenTofu installs with a login: cold, and sealed without the regis
   expect(await tofuInit(larder, provider)).toEqual(cold);
 });
 
+test('a block covers the manifests of its version, also by their digests', async () => {
+  const provider = registry.provider('hashicorp/blocked', { versions: ['1.0.0', '2.0.0'] });
+  const listManifests = async (tag: string) => {
+    const { body } = await ask(larder, `${repository(provider)}/manifests/${tag}`);
+    return [digestOf(body), ...JSON.parse(`${body}`).manifests.map(({ digest }) => digest)];
+  };
+  const [allowed, blocked] = [await listManifests('1.0.0'), await listManifests('2.0.0')];
+  await larder.admin('PUT', '/blocks', { patterns: [`${provider} 2.0.0`], reason: 'it is bad' });
+  for (const digest of allowed) await ask(larder, `${repository(provider)}/manifests/${digest}`);
+  for (const digest of blocked) {
+    const { status, body } = await larder.get(`${repository(provider)}/manifests/${digest}`, { headers: login });
+    expect([status, `${body}`]).toEqual([410, expect.stringContaining('it is bad')]);
+  }
+});
+
 test('a digest never stands for other bytes', async () => {
   const larder = await startLarder({ registry, config });
   const first = registry.provider('hashicorp/again');

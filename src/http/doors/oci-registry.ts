@@ -38,6 +38,15 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
   };
 
+  /** Returns a manifest by its digest, if the client may have the version of the archives that it leads to. */
+  const findManifest = async (provider: MirroredProvider, params: ProviderParams, digest: string): Promise<string> => {
+    const text = await find(provider, `manifests/${digest}`);
+    const { manifests: [target] = [], layers: [layer] = [] }: Record<string, { digest: string }[]> = JSON.parse(text);
+    if (target) await findManifest(provider, params, target.digest);
+    if (layer) provider.check(archiveIn({ ...params, file: await find(provider, `blobs/${layer.digest}`) }).version);
+    return text;
+  };
+
   /** Stores the index of a version and all that it refers to. Returns the index. */
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
@@ -70,7 +79,7 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
     const provider = await open(res, providerIn(req.params));
     const { reference } = req.params;
     const text = reference.includes(':')
-      ? await find(provider, `manifests/${reference}`)
+      ? await findManifest(provider, req.params, reference)
       : await publish(provider, parseVersion(reference.replace('_', '+')));
     res.set({ 'Content-Type': JSON.parse(text).mediaType, 'Docker-Content-Digest': digestOf(text) });
     res.send(Buffer.from(text)); // Express adds a charset to the type of a text

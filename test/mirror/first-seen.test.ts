@@ -1,0 +1,33 @@
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { createLogger } from '../../src/logger.ts';
+import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
+import { Catalog } from '../../src/storage/catalog.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
+import { temporaryDirectory } from '../support/resources.ts';
+
+const DIRECTORY = 'providers/registry.example.test/acme/widget';
+
+test('a version that is published while no date can be written is new, and the dates are written later', async () => {
+  const data = temporaryDirectory();
+  const scratch = join(data, 'partial');
+  const catalog = new Catalog(new DiskFiles(data, scratch), 5_000);
+  const records = new FirstSeenRecords(catalog, createLogger({ level: 'error', format: 'json' }));
+  const note = (...versions) =>
+    records.note(
+      DIRECTORY,
+      versions.map((version) => ({ version })),
+    );
+
+  writeFileSync(scratch, '');
+  expect(await note('1.0.0')).toEqual({ '1.0.0': 0 });
+  const before = Date.now();
+  const dates = await note('1.0.0', '2.0.0');
+  expect(dates['1.0.0']).toBe(0);
+  expect(dates['2.0.0']).toBeGreaterThanOrEqual(before);
+
+  rmSync(scratch);
+  expect(await note('1.0.0', '2.0.0')).toEqual(dates);
+  expect(JSON.parse(readFileSync(join(data, DIRECTORY, 'first-seen.json'), 'utf8'))).toEqual(dates);
+});
