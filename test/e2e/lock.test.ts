@@ -1,5 +1,6 @@
+import { json } from 'node:stream/consumers';
 import { expect } from 'vitest';
-import { startLarder } from '../support/larder.ts';
+import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
@@ -35,6 +36,20 @@ test('a lock file of one platform is completed for three, and the client accepts
     problems: expect.arrayContaining([{ file: path, line: expect.any(Number), message }]),
   });
 });
+
+test('a slow download does not leave the connection silent, which clients and proxies would close', async () => {
+  const provider = registry.provider('hashicorp/slow');
+  const { name, sha256 } = provider.archive();
+  const asked = new Promise((resolve) => registry.on(name, (_req, _res, next) => resolve(next), 1));
+  const text = `provider "${provider}" {\n  version = "1.0.0"\n}\n`;
+  const answer = await larder.open('/admin/lock', {
+    method: 'POST',
+    headers: { authorization: `Bearer ${LARDER_ADMIN_TOKEN}`, 'content-type': 'application/json' },
+    body: JSON.stringify({ files: [{ path, text }], platforms: ['linux_amd64'], fetch: true }),
+  });
+  (await asked)();
+  expect(await json(answer)).toMatchObject({ problems: [], text: expect.stringMatching(`"h1:[^]*"zh:${sha256}`) });
+}, 60_000);
 
 test.for([
   ['the usual form', '[\n    "h1:a",\n    "zh:z",\n  ]', '[\n    "h1:a",\n    "NEW",\n    "zh:z",\n  ]'],

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { Mirror } from '../../mirror/mirror.ts';
 import { completeLockFile } from '../../operations/lock.ts';
+import { keepAlive } from './keep-alive.ts';
 import { type Route, route } from './route.ts';
 import { file, platforms, problems } from './schemas.ts';
 
@@ -29,7 +30,7 @@ export function lockRoutes(mirror: Mirror): Route[] {
       role: 'admin',
       body: request,
       answer: z.object({ text: z.string(), problems, providers: z.array(provider) }),
-      handle: ({ body }) => completeLockFile(body.files[0], body, mirror),
+      handle: ({ body, res }) => keepAlive(res, completeLockFile(body.files[0], body, mirror)),
     }),
   ];
 }

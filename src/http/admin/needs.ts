@@ -8,6 +8,7 @@ import type { Jobs } from '../../operations/jobs.ts';
 import type { Planning } from '../../operations/plan.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import { clientOf } from '../access.ts';
+import { keepAlive, writeNow } from './keep-alive.ts';
 import { type Route, route } from './route.ts';
 import { file, platforms, problems, startedJob } from './schemas.ts';
 
@@ -15,8 +16,7 @@ import { file, platforms, problems, startedJob } from './schemas.ts';
 const CONCURRENT_CHECKS = 4;
 const DEADLINE_MINUTES = 30;
 const PROGRESS_EVERY_MS = 1_000;
-/** Clients and proxies close a connection that is silent for long. */
-const KEEP_ALIVE_EVERY_MS = 15_000;
+const EVENTS = 'text/event-stream';
 
 const path = z.string().max(4_096);
 const configFile = file.extend({
@@ -74,56 +74,50 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
         await catalog.requireStore();
         catalog.expire(); // so that changes by hand and by replicas count
         const mirror = mirrors.sealedFor(clientOf(res));
-        return withProgress(res, (signal, onProgress) =>
+        let progress = 'waiting for other checks';
+        const onProgress = (text: string): void => {
+          progress = text;
+        };
+        const checking = untilDeadline(res, (signal) =>
           queue.execute(() => findGaps(body, { ...planning, mirror, signal, onProgress })),
         );
+        const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
+        return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);
       },
     }),
   ];
 }
 
-/**
- * Runs a check until it is done or the client has left. Meanwhile, a client that accepts events gets the progress, and
- * any other gets white space. A stream of events is also ended here.
- */
-async function withProgress(
-  res: Response,
-  check: (signal: AbortSignal, onProgress: (text: string) => void) => Promise<Gaps>,
-): Promise<Gaps> {
-  const type = res.req.accepts('application/json', 'text/event-stream') || 'application/json';
-  const hasEvents = type === 'text/event-stream';
-  const write = (event: object): void => {
-    if (!res.headersSent) res.set({ 'Content-Type': type, 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' });
-    res.write(hasEvents ? `data: ${JSON.stringify(event)}\n\n` : '\n');
-  };
-  let progress = 'waiting for other checks';
-  const ticker = setInterval(() => write({ progress }), hasEvents ? PROGRESS_EVERY_MS : KEEP_ALIVE_EVERY_MS);
+/** Runs a check until it is done, the client has left, or the deadline has come. */
+async function untilDeadline(res: Response, check: (signal: AbortSignal) => Promise<Gaps>): Promise<Gaps> {
   const ending = new AbortController();
   const deadline = setTimeout(() => ending.abort(), DEADLINE_MINUTES * 60_000);
   res.once('close', () => ending.abort());
   try {
-    const gaps = await check(ending.signal, (text) => {
-      progress = text;
-    }).catch((error): Gaps => {
-      if (!ending.signal.aborted) throw error;
-      const message = `the check is over the limit of ${DEADLINE_MINUTES} minutes; check fewer directories at a time`;
-      return {
-        missing: [],
-        there: [],
-        problems: [{ file: '.', message }],
-        present: { archives: 0, packages: 0 },
-        clients: [],
-        platforms: [],
-        notes: [],
-      };
-    });
-    if (hasEvents) {
-      write({ gaps });
-      res.end();
-    }
-    return gaps;
+    return await check(ending.signal);
+  } catch (error) {
+    if (!ending.signal.aborted) throw error;
+    const message = `the check is over the limit of ${DEADLINE_MINUTES} minutes; check fewer directories at a time`;
+    return {
+      missing: [],
+      there: [],
+      problems: [{ file: '.', message }],
+      present: { archives: 0, packages: 0 },
+      clients: [],
+      platforms: [],
+      notes: [],
+    };
   } finally {
-    clearInterval(ticker);
     clearTimeout(deadline);
   }
+}
+
+/** Sends the progress of a check and then its result as events, and ends the answer. */
+async function sendEvents(res: Response, checking: Promise<Gaps>, getProgress: () => string): Promise<Gaps> {
+  const write = (event: object): void => writeNow(res, EVENTS, `data: ${JSON.stringify(event)}\n\n`);
+  const ticker = setInterval(() => write({ progress: getProgress() }), PROGRESS_EVERY_MS);
+  const gaps = await checking.finally(() => clearInterval(ticker));
+  write({ gaps });
+  res.end();
+  return gaps;
 }
