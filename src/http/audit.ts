@@ -21,6 +21,11 @@ export class Audit {
   /** Is called for each finished download. */
   recordDownload(req: Request, client: Client, { kind, address, version }: Subject): void {
     this.usage.record(client.name, { kind, address, version });
+    this.recordPart(req, client, { kind, address, version });
+  }
+
+  /** Is called for a download that belongs to another one, as a Git LFS file does to a clone. It is no further usage. */
+  recordPart(req: Request, client: Client, { kind, address, version }: Subject): void {
     if (this.file) this.append(this.file, 'downloaded', req, client, { [kind]: address, version });
   }
 

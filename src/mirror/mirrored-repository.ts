@@ -9,6 +9,7 @@ import { fetchAll } from '../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
 import { Remote, type Rights, settingsOf } from '../upstream/git/remote.ts';
+import { explainBypass } from '../upstream/git/spelling.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
 import type { Layout } from '../upstream/repack.ts';
 import { createCounter } from '../upstream/unpack.ts';
@@ -113,7 +114,13 @@ export class MirroredRepository {
     const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
       const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
         new MirroredRepository(parts, url, this.client).getRevision(ref ?? 'HEAD', isSubmodule);
-      return readTrees(this.url, ref, { open, count: createCounter(limits), scratch, signal });
+      return readTrees(this.url, ref, {
+        open,
+        ...(this.client && { checkSubmodule }),
+        count: createCounter(limits),
+        scratch,
+        signal,
+      });
     };
     const store = async (parts = this.parts): Promise<void> => {
       await packer.work(this.address, (workspace) => gather(parts, workspace), signal);
@@ -198,6 +205,12 @@ export class MirroredRepository {
     const found = await findObjects(this.directory, names);
     return names.filter((_, index) => !found[index]);
   }
+}
+
+/** @throws INVALID_ADDRESS for a submodule that a clone would fetch from its host */
+function checkSubmodule(address: string, url: URL): void {
+  const hint = explainBypass(address, url);
+  if (hint) throw new LarderError('INVALID_ADDRESS', 'clients fetch it without this mirror', { hint });
 }
 
 function addressOf({ host, pathname }: URL): string {

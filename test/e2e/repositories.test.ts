@@ -37,7 +37,8 @@ testWith(
   async () => {
     const s3 = await startS3();
     const access = { anonymous: 'none', tokens: [{ name: 'ci', token: 'client-token' }] };
-    const options = { registry, config: { git: config.git, access, s3: s3.settings }, env: s3.env };
+    const log = { audit: join(temporaryDirectory(), 'audit.log') };
+    const options = { registry, config: { git: config.git, access, log, s3: s3.settings }, env: s3.env };
     repositories.commit('acme/called.git', { 'main.tf': '' });
     repositories.commit('acme/leaf.git', { 'a.txt': 'old' });
     atHost('leaf', 'checkout', '--detach');
@@ -72,6 +73,7 @@ testWith(
     const read = (path: string) => readFileSync(join(directory, '.terraform/modules/a', path), 'utf8');
     expect([read('large.bin'), read('leaf/a.txt')]).toEqual(['large', 'leaf']);
     expect(registry.requests).toHaveLength(asked);
+    await expect.poll(() => readFileSync(log.audit, 'utf8')).toMatch(/"client":"ci".*\/info\/lfs\/objects\/\w{64}/);
 
     await larder.admin('POST', '/purge', { patterns: ['github.com/acme/leaf'] });
     expect(JSON.stringify(await findGaps(larder, 'github.com/acme/super'))).toMatch(/submodule leaf: .*has no github/);
@@ -79,6 +81,23 @@ testWith(
   },
   120_000,
 );
+
+test('a submodule is a gap when git would not ask the mirror for its address', async () => {
+  const commit = repositories.commit('acme/part.git', { 'a.txt': '' });
+  const larder = await startLarder({ registry, config });
+  const check = async (name: string, prefix: string) => {
+    repositories.commit(`acme/${name}.git`, { 'main.tf': '', part: `submodule ${prefix}acme/part.git ${commit}` });
+    const { job } = await larder.admin('POST', '/warm', { modules: [`github.com/acme/${name}`] });
+    await expect
+      .poll(async () => (await larder.admin('GET', `/jobs/${job}`)).state, { timeout: 20_000 })
+      .not.toBe('running');
+    return (await findGaps(larder, `github.com/acme/${name}`)).missing.map(({ reason }) => reason);
+  };
+  expect(await check('usual', 'git@github.com:')).toEqual([]);
+  expect(await check('unusual', 'https://me@github.com/')).toEqual([
+    expect.stringMatching(/^the submodule part: clients fetch it without this mirror; git comes here only if/),
+  ]);
+});
 
 test('a mirror of 0.2 is stored whole while sealed, and imports add to it', async () => {
   repositories.commit('acme/old.git', { 'a.tf': '' }, 'v1');

@@ -8,6 +8,7 @@ import { newestModule } from '../../configuration/sources.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
 import type { Offer } from '../../mirror/mirrored.ts';
+import { explainBypass } from '../../upstream/git/spelling.ts';
 import { parseLocation } from '../../upstream/module-source.ts';
 import { type Item, unavailable } from './findings.ts';
 import { readPackage } from './read-package.ts';
@@ -154,20 +155,15 @@ function parseGitSource(source: string): { url: URL; ref: string | undefined; su
     const location = parseLocation(explicit, new URL('https://localhost'));
     if ('source' in location && 'git' in location.source) {
       const url = new URL(location.source.git);
-      requireUsualSpelling(source, url);
+      const isShort = source.replace(/^git::/, '').startsWith(`${url.host}/`); // the CLIs add `https://`
+      const hint = isShort ? undefined : explainBypass(source.replace(/^git::/, ''), url);
+      if (hint) throw notMirrored(source, hint);
       return { url, ref: location.source.ref, subdir: location.subdir };
     }
   } catch (error) {
     if (!hasCode(error, 'UPSTREAM_INVALID')) throw error;
   }
   throw notMirrored(source);
-}
-
-/** Git compares addresses with its `insteadOf` lines as text. @throws INVALID_ADDRESS */
-function requireUsualSpelling(source: string, { host }: URL): void {
-  const prefixes = [`${host}/`, `https://${host}/`, `ssh://git@${host}/`, `git@${host}:`];
-  if (prefixes.some((prefix) => source.replace(/^git::/, '').startsWith(prefix))) return;
-  throw notMirrored(source, `git comes here only if the address begins with ${prefixes.slice(1).join(' or ')}`);
 }
 
 function notMirrored(source: string, hint?: string): LarderError {

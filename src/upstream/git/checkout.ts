@@ -6,6 +6,8 @@ import { parseLocation } from '../module-source.ts';
 import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';
 
+const RELATIVE = /^\.\.?\//;
+
 /** A commit in a local repository. */
 export interface Revision {
   readonly directory: string;
@@ -28,6 +30,8 @@ interface TreeOptions {
   readonly open: (url: URL, ref: string | undefined, isSubmodule: boolean) => Promise<Revision>;
   /** Gets the size of each file, and throws to refuse the checkout. */
   readonly count: (size: number) => void;
+  /** Gets the absolute address of each submodule as it is written, and throws to refuse the checkout. */
+  readonly checkSubmodule?: (address: string, url: URL) => void;
   /** An absolute directory that the caller removes. */
   readonly scratch: string;
   readonly signal: AbortSignal;
@@ -64,7 +68,9 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
   for (const submodule of await listSubmodules(git, commit, entries)) {
     try {
       const place = posix.join(path, submodule.path);
-      trees.push(...(await readTrees(resolveSubmodule(submodule.address, url), submodule.object, options, place)));
+      const source = resolveSubmodule(submodule.address, url);
+      if (!RELATIVE.test(submodule.address)) options.checkSubmodule?.(submodule.address, source);
+      trees.push(...(await readTrees(source, submodule.object, options, place)));
     } catch (error) {
       if (!(error instanceof LarderError) || error.code === 'STORAGE') throw error;
       throw new LarderError(error.code, `the submodule ${submodule.path}: ${error.message}`, error);
@@ -131,7 +137,7 @@ async function listSubmodules(git: Git, commit: string, entries: Entry[]): Promi
 }
 
 function resolveSubmodule(address: string, parent: URL): URL {
-  const absolute = /^\.\.?\//.test(address) ? new URL(address, parent.href.replace(/\/*$/, '/')).href : address;
+  const absolute = RELATIVE.test(address) ? new URL(address, parent.href.replace(/\/*$/, '/')).href : address;
   const location = parseLocation(`git::${absolute}`, parent);
   if ('source' in location && 'git' in location.source) return new URL(location.source.git);
   throw new LarderError('UPSTREAM_INVALID', 'its address is not that of a git repository');

@@ -1,0 +1,9 @@
+/**
+ * Says why a client's git would ask the host and not the mirror; undefined when it asks the mirror. Git compares an
+ * address with its `insteadOf` lines as text.
+ */
+export function explainBypass(address: string, { host }: URL): string | undefined {
+  const prefixes = [`https://${host}/`, `ssh://git@${host}/`, `git@${host}:`];
+  if (prefixes.some((prefix) => address.startsWith(prefix))) return undefined;
+  return `git comes here only if the address begins with ${prefixes.join(' or ')}`;
+}
