@@ -106,6 +106,7 @@ function isForeign(error: unknown): boolean {
 function describe(error: unknown, audience: string): string {
   if (error instanceof errors.JWTExpired) return 'has expired';
   if (error instanceof errors.JOSEAlgNotAllowed) return 'is not signed with RSA or an elliptic curve';
+  if (error instanceof errors.JWKSMultipleMatchingKeys) return 'does not say with kid which of its keys has signed';
   if (isForeign(error)) return 'is not signed with one of its keys';
   if (!(error instanceof errors.JWTClaimValidationFailed)) return 'cannot be read';
   if (error.claim === 'aud') return `is not for the audience ${audience}`;

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, UnsecuredJWT } from 'jose';
+import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, SignJWT, UnsecuredJWT } from 'jose';
 import { expect, inject, vi } from 'vitest';
 import { createLogger } from '../../src/logger.ts';
 import { Issuers } from '../../src/policy/issuers.ts';
@@ -124,6 +124,18 @@ test.for([
   await ask(await github.sign(JOB)); // so that the answer is in memory
   const answer = await ask(await sign());
   expect([answer.status, `${answer.body}`]).toEqual([401, expect.stringContaining(reason)]);
+});
+
+test('a token without kid is told so when its issuer has several keys', async () => {
+  const keysFile = join(temporaryDirectory(), 'keys.json');
+  writeFileSync(keysFile, JSON.stringify({ keys: [...github.keys.keys, ...gitlab.keys.keys] }));
+  const mirror = await startLarder({
+    registry,
+    config: { access: { anonymous: 'none', issuers: [{ ...ON_GITHUB, keysFile }] } },
+  });
+  const token = new SignJWT(decodeJwt(await github.sign(JOB))).setProtectedHeader({ alg: 'RS256' });
+  const answer = await ask(await token.sign(github.privateKey), undefined, mirror);
+  expect([answer.status, `${answer.body}`]).toEqual([401, expect.stringContaining('does not say with kid')]);
 });
 
 test('a token that was accepted is refused once it has expired, and operators see why', async () => {
