@@ -3,9 +3,8 @@ import { createBase } from '../app.ts';
 import { createLogger } from '../logger.ts';
 import type { Check } from '../operations/doctor/checks.ts';
 import { diagnose } from '../operations/doctor/doctor.ts';
-import { loadConfig } from '../settings/load.ts';
 import { type Report, serverCommand } from './command.ts';
-import type { ServerOptions } from './server.ts';
+import { loadCommandConfig, type ServerOptions } from './server.ts';
 
 export const doctorCommand: Command = serverCommand(
   'doctor [addresses...]',
@@ -18,9 +17,8 @@ export const doctorCommand: Command = serverCommand(
 
 /** Starts no server, because the fault may keep one from starting. */
 async function diagnoseAlone(targets: string[], { config: file }: ServerOptions, version: string): Promise<Report> {
-  const config = loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
+  const config = loadCommandConfig(file);
   const base = await createBase(config, version, createLogger({ ...config.log, level: 'error' }));
-  await base.sealState.read().catch(() => {}); // the check of the store reports this
   return report(await diagnose(base, targets).finally(base.close));
 }
 

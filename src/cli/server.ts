@@ -6,6 +6,7 @@ import { resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { Agent, request } from 'undici';
 import { createApp } from '../app.ts';
+import type { Config } from '../config.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
 import { loadConfig } from '../settings/load.ts';
@@ -80,6 +81,11 @@ export class Server {
   }
 }
 
+/** Loads the settings for a command that works by itself, and prints the warnings. */
+export function loadCommandConfig(file: string | undefined): Config {
+  return loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
+}
+
 /**
  * Calls a function with the server of the options, or with one that runs in this process meanwhile.
  * @param mayCreate whether it may begin a new store
@@ -91,7 +97,7 @@ export async function withServer<T>(
   use: (server: Server) => Promise<T>,
 ): Promise<T> {
   if (url) return use(new Server(url.replace(/\/+$/, ''), token, ca));
-  const config = loadConfig(file, process.env);
+  const config = loadCommandConfig(file);
   if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
     const hint = 'use --server, --config or LARDER_DATA';
     throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });

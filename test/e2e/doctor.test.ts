@@ -60,15 +60,23 @@ test('a server that is set up well passes, and a sealed one asks nobody', async 
   await larder.admin('PUT', '/seal', { sealed: false });
 });
 
-test('git hosts are trusted as git trusts them, and neither a target nor a damaged seal is passed over', async () => {
+test('git hosts are trusted as git trusts them, and no target is passed over', async () => {
   const larder = new Larder(0, { registry, config: { git: { 'git.example.test': {} } }, env: { GIT_SSL_CAINFO: ca } });
-  mkdirSync(join(larder.data, 'state'), { recursive: true });
-  writeFileSync(join(larder.data, 'state/seal.json'), '{');
   const targets = ['absent', 'net'].map((name) => `https://git.example.test/acme/${name}.git`);
   const { output } = await larder.command(['doctor', ...targets], '', { SSL_CERT_FILE: undefined });
   expect(output).toMatch(/^failed +git git.example.test +repository acme\/absent.git/m);
   expect(output).toMatch(/^ok +git git.example.test +repository acme\/net.git/m);
+});
+
+test('nobody is asked while the seal cannot be read', async () => {
+  const larder = new Larder(0, { registry });
+  mkdirSync(join(larder.data, 'state'), { recursive: true });
+  writeFileSync(join(larder.data, 'state/seal.json'), '{');
+  const { length } = registry.requests;
+  const { output } = await larder.command(['doctor'], '');
   expect(output).toMatch(/^failed +data directory .*seal.json is damaged/m);
+  expect(output).toMatch(new RegExp(`^not checked +${HOST} .* may be sealed`, 'm'));
+  expect(registry.requests).toHaveLength(length);
 });
 
 const proxy = await startProxy(registry, { login: 'me:right-secret' });

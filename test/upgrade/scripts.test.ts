@@ -25,6 +25,11 @@ const registry = await startRegistry();
 const env = { PATH: `${directory}:${process.env['PATH']}` };
 const larder = await startLarder({ registry, env, config: { upstreams: { cliConfig } } });
 
+test('a command that works by itself warns about its settings as the server does', async () => {
+  const { exitCode, output } = await larder.command(['ls'], '', { TF_TOKEN_other_example: 'secret' });
+  expect([exitCode, output]).toEqual([0, expect.stringContaining('TF_TOKEN_other_example is not used')]);
+});
+
 test('registries get the tokens of a CLI configuration and of its helper', async () => {
   const tokenFor = async (address: string): Promise<string | undefined> => {
     await larder.get(`/providers/${registry.provider(address)}/index.json`);
@@ -90,6 +95,17 @@ test('a lock file is checked, and completed with the hashes of its archives', as
 
   const other = await post('/lock', lockOf(provider, `  hashes = ["zh:${'0'.repeat(64)}"]\n`));
   expect([other.status, other.json().code]).toEqual([422, 'LOCK_INCOMPLETE']);
+});
+
+test('export --link copies, and says so', async () => {
+  const provider = registry.provider('acme/linked');
+  const { name, bytes } = provider.archive();
+  await larder.get(`/providers/${provider}/${name}`);
+  const target = join(temporaryDirectory(), 'export');
+  await expect.poll(() => larder.admin('GET', `/inventory?address=${provider}`)).toHaveLength(1);
+  const { exitCode, output } = await larder.command(['export', target, '--link']);
+  expect([exitCode, output]).toEqual([0, expect.stringContaining('--link has no effect')]);
+  expect(readFileSync(join(target, `${provider}/${name}`))).toEqual(bytes);
 });
 
 test('download links outlive a new key unless they are revoked', async () => {

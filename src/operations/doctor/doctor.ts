@@ -55,8 +55,11 @@ export async function diagnose(dependencies: Dependencies, targets: readonly str
   try {
     const remote = listRemote({ ...dependencies, client }, targets, scratch);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
+    const notChecked = await explainSeal(dependencies);
     const all = [
-      ...(dependencies.isSealed() ? remote.map(skipAsSealed) : remote),
+      ...(notChecked
+        ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
+        : remote),
       ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
       ...(signIn ? [single(signIn.config.issuer, 'sign-in', () => checkSignIn(signIn))] : []),
       single('git', 'program', () => checkGit(scratch)),
@@ -75,8 +78,11 @@ function single(subject: string, ...step: Step): Examination {
   return { subject, steps: [step] };
 }
 
-function skipAsSealed({ subject }: Examination): Examination {
-  return single(subject, 'connection', async () => ({ notChecked: 'the mirror is sealed' }));
+/** Says why no upstream may be asked; undefined when they may. */
+async function explainSeal({ sealState, isSealed }: Dependencies): Promise<string | undefined> {
+  const state = await sealState.read().catch(() => undefined); // the check of the store reports an error
+  if (isSealed()) return 'the mirror is sealed';
+  return state ? undefined : 'the mirror may be sealed, and its store cannot say; mend that first';
 }
 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
