@@ -7,6 +7,8 @@ import { explain } from './errors.ts';
 
 // With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.
 setFlagsFromString('--semi-space-growth-factor=1');
+// Otherwise the first request makes V8 optimize all of undici's HTTP parser, which takes 0.2 s of processor time.
+setFlagsFromString('--wasm-tiering-budget=1000000000');
 
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../package.json'), 'utf8'));
 

@@ -1,15 +1,6 @@
-import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
-import { existsSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
-import { resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { Agent, request } from 'undici';
-import { createApp } from '../app.ts';
-import type { Config } from '../config.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
-import { createLogger } from '../logger.ts';
-import { loadConfig } from '../settings/load.ts';
 import { createTrust, readAuthorities } from '../upstream/trust.ts';
 
 export interface ServerOptions {
@@ -81,11 +72,6 @@ export class Server {
   }
 }
 
-/** Loads the settings for a command that works by itself, and prints the warnings. */
-export function loadCommandConfig(file: string | undefined): Config {
-  return loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
-}
-
 /**
  * Calls a function with the server of the options, or with one that runs in this process meanwhile.
  * @param mayCreate whether it may begin a new store
@@ -97,19 +83,6 @@ export async function withServer<T>(
   use: (server: Server) => Promise<T>,
 ): Promise<T> {
   if (url) return use(new Server(url.replace(/\/+$/, ''), token, ca));
-  const config = loadCommandConfig(file);
-  if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
-    const hint = 'use --server, --config or LARDER_DATA';
-    throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
-  }
-  const own = randomBytes(32).toString('base64url');
-  config.access.tokens.push({ name: 'command line', token: own, roles: ['read', 'admin'] });
-  const app = await createApp(
-    { ...config, tls: { mode: 'off' }, publicUrl: 'http://127.0.0.1' },
-    version,
-    createLogger({ ...config.log, level: 'error' }),
-  );
-  await once(app.server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = app.server.address() as AddressInfo;
-  return use(new Server(`http://127.0.0.1:${port}`, own)).finally(() => app.close());
+  const { withOwnServer } = await import('./alone.ts');
+  return withOwnServer(file, version, mayCreate, (own, secret) => use(new Server(own, secret)));
 }

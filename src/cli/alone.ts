@@ -1,0 +1,55 @@
+/** What commands do without `--server`. It is loaded only then, because it takes all of the mirror's code along. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { resolve } from 'node:path';
+import { createApp, createBase } from '../app.ts';
+import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
+import { createLogger } from '../logger.ts';
+import type { Check } from '../operations/doctor/checks.ts';
+import { diagnose } from '../operations/doctor/doctor.ts';
+import { loadConfig } from '../settings/load.ts';
+
+/**
+ * Calls a function with the URL and a token of a server that runs in this process meanwhile.
+ * @param mayCreate whether it may begin a new store
+ */
+export async function withOwnServer<T>(
+  file: string | undefined,
+  version: string,
+  mayCreate: boolean,
+  use: (url: string, token: string) => Promise<T>,
+): Promise<T> {
+  const config = loadWithWarnings(file);
+  if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
+    const hint = 'use --server, --config or LARDER_DATA';
+    throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
+  }
+  const own = randomBytes(32).toString('base64url');
+  config.access.tokens.push({ name: 'command line', token: own, roles: ['read', 'admin'] });
+  const app = await createApp(
+    { ...config, tls: { mode: 'off' }, publicUrl: 'http://127.0.0.1' },
+    version,
+    createLogger({ ...config.log, level: 'error' }),
+  );
+  await once(app.server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = app.server.address() as AddressInfo;
+  return use(`http://127.0.0.1:${port}`, own).finally(() => app.close());
+}
+
+/** Starts no server, because the fault may keep one from starting. */
+export async function diagnoseAlone(
+  file: string | undefined,
+  version: string,
+  targets: readonly string[],
+): Promise<Check[]> {
+  const config = loadWithWarnings(file);
+  const base = await createBase(config, version, createLogger({ ...config.log, level: 'error' }));
+  return diagnose(base, targets).finally(base.close);
+}
+
+function loadWithWarnings(file: string | undefined): Config {
+  return loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
+}

@@ -1,0 +1,49 @@
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { resolve } from 'node:path';
+import { type App, createApp } from '../app.ts';
+import type { Config } from '../config.ts';
+import { LarderError } from '../errors.ts';
+import { connectionTo } from '../http/application.ts';
+import { createLogger } from '../logger.ts';
+import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
+import { loadConfig } from '../settings/load.ts';
+import { hostBlocks } from '../ui/snippets.ts';
+
+/** Starts the mirror, which runs until a signal stops it. */
+export async function runServer(file: string | undefined, version: string): Promise<void> {
+  const warnings: string[] = [];
+  const config = loadConfig(file, process.env, (message) => warnings.push(message));
+  const logger = createLogger(config.log);
+  for (const message of warnings) logger.warn(message);
+  const app = await createApp(config, version, logger);
+  let isStopping = false;
+  const stop = () => {
+    if (isStopping) process.exit(1); // whoever asks twice does not want to wait for downloads
+    isStopping = true;
+    void app.close().then(() => process.exit());
+  };
+  process.on('SIGTERM', stop).on('SIGINT', stop);
+  // Scripts send it after they renew a certificate or rotate the audit log. Both are noticed without it.
+  if (!process.stderr.isTTY) process.on('SIGHUP', () => {});
+  const { port, host } = config.listen;
+  await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
+    const hint = 'set listen.port or PORT to another port';
+    throw new LarderError('INVALID_REQUEST', `cannot listen on ${host}:${port}: ${code}`, { hint });
+  });
+  app.jobs.takeOver();
+  app.schedules.start(config.warm.schedules);
+  console.log(welcome(config, (app.server.address() as AddressInfo).port, app.adminToken));
+}
+
+/** Says where the mirror is, and what to paste to use it. */
+function welcome(config: Config, port: number, own: App['adminToken']): string {
+  const url = config.publicUrl ?? `https://localhost:${port}`;
+  const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE}.\n` : '';
+  const trust = `\nTrust the certificate; the page says how on other systems:\n\nexport SSL_CERT_FILE=${resolve(config.data, 'tls/ca.pem')}\n`;
+  return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
+${place}
+Put this into ~/.tofurc or ~/.terraformrc:
+
+${hostBlocks(connectionTo(url, config))}${config.tls.mode === 'selfsigned' ? trust : ''}`;
+}
