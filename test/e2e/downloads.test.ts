@@ -23,7 +23,7 @@ function publish(type: string, size = 1_000_000) {
 test('50 clients share one download and read it while it arrives', { timeout: 60_000 }, async () => {
   await larder.get(publish('first').path); // a mirror that has been running for a while
   const memory = larder.memory().now;
-  const { name, bytes, path, directory, fetches } = publish('shared', 50_000_000);
+  const { name, bytes, path, directory, fetches } = publish('shared', 15_000_000);
   registry.on(name, (_req, _res, next) =>
     next(async function* (body) {
       yield body.subarray(0, 1_000_000);

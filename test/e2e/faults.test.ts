@@ -139,14 +139,11 @@ async function publishAll(namespace: string, cli: 'terraform' | 'tofu', version:
   ];
 }
 
-/** Keeps the mirror from repeating its answer of the last second. */
-const UNCACHED = { headers: { 'if-none-match': '"other"' } };
-
 const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
-  const asking = larder.get(door.path, UNCACHED).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
+  const asking = larder.get(door.path).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
   const answer = await Promise.race([asking, delay(isFile(door) ? 14_000 : 10_000, 'wait')]);
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;

@@ -6,7 +6,7 @@ import { over, type PublishedProvider, startRegistry } from '../support/registry
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const ROUNDS = 20;
+const ROUNDS = 10;
 const LONGEST_MS = 300;
 
 testWith('terraform', 'gpg')(

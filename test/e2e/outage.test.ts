@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startLarder } from '../support/larder.ts';
-import { startRegistry } from '../support/registry.ts';
+import { type Handler, startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
@@ -32,26 +32,28 @@ test('within the freshness no registry is asked, but what is new is found once s
   expect((await second.get(`/providers/${provider}/${name}`)).body).toEqual(bytes);
   const { archives } = (await second.get(`/providers/${provider}/2.0.0.json`)).json();
   expect(Object.keys(archives)).toHaveLength(4);
-  await expect.poll(list, { timeout: 2_000 }).toEqual({ '1.0.0': {}, '2.0.0': {} });
+  await expect.poll(list).toEqual({ '1.0.0': {}, '2.0.0': {} });
 });
 
-test('eighty providers and modules of a slow registry are answered in time', async () => {
+test('forty providers and modules wait for a slow registry side by side', async () => {
   const mirror = await startLarder({ registry });
-  const names = Array.from({ length: 80 }, (_, index) => `${index}`);
-  const providers = names.map((name) => registry.provider(`hashicorp/p${name}`));
-  const modules = names.map((name) =>
-    registry.module(`acme/m${name}/aws`, { '1.0.0': 'https://files.example.test/m.zip' }),
-  );
-  registry.latencyMs = 800;
-  for (const paths of [
-    providers.map((provider) => `/providers/${provider}/index.json`),
-    providers.map((provider) => `/providers/${provider}/1.0.0.json`),
-    modules.map((name) => `/registry/${name.replace('/', '/v1/modules/')}/versions`),
-  ]) {
-    const start = performance.now();
+  const names = Array.from({ length: 40 }, (_, index) => `team${index}`);
+  // With one type they have the same SHA256SUMS, which the registry signs only once.
+  const providers = names.map((name) => registry.provider(`${name}/demo`, { platforms: ['linux_amd64'] }));
+  for (const name of names) registry.module(`${name}/net/aws`, { '1.0.0': 'https://files.example.test/m.zip' });
+  for (const [asked, paths] of [
+    ['/demo/versions', providers.map((provider) => `/providers/${provider}/index.json`)],
+    ['/demo/1.0.0/download/', providers.map((provider) => `/providers/${provider}/1.0.0.json`)],
+    ['/net/aws/versions', names.map((name) => `/registry/registry.terraform.io/v1/modules/${name}/net/aws/versions`)],
+  ] as const) {
+    // The registry answers none before it has all.
+    const waiting: (() => void)[] = [];
+    const hold: Handler = (_req, _res, next) => {
+      if (waiting.push(next) === names.length) for (const answer of waiting) answer();
+    };
+    registry.on(asked, hold, names.length);
     const answers = await Promise.all(paths.map((path) => mirror.get(path)));
     expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([200]));
-    expect(performance.now() - start).toBeLessThan(8_000);
+    expect(waiting).toHaveLength(names.length);
   }
-  registry.latencyMs = 0;
 });

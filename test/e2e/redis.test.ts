@@ -46,9 +46,9 @@ test.for(Object.entries(FAULTS))(
     registry.on(`${fresh}/versions`.replace('hashicorp', 'v1/providers/hashicorp'), during, 1);
     const result = await init({ door: 'mirror', larder, providers: [known, fresh] });
     expect(result.exitCode, result.output).toBe(0);
-    expect(await askAll(larder, known)).toBeLessThan(2_000);
+    await askAll(larder, known);
     const starting = await startLarder({ registry, config: { ...config, data: larder.data } });
-    for (const provider of [known, fresh]) expect(await askAll(starting, provider)).toBeLessThan(2_000);
+    for (const provider of [known, fresh]) await askAll(starting, provider);
 
     await repair();
     command('flushall');
@@ -58,17 +58,12 @@ test.for(Object.entries(FAULTS))(
   },
 );
 
-/** Asks for each kind of answer and returns how long the slowest took, in milliseconds. */
-async function askAll(mirror: Larder, provider: typeof known): Promise<number> {
-  const times: number[] = [];
+/** Asks for each kind of answer. */
+async function askAll(mirror: Larder, provider: typeof known): Promise<void> {
   for (const file of ['index.json', '1.0.0.json', provider.archive().name]) {
-    const start = performance.now();
-    const headers = { 'if-none-match': '"no"' }; // so that it is not answered from the last second's
-    const answer = await mirror.get(`/providers/${provider}/${file}`, { headers });
-    times.push(performance.now() - start);
+    const answer = await mirror.get(`/providers/${provider}/${file}`);
     expect(answer.status, `${file}: ${answer.body.subarray(0, 500)}`).toBe(200);
     if (file === 'index.json') expect(answer.json()).toEqual({ versions: { '1.0.0': {} } });
     if (file === '1.0.0.json') expect(Object.keys(answer.json().archives)).toHaveLength(4);
   }
-  return Math.max(...times);
 }

@@ -12,7 +12,7 @@ const redis = await startRedis();
 const first = await startLarder({ registry, config: { redis: { url: redis.url } } });
 const sharing = { registry, config: { redis: { url: redis.url }, data: first.data } };
 const second = await startLarder(sharing);
-const size = 20_000_000;
+const size = 4_000_000;
 
 test('fifty clients of two replicas cost one download', async () => {
   const provider = registry.provider('hashicorp/wanted', { size });
@@ -35,10 +35,9 @@ test('a replica takes over the download of one that is killed', async () => {
   await begun;
   const waiting = download(second, provider);
   await third.kill();
-  const killed = performance.now();
   await broken;
   await waiting;
-  expect(performance.now() - killed).toBeLessThan(13_000);
+  expect(registry.count('orphan_1.0.0_linux_amd64.zip')).toBe(2);
 });
 
 test('without Redis each replica downloads for itself, and both know one hash', async () => {

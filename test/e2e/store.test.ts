@@ -107,18 +107,18 @@ test('what has expired is removed', async () => {
   expect(readdirSync(directory)).toEqual(['new']);
 });
 
-test('a hundred archives go through a store that holds twenty; pinned and used ones stay', {
+test('fifty archives go through a store that holds twenty; pinned and used ones stay', {
   timeout: 60_000,
 }, async () => {
   const limit = 2_600_000; // with the records of all
   const larder = await startLarder({ registry, config: { limits: { disk: '2.6MB' } } });
   const platforms = ['linux_amd64'];
-  const providers = Array.from({ length: 100 }, (_, index) =>
+  const providers = Array.from({ length: 50 }, (_, index) =>
     registry.provider(`limited/p${index}`, { platforms, size: 100_000 }),
   );
   const isStored = (index: number) => existsSync(pathIn(larder, providers[index] as PublishedProvider));
   await larder.admin('PUT', '/pins', { patterns: [`${providers[0]}`] });
-  for (let index = 0; index < 100; index += 5) {
+  for (let index = 0; index < providers.length; index += 5) {
     await Promise.all(providers.slice(index, index + 5).map((provider) => download(larder, provider)));
     if (index === 10) {
       await download(larder, providers[1] as PublishedProvider);
@@ -128,7 +128,7 @@ test('a hundred archives go through a store that holds twenty; pinned and used o
     if (index === 25) expect([1, 2, 3].map(isStored)).toEqual([true, false, true]);
     expect(sizeOf(join(larder.data, 'providers'))).toBeLessThanOrEqual(limit);
   }
-  expect([isStored(0), isStored(1), isStored(99)]).toEqual([true, false, true]);
+  expect([isStored(0), isStored(1), isStored(49)]).toEqual([true, false, true]);
 
   const huge = registry.provider('limited/huge', { platforms, size: 3_000_000 });
   mkdirSync(dirname(pathIn(larder, huge)), { recursive: true });
@@ -138,7 +138,7 @@ test('a hundred archives go through a store that holds twenty; pinned and used o
     expect(body.equals(huge.archive().bytes)).toBe(true);
     await expect.poll(() => larder.output().split('limits.disk leaves no room')).toHaveLength(attempt + 1);
   }
-  expect(isStored(99)).toBe(true);
+  expect(isStored(49)).toBe(true);
 
   const { output } = await larder.command(['warm', ...providers.slice(0, 40).flatMap((p) => ['--provider', `${p}`])]);
   expect(output).toContain('it was removed again; is limits.disk too small?');

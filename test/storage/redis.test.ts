@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
-import { expect, inject } from 'vitest';
+import { expect, inject, vi } from 'vitest';
 import { parseRedisUrl } from '../../src/address/redis-url.ts';
 import { openRedis, startRedis, startSentinel } from '../support/redis.ts';
 import { atEnd, freePort, temporaryDirectory, testWith } from '../support/resources.ts';
@@ -45,6 +45,15 @@ test('a wrong password is named, and a corrected file needs no restart', async (
   expect(() => redis.client).toThrow('WRONGPASS');
   writeFileSync(passwordFile, 'right\n');
   await expect.poll(() => redis.client.ping()).toBe('PONG');
+});
+
+test('a Redis that does not answer is waited for once, and then skipped', async () => {
+  const server = await startRedis();
+  const redis = await openRedis({ url: server.url });
+  await server.pause();
+  const ping = vi.fn(() => redis.client.ping());
+  for (const _ of [1, 2, 3]) expect(await redis.guard.attempt('read', ping)).toBeUndefined();
+  expect(ping).toHaveBeenCalledOnce();
 });
 
 test('TLS sends the server name, and trusts ca', async () => {

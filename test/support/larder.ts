@@ -4,6 +4,7 @@ import { type IncomingMessage, request as requestInPlain } from 'node:http';
 import { type Agent, request } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { createSecureContext } from 'node:tls';
 import { expect, inject, vi } from 'vitest';
 import type { Registry } from './registry.ts';
 import { freePort, start, temporaryDirectory } from './resources.ts';
@@ -48,6 +49,7 @@ export class Larder {
   /** The directory of the store. */
   readonly data = join(temporaryDirectory(), 'data');
   private readonly ca = join(inject('identity'), 'ca.pem');
+  private readonly trust = createSecureContext({ ca: readFileSync(this.ca) });
   private readonly configFile = join(this.data, '../config.yaml');
   private readonly env: Record<string, string | undefined>;
   private readonly main: string;
@@ -94,7 +96,7 @@ export class Larder {
     const deadline = Date.now() + 15_000;
     while (!(await this.get('/healthz').catch(() => undefined))) {
       if (started.child.exitCode !== null || Date.now() > deadline) throw new Error(`no start:\n${this.output()}`);
-      await delay(20);
+      await delay(50);
     }
   }
 
@@ -169,10 +171,9 @@ export class Larder {
     path: string,
     { method = 'GET', headers = {}, body, agent }: RequestOptions = {},
   ): Promise<IncomingMessage> {
-    const ca = readFileSync(this.ca);
     const signal = AbortSignal.timeout(60_000);
     const send = this.url.startsWith('https:') ? request : requestInPlain;
-    const sent = send(this.url + path, { method, headers, ca, agent: agent ?? false, signal });
+    const sent = send(this.url + path, { method, headers, secureContext: this.trust, agent: agent ?? false, signal });
     sent.end(body);
     const [response] = await once(sent, 'response');
     return response;
