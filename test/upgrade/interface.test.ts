@@ -5,6 +5,7 @@ import { register } from 'prom-client';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import * as z from 'zod';
+import '../../src/app.ts'; // declares the metrics
 import { createProgram } from '../../src/cli/program.ts';
 import { schema } from '../../src/config.ts';
 import { isTree, type Tree } from '../../src/configuration/yaml.ts';
