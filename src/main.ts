@@ -5,8 +5,6 @@ import { setFlagsFromString } from 'node:v8';
 import { createProgram } from './cli/program.ts';
 import { explain } from './errors.ts';
 
-// With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.
-setFlagsFromString('--semi-space-growth-factor=1');
 // Otherwise the first request makes V8 optimize all of undici's HTTP parser, which takes 0.2 s of processor time.
 setFlagsFromString('--wasm-tiering-budget=1000000000');
 

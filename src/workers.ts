@@ -89,7 +89,8 @@ export class Workers {
       maxThreads,
       idleTimeout: 60_000,
       niceIncrement: NICE_INCREMENT,
-      resourceLimits: { maxOldGenerationSizeMb: this.memoryMiB },
+      // With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.
+      resourceLimits: { maxOldGenerationSizeMb: this.memoryMiB, maxYoungGenerationSizeMb: 6 },
     });
     threads.on('error', () => {}); // of a thread without a task, which is replaced
     return { threads, queue: bulkhead(maxThreads, Number.POSITIVE_INFINITY), timeoutMs, code };

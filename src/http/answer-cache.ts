@@ -1,17 +1,21 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Response } from 'express';
 import { LRUCache } from 'lru-cache';
 import type { Subject } from '../address/pattern.ts';
 import type { Validity } from '../cache/validity.ts';
 import { countAnswers, doorOf, outcomeOf } from '../metrics.ts';
+import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
+import { unlessLate } from '../storage/guard.ts';
 import { clientOf, tokenIn } from './access.ts';
 import type { Audit } from './audit.ts';
 import type { Rendered } from './rendered.ts';
 
 /** So that the store learns that a small file is still in use. */
 const LONGEST_MS = 600_000;
+/** How long a request waits to learn whether an answer still holds. It adds to the time of the router. */
+const RENEW_MS = 500;
 const COUNT_EVERY_MS = 1_000;
 
 interface Entry {
@@ -30,7 +34,7 @@ interface Entry {
 
 /**
  * Keeps rendered documents and small files for as long as their data stays the same. A request for one identifies the
- * client, asks the policy and sends; it needs neither the router nor the store.
+ * client, asks the policy and sends; it needs no router, and the store only to replace an expired listing.
  */
 export class AnswerCache {
   /** By URL. An answer that is for one client only has the client's ID before it. */
@@ -64,20 +68,32 @@ export class AnswerCache {
     this.entries.set(isPersonal ? `${id} ${url}` : url, entry);
   }
 
-  /** Answers a request. Returns false when the router has to, as for every refusal. */
-  answer(req: IncomingMessage, res: ServerResponse): boolean {
+  /** Answers a request, or calls `route` when the router has to, as for every refusal. */
+  answer(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
     const { method, url = '', headers } = req;
-    if (method !== 'GET' || headers.range) return false;
-    const client = this.clients.recall(tokenIn(req));
-    if (!client) return false;
-    const entry = this.entries.get(url) ?? this.entries.get(`${client.id} ${url}`);
-    if (!entry || entry.host !== headers.host || !entry.validity.holds()) return false;
-    if (this.policy.refusal(client, entry.subject)) return false;
+    const client = method === 'GET' && !headers.range ? this.clients.recall(tokenIn(req)) : undefined;
+    const entry = client && (this.entries.get(url) ?? this.entries.get(`${client.id} ${url}`));
+    if (!client || !entry || entry.host !== headers.host || this.policy.refusal(client, entry.subject)) route(req, res);
+    else if (entry.validity.holds()) this.send(req, res, client, entry);
+    else if (!mayRenew) route(req, res);
+    else void this.renew(req, res, route, entry);
+  }
+
+  private async renew(
+    req: IncomingMessage,
+    res: ServerResponse,
+    route: RequestListener,
+    { validity }: Entry,
+  ): Promise<void> {
+    await unlessLate(RENEW_MS, validity.renew());
+    if (!req.socket.destroyed) this.answer(req, res, route, false);
+  }
+
+  private send(req: IncomingMessage, res: ServerResponse, client: Client, entry: Entry): void {
     entry.bytes += entry.rendered.send(req, res);
     entry.answers += 1;
     this.uncounted.add(entry);
     if (entry.isDownload && res.statusCode === 200) this.audit.recordDownload(req, client, entry.subject);
-    return true;
   }
 
   private count(): void {

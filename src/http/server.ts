@@ -41,7 +41,9 @@ export async function createServer(config: Config, files: Files, local: Files, l
     underWay += 1;
     res.on('close', onClose);
     if (!server.listening) res.shouldKeepAlive = false; // the client's next request is for another replica
-    if (app.locals.answers.answer(req, res)) return;
+    app.locals.answers.answer(req, res, route);
+  };
+  const route: RequestListener = (req, res) => {
     countRequest(req, res);
     app(req, res);
   };

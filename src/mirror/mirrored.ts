@@ -110,7 +110,8 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     this.kind = `${kind}s`;
     this.subject = { kind, address: `${address}` };
     this.check();
-    this.validity.while(parts.catalog.watch(this.directory));
+    const { directory } = this;
+    this.validity.while(parts.catalog.watch(directory), () => parts.catalog.renew(directory));
     this.validity.while(parts.policy.blocks.watch());
     const wasSealed = parts.isSealed();
     this.validity.while(() => parts.isSealed() === wasSealed);

@@ -134,7 +134,12 @@ export class Catalog {
       return directory !== undefined && directory.changedAt <= since && this.isFresh(path, directory);
     };
     const { related } = this.directoryAt(path, since);
-    return () => isUnchanged(path) && [...related].every(isUnchanged);
+    return () => isUnchanged(path) && (related.size === 0 || [...related].every(isUnchanged));
+  }
+
+  /** Lists the directories of a watch whose listings have expired. It is true again if they have not changed. */
+  async renew(path: string): Promise<void> {
+    await Promise.all([path, ...this.directoryAt(path).related].map((each) => this.list(each)));
   }
 
   /** Ends the watches of a directory, because an answer about it may be incomplete. */

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -37,6 +37,29 @@ test('a document is compressed for clients that accept it, and follows its regis
   }
   await larder.stop();
   expect(readFileSync(audit, 'utf8').match(/downloaded/g)).toHaveLength(4);
+});
+
+test('after a pause, an answer is rendered again only if its directory has changed', async () => {
+  const larder = await startLarder({ registry });
+  const [kept, changed] = ['acme/kept', 'acme/changed'].map((name) => registry.provider(name));
+  const get = async (provider) => `${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`;
+  const countLookups = async () =>
+    `${(await larder.get('/metrics')).body}`.match(/^larder_cache_lookups.*metadata.*/gm);
+  for (const provider of [kept, changed]) await larder.get(`/providers/${provider}/${provider.archive().name}`);
+  await larder.stored(2);
+  for (const provider of [kept, changed]) await expect.poll(() => get(provider)).toContain('h1:');
+  const outlastListings = () => delay(5_100);
+  await outlastListings(); // the first listing from the disk replaces what the mirror has noted of its own writes
+  const [rendered] = [await get(kept), await get(changed)];
+  await get(kept);
+  rmSync(join(larder.data, `providers/${changed}/${changed.archive().name}`));
+  await outlastListings();
+
+  const lookups = await countLookups();
+  expect(await get(kept)).toBe(rendered);
+  expect(await countLookups()).toEqual(lookups);
+  expect(await get(changed)).not.toContain('h1:');
+  expect(await countLookups()).not.toEqual(lookups);
 });
 
 test('a revoked token, a block, a purge and a seal reach two replicas under load, and links stay personal', async () => {
