@@ -1,4 +1,4 @@
-import { json } from 'node:stream/consumers';
+import { text as readText } from 'node:stream/consumers';
 import { expect } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
@@ -42,13 +42,21 @@ test('a slow download does not leave the connection silent, which clients and pr
   const { name, sha256 } = provider.archive();
   const asked = new Promise((resolve) => registry.on(name, (_req, _res, next) => resolve(next), 1));
   const text = `provider "${provider}" {\n  version = "1.0.0"\n}\n`;
-  const answer = await larder.open('/admin/lock', {
-    method: 'POST',
-    headers: { authorization: `Bearer ${LARDER_ADMIN_TOKEN}`, 'content-type': 'application/json' },
-    body: JSON.stringify({ files: [{ path, text }], platforms: ['linux_amd64'], fetch: true }),
-  });
-  (await asked)();
-  expect(await json(answer)).toMatchObject({ problems: [], text: expect.stringMatching(`"h1:[^]*"zh:${sha256}`) });
+  const post = (type: string, body: string) =>
+    larder.open('/admin/lock?platform=linux_amd64&fetch=true', {
+      method: 'POST',
+      headers: { authorization: `Bearer ${LARDER_ADMIN_TOKEN}`, 'content-type': type },
+      body,
+    });
+  const plain = post('text/plain', text); // it has to wait in silence, because its status depends on the result
+  const release = await asked;
+  const answer = await post('application/json', JSON.stringify({ files: [{ path, text }] }));
+  release();
+  const completed = expect.stringMatching(`^provider [^]*"h1:[^]*"zh:${sha256}`);
+  expect(await readText(await plain)).toEqual(completed);
+  const body = await readText(answer);
+  expect(body).toMatch(/^\n+\{/);
+  expect(JSON.parse(body)).toMatchObject({ problems: [], text: completed });
 }, 60_000);
 
 test.for([
