@@ -83,7 +83,8 @@ export function git(mirrors: Mirrors, access: Access): Router {
     await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
     res.type('application/octet-stream').set('Cache-Control', 'private');
     await limit.execute(() => pipeline(repository.readLargeFile(pointer), res.setTimeout(STALLED_MS)));
-    req.app.locals.audit.recordPart(req, clientOf(res), { kind: 'repository', address: repository.address });
+    const subject = { kind: 'repository', address: repository.address } as const;
+    if (req.method === 'GET') req.app.locals.audit.recordPart(req, clientOf(res), subject);
   });
 
   return router;
