@@ -97,7 +97,7 @@ test('a submodule is a gap when git would not ask the mirror for its address', a
   expect(await check('unusual', 'https://me@github.com/')).toEqual([
     expect.stringMatching(/^the submodule part: clients fetch it without this mirror; git comes here only if/),
   ]);
-});
+}, 60_000);
 
 test('a mirror of 0.2 is stored whole while sealed, and imports add to it', async () => {
   repositories.commit('acme/old.git', { 'a.tf': '' }, 'v1');

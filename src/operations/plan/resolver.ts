@@ -155,8 +155,9 @@ function parseGitSource(source: string): { url: URL; ref: string | undefined; su
     const location = parseLocation(explicit, new URL('https://localhost'));
     if ('source' in location && 'git' in location.source) {
       const url = new URL(location.source.git);
-      const isShort = source.replace(/^git::/, '').startsWith(`${url.host}/`); // the CLIs add `https://`
-      const hint = isShort ? undefined : explainBypass(source.replace(/^git::/, ''), url);
+      const address = source.replace(/^git::/, '');
+      const isShort = address.startsWith(`${url.host}/`); // the CLIs add `https://`
+      const hint = isShort ? undefined : explainBypass(address, url);
       if (hint) throw notMirrored(source, hint);
       return { url, ref: location.source.ref, subdir: location.subdir };
     }
