@@ -68,7 +68,10 @@ export class AnswerCache {
     this.entries.set(isPersonal ? `${id} ${url}` : url, entry);
   }
 
-  /** Answers a request, or calls `route` when the router has to, as for every refusal. */
+  /**
+   * Answers a request, or calls `route` when the router has to, as for every refusal.
+   * @param mayRenew false after a renewal, when the client, the policy and the entry are checked once more
+   */
   answer(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
     const { method, url = '', headers } = req;
     const client = method === 'GET' && !headers.range ? this.clients.recall(tokenIn(req)) : undefined;
