@@ -87,7 +87,8 @@ function withPlainLockFile(current: Route): Route {
       return current.run({ ...input, body: { platforms, fetch, ...(parseJson(req, text) as object) } });
 
     const body = { files: [{ path: '.terraform.lock.hcl', text }], platforms, fetch, allChecksums: true };
-    const { text: completed, providers, problems } = (await current.run({ ...input, body })) as CompletedLockFile;
+    const result = await current.run({ ...input, body, isHeld: true });
+    const { text: completed, providers, problems } = result as CompletedLockFile;
     const report = { providers, problems, diagnostics: problems.map(toDiagnostic) };
     // A platform for which a provider does not exist is a problem today, but was no failure in 0.1.
     const hasFailed = problems.length > providers.flatMap(({ unsupported }) => unsupported).length;

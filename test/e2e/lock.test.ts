@@ -48,7 +48,7 @@ test('a slow download does not leave the connection silent, which clients and pr
       headers: { authorization: `Bearer ${LARDER_ADMIN_TOKEN}`, 'content-type': type },
       body,
     });
-  const plain = post('text/plain', text); // it has to wait in silence, because its status depends on the result
+  const plain = post('application/json', text); // no JSON, so it has to wait in silence, because its status depends on the result
   const release = await asked;
   const answer = await post('application/json', JSON.stringify({ files: [{ path, text }] }));
   release();

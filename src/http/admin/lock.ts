@@ -30,10 +30,9 @@ export function lockRoutes(mirror: Mirror): Route[] {
       role: 'admin',
       body: request,
       answer: z.object({ text: z.string(), problems, providers: z.array(provider) }),
-      handle: ({ body, req, res }) => {
+      handle: ({ body, res, isHeld }) => {
         const completing = completeLockFile(body.files[0], body, mirror);
-        // For a lock file that is sent as it is, the status and the type of the answer depend on the result.
-        return req.is('json') ? keepAlive(res, completing) : completing;
+        return isHeld ? completing : keepAlive(res, completing);
       },
     }),
   ];

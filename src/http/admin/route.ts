@@ -33,6 +33,8 @@ export interface Input {
   readonly body: unknown;
   readonly req: Request;
   readonly res: Response;
+  /** The caller chooses the status and the type by the result, so the handler must send nothing before it. */
+  readonly isHeld?: boolean;
 }
 
 type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
@@ -50,6 +52,7 @@ interface Declaration<Path extends string, Query, Body, Answer>
     body: z.output<Body>;
     req: Request;
     res: Response;
+    isHeld: boolean;
   }): Result<Answer> | Promise<Result<Answer>>;
 }
 
@@ -58,11 +61,11 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
   declaration: Declaration<Path, Query, Body, Answer>,
 ): Route {
   const { handle, ...declared } = declaration;
-  const run = async ({ req, res, ...input }: Input): Promise<unknown> => {
+  const run = async ({ req, res, isHeld = false, ...input }: Input): Promise<unknown> => {
     const params = req.params as RouteParameters<Path>;
     const query = parse('query', declared.query, input.query);
     const body = parse('body', declared.body, input.body);
-    return handle({ params, query, body, req, res });
+    return handle({ params, query, body, req, res, isHeld });
   };
   return { ...declared, run };
 }
