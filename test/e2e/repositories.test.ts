@@ -99,6 +99,13 @@ test('a submodule is a gap when git would not ask the mirror for its address', a
   ]);
 }, 60_000);
 
+test('a slash after the colon of an scp-like address leads to the same repository', async () => {
+  const commit = repositories.commit('acme/rooted.git', { 'main.tf': '' });
+  const larder = await startLarder({ registry, config });
+  const { body } = await larder.get('/git/github.com//acme/rooted.git/info/refs?service=git-upload-pack');
+  expect(`${body}`).toContain(commit);
+});
+
 test('a mirror of 0.2 is stored whole while sealed, and imports add to it', async () => {
   repositories.commit('acme/old.git', { 'a.tf': '' }, 'v1');
   const older = atHost('old', 'bundle', 'create', '-', '--all');

@@ -20,7 +20,8 @@ const lfsBatch = z.object({ operation: z.literal('download'), objects: z.array(p
 
 /** @throws INVALID_ADDRESS */
 export function repositoryIn({ hostname, path }: Params): URL {
-  const encoded = path.map((part) => part.replace(/[^+@]+/g, encodeURIComponent));
+  // Git rewrites `git@HOST:/acme/net.git` to a URL with two slashes.
+  const encoded = path.slice(path[0] === '' ? 1 : 0).map((part) => part.replace(/[^+@]+/g, encodeURIComponent));
   return new URL(`https://${parseHostname(hostname)}/${encoded.join('/')}`);
 }
 
