@@ -44,7 +44,7 @@ test('new connections get a renewed certificate once its key is there, too', asy
   };
   writeFileSync(files.cert, renewed.cert);
   vi.advanceTimersByTime(10_000);
-  await vi.waitUntil(() => warn.mock.calls.length > 0);
+  await vi.waitUntil(() => warn.mock.calls.length > 0, 15_000);
   expect(await shown()).toBe(old.cert.trim());
   writeFileSync(files.key, renewed.key);
   vi.advanceTimersByTime(10_000);

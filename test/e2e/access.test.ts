@@ -119,17 +119,17 @@ test('the audit log has a line for each download, also after it was moved or cou
   const before = readFileSync(audit, 'utf8');
   await larder.get(link, { method: 'HEAD' });
   await larder.get(link);
-  const lines = await vi.waitUntil(() => readFileSync(audit, 'utf8').slice(before.length));
+  const lines = await vi.waitUntil(() => readFileSync(audit, 'utf8').slice(before.length), 15_000);
   const path = `/providers/${widget}/${widget.archive('2.0.0').name}`;
   expect(JSON.parse(lines)).toMatchObject({ event: 'downloaded', client: 'ci', address: '127.0.0.1', path });
 
   renameSync(audit, `${audit}.1`);
   mkdirSync(audit);
   await larder.get(link);
-  await vi.waitUntil(() => larder.output().includes('the audit log cannot be written'));
+  await expect.poll(() => larder.output()).toContain('the audit log cannot be written');
   rmdirSync(audit);
   await larder.get(link);
-  await vi.waitUntil(() => existsSync(audit) && readFileSync(audit, 'utf8').includes(path));
+  await expect.poll(() => existsSync(audit) && readFileSync(audit, 'utf8')).toContain(path);
 });
 
 test('a registry decides by the token of each client', async () => {

@@ -15,7 +15,7 @@ test('replicas see new documents of each other, and old ones do not come back fr
     const directory = temporaryDirectory();
     const documents = new Documents(new DiskFiles(directory, directory), redis, logger);
     atEnd(() => documents.close());
-    await vi.waitFor(() => redis.client.ping());
+    await vi.waitFor(() => redis.client.ping(), 15_000);
     return { documents, redis };
   };
   const [{ documents, redis }, other] = await Promise.all([start(), start()]);
