@@ -6,7 +6,8 @@ listen:
   host: 0.0.0.0
   port: 8443                       # also PORT
   keepAlive: 120s                  # how long idle connections stay open: longer than at the load balancer (Google: 620s)
-  drainDelay: 5s                   # after SIGTERM, how long /readyz answers 503 while requests are still served
+  drainDelay: 5s                   # after SIGTERM, how long /readyz answers 503 while requests are still served;
+                                   # skipped when nobody has asked /readyz for 30 s
 
 tls:
   mode: selfsigned                 # selfsigned: a certificate authority is created under data/tls

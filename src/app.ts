@@ -289,7 +289,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(upgradePaths, healthRoutes);
-  const getStatus = () => readStatus(catalog, isSealed(), config, upstreamClient, traffic);
+  const getStatus = () => readStatus(catalog, traffic, base);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
     ...needsRoutes(jobs, mirrors, catalog, { workers, config }),

@@ -1,20 +1,25 @@
 import type { Status } from '../operations/status.ts';
 import { bytes, serverCommand } from './command.ts';
+import type { ServerOptions } from './server.ts';
 
-export const statusCommand = serverCommand(
+export const statusCommand = serverCommand<ServerOptions>(
   'status',
   'say how the mirror is',
   'larder status --server https://larder.corp.example',
-  async (server) => {
+  async (server, _args, options) => {
     const value = await server.json<Status>('/admin/status');
-    const { sealed, registries, stored } = value;
+    const { sealed, warnings = [], registries, stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
     const counts = `${stored.providers} providers, ${stored.modules} modules, ${stored.repositories} repositories`;
+    const withoutTrouble = options.server
+      ? 'no trouble'
+      : 'not checked; only the running mirror knows, so use --server';
     const rows = [
+      ...warnings.map((warning) => ['warning', warning]),
       ['sealed', sealed ? 'yes' : 'no'],
       ['stored', `${counts}, ${bytes(stored.bytes)}${limit}`],
       ...registries.map(({ hostname, lastTrouble }) => {
-        return [hostname, lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : 'no trouble'];
+        return [hostname, lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble];
       }),
     ];
     return { value, rows };

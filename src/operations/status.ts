@@ -1,6 +1,6 @@
-import type { Config } from '../config.ts';
+import { explain } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
+import type { Dependencies } from './doctor/doctor.ts';
 import { packagesOf } from './stored-files.ts';
 import type { Traffic } from './traffic.ts';
 
@@ -9,13 +9,13 @@ export type Status = Awaited<ReturnType<typeof readStatus>>;
 /** Says what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are in bytes. */
 export async function readStatus(
   catalog: Catalog,
-  sealed: boolean,
-  { upstreams, limits }: Pick<Config, 'upstreams' | 'limits'>,
-  { troubles }: Pick<UpstreamClient, 'troubles'>,
   traffic: Traffic,
+  { config: { upstreams, limits }, client: { troubles }, redis, sealState, isSealed }: Dependencies,
 ) {
+  const sealFailure = await sealState.read().then(() => undefined, explain);
   return {
-    sealed,
+    sealed: isSealed(),
+    warnings: [redis?.guard.failure, sealFailure].filter((warning) => warning !== undefined),
     registries: Object.keys(upstreams.hosts).map((hostname) => ({ hostname, lastTrouble: troubles.get(hostname) })),
     stored: { ...(await countStored(catalog)), limit: limits.disk },
     traffic: await traffic.list(),

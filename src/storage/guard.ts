@@ -1,3 +1,4 @@
+import { explain } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { metadataFailures, metadataSeconds, metadataUp } from './metrics.ts';
 
@@ -6,6 +7,8 @@ const LOG_EVERY_MS = 5_000;
 
 /** Calls a store that may fail. Limits the time of each operation, and skips the store for a while after a timeout. */
 export class Guard {
+  /** Why the last operation has failed; undefined when it has not. */
+  failure: string | undefined;
   private readonly late: Error;
   private pausedUntil = 0;
   private silentUntil = 0;
@@ -42,10 +45,12 @@ export class Guard {
   }
 
   reportSuccess(): void {
+    this.failure = undefined;
     metadataUp.set({ kind: this.options.kind }, 1);
   }
 
   reportFailure(error: unknown): void {
+    this.failure = `${this.name} failed: ${explain(error)}`;
     metadataUp.set({ kind: this.options.kind }, 0);
     if (performance.now() < this.silentUntil) return;
     this.silentUntil = performance.now() + LOG_EVERY_MS;

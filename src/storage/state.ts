@@ -62,7 +62,11 @@ export class State<T> {
     try {
       return text === undefined ? structuredClone(this.initial) : JSON.parse(text);
     } catch (cause) {
-      throw new LarderError('STORAGE', `${this.path} is damaged; correct or remove the file`, { cause });
+      throw new LarderError(
+        'STORAGE',
+        `${this.path} is damaged; correct the file, or remove it and set again what it held`,
+        { cause },
+      );
     }
   }
 }

@@ -34,13 +34,16 @@ const REGISTRY_COLUMNS: Column<Registry>[] = [
 export function Overview() {
   const { value, error } = useData<Status>('status');
   if (!value) return <Loading error={error} />;
-  const { registries, sealed, stored, traffic } = value;
+  const { registries, sealed, stored, traffic, warnings } = value;
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   const [hits, files] = [sum('hits'), sum('hits') + sum('misses')];
   return (
     <>
       <h1>Overview</h1>
       <Failure message={error} />
+      {warnings.map((warning) => (
+        <Failure key={warning} message={warning} />
+      ))}
       {sealed && (
         <p class="notice">
           The mirror is <a href="#/seal">sealed</a>: no registry is asked.

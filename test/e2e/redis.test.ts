@@ -47,6 +47,7 @@ test.for(Object.entries(FAULTS))(
     const result = await init({ door: 'mirror', larder, providers: [known, fresh] });
     expect(result.exitCode, result.output).toBe(0);
     await askAll(larder, known);
+    if (name === 'killed') expect((await larder.command(['status'])).output).toMatch(/^warning +Redis failed: /);
     const starting = await startLarder({ registry, config: { ...config, data: larder.data } });
     for (const provider of [known, fresh]) await askAll(starting, provider);
 
@@ -55,6 +56,7 @@ test.for(Object.entries(FAULTS))(
     await expect
       .poll(() => askAll(larder, known).then(() => `${command('keys', '*')}`), { timeout: 8_000 })
       .toContain('versions providers/registry.terraform.io/hashicorp/known');
+    await expect.poll(async () => (await larder.admin('GET', '/status')).warnings).toEqual([]);
   },
 );
 

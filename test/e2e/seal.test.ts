@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { over, startRegistry } from '../support/registry.ts';
@@ -49,4 +51,12 @@ test('only operators use the admin API', async () => {
   expect((await put()).status).toBe(401);
   expect((await put('Bearer wrong')).status).toBe(401);
   await expect(second.admin('PUT', '/seal', { sealed: 'yes' })).rejects.toThrow('400');
+});
+
+test('status warns of a damaged seal, and without a server says nothing good of registries', async () => {
+  const larder = await startLarder({ registry });
+  await larder.admin('PUT', '/seal', { sealed: true });
+  expect((await larder.command(['status'], '')).output).toMatch(/^registry.terraform.io +not checked/m);
+  writeFileSync(join(larder.data, 'state/seal.json'), '{');
+  expect((await larder.command(['status'])).output).toMatch(/^warning +state\/seal.json is damaged.*\nsealed +yes/);
 });

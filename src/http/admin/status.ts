@@ -31,7 +31,13 @@ export function statusRoutes(getStatus: () => Promise<Status>): Route[] {
       path: '/status',
       summary: 'Get the state of the store and the registries, and the traffic of the last hour',
       role: 'admin',
-      answer: z.object({ sealed: z.boolean(), registries: z.array(registry), stored, traffic: z.array(minute) }),
+      answer: z.object({
+        sealed: z.boolean(),
+        warnings: z.array(z.string()).describe('What fails although clients are served, such as Redis'),
+        registries: z.array(registry),
+        stored,
+        traffic: z.array(minute),
+      }),
       handle: getStatus,
     }),
   ];
