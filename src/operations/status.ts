@@ -1,4 +1,3 @@
-import { explain } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Dependencies } from './doctor/doctor.ts';
 import { packagesOf } from './stored-files.ts';
@@ -12,10 +11,9 @@ export async function readStatus(
   traffic: Traffic,
   { config: { upstreams, limits }, client: { troubles }, redis, sealState, isSealed }: Dependencies,
 ) {
-  const sealFailure = await sealState.read().then(() => undefined, explain);
   return {
     sealed: isSealed(),
-    warnings: [redis?.guard.failure, sealFailure].filter((warning) => warning !== undefined),
+    warnings: [redis?.guard.failure, sealState.failure].filter((warning) => warning !== undefined),
     registries: Object.keys(upstreams.hosts).map((hostname) => ({ hostname, lastTrouble: troubles.get(hostname) })),
     stored: { ...(await countStored(catalog)), limit: limits.disk },
     traffic: await traffic.list(),

@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { explain, LarderError } from '../errors.ts';
 import type { Files } from './files.ts';
 import { updateText } from './lock.ts';
 
@@ -8,6 +8,8 @@ const READ_EVERY_MS = 1_000;
 export class State<T> {
   /** At most a second old, once `read` has resolved. Change it with `update`. */
   value: T;
+  /** Why the last periodic read has failed, so that `value` is older; undefined when it has not. */
+  failure: string | undefined;
   /** What `value` was read from. It stays the same object while this does not change. */
   private text: string | undefined;
   /** Numbers reads and writes, so that a slow read does not bring an older value back. */
@@ -21,7 +23,10 @@ export class State<T> {
     private readonly initial: T,
   ) {
     this.value = initial;
-    setInterval(() => void this.read().catch(() => {}), READ_EVERY_MS).unref();
+    const follow = async (): Promise<void> => {
+      this.failure = await this.read().then(() => undefined, explain);
+    };
+    setInterval(follow, READ_EVERY_MS).unref();
   }
 
   /** Returns a function that tells whether `value` is still the same. */

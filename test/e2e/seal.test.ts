@@ -58,5 +58,6 @@ test('status warns of a damaged seal, and without a server says nothing good of 
   await larder.admin('PUT', '/seal', { sealed: true });
   expect((await larder.command(['status'], '')).output).toMatch(/^registry.terraform.io +not checked/m);
   writeFileSync(join(larder.data, 'state/seal.json'), '{');
+  await expect.poll(async () => (await larder.admin('GET', '/status')).warnings).toHaveLength(1);
   expect((await larder.command(['status'])).output).toMatch(/^warning +state\/seal.json is damaged.*\nsealed +yes/);
 });
