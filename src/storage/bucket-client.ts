@@ -3,6 +3,9 @@ import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/clien
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 
+/** Each client that reads an archive has a connection. Few stay open afterwards, because nothing ends an idle one. */
+const POOL = { maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 32 };
+
 // On Node.js 20, the SDK would write lines of text about its future versions into the log.
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
 
@@ -33,8 +36,8 @@ export function createBucketClient(settings: Config['s3']): S3 {
       connectionTimeout: 1_500,
       requestTimeout: SLOW_MS,
       throwOnRequestTimeout: true,
-      httpAgent: { maxSockets: Number.POSITIVE_INFINITY }, // each client that reads an archive has one
-      httpsAgent: { maxSockets: Number.POSITIVE_INFINITY },
+      httpAgent: POOL,
+      httpsAgent: POOL,
     },
   });
   // S3 answers 409 when two writes of one key meet, and asks for another attempt. The SDK makes none by itself.
