@@ -1,13 +1,25 @@
 import { defineConfig } from 'vitest/config';
 
+/** The tests that run the built program, or other programs. */
+const withPrograms = {
+  globalSetup: 'test/support/setup.ts',
+  // These end a test that hangs. How fast something is belongs in bench/.
+  testTimeout: 60_000,
+  hookTimeout: 60_000,
+  expect: { poll: { timeout: 15_000 } },
+};
+
+const unit = ['test/unit/**/*.test.ts', 'test/architecture.test.ts'];
+/** They run what the manual and deploy/ publish, with programs that are slow to start. */
+const recipes = ['test/recipes/**/*.test.ts'];
+
 export default defineConfig({
   test: {
-    include: ['test/**/*.test.ts'],
-    globalSetup: 'test/support/setup.ts',
     maxWorkers: 3,
-    // These end a test that hangs. How fast something is belongs in bench/.
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
-    expect: { poll: { timeout: 15_000 } },
+    projects: [
+      { test: { name: 'unit', include: unit } },
+      { test: { name: 'server', include: ['test/**/*.test.ts'], exclude: [...unit, ...recipes], ...withPrograms } },
+      { test: { name: 'recipes', include: recipes, ...withPrograms } },
+    ],
   },
 });
