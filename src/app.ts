@@ -4,6 +4,7 @@ import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
 import express from 'express';
+import { Background } from './background.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import type { Config } from './config.ts';
@@ -109,6 +110,7 @@ export interface App {
 
 /** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
 interface Base extends Dependencies {
+  readonly background: Background;
   readonly scratch: string;
   /** The data directory, also beside a bucket. */
   readonly local: DiskFiles;
@@ -121,6 +123,7 @@ interface Base extends Dependencies {
 export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
+  const background = new Background(logger);
   const scratch = join(config.data, 'partial');
   const local = new DiskFiles(config.data, scratch);
   // These two are loaded only where they are used, because their packages are large.
@@ -153,6 +156,7 @@ export async function createBase(config: Config, version: string, logger: Logger
   );
   return {
     config,
+    background,
     scratch,
     local,
     files,
@@ -167,6 +171,7 @@ export async function createBase(config: Config, version: string, logger: Logger
     signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
     readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
     async close() {
+      await background.close();
       await client.close();
       await workers.close();
       redis?.close();
@@ -178,7 +183,7 @@ export async function createBase(config: Config, version: string, logger: Logger
 export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
   const base = await createBase(config, version, logger);
   const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, signIn } = base;
-  const { client: upstreamClient } = base;
+  const { background, client: upstreamClient } = base;
   await mkdir(scratch, { recursive: true });
   await checkAccess(scratch, constants.W_OK);
   const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
@@ -207,12 +212,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     logger,
   );
   await storeGitMirrors(repositories, logger);
-  const clean = () => {
-    repositories.clean().catch((error) => logger.warn('old git mirrors cannot be removed', { error }));
-    removeOld(metadataFiles, keepMs).catch((error) => logger.warn('old answers cannot be removed', { error }));
-  };
-  clean();
-  setInterval(clean, CLEAN_EVERY_MS).unref();
+  background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
+  background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
