@@ -3,12 +3,12 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { type App, createApp } from '../app.ts';
 import type { Config } from '../config.ts';
+import { hostBlocks } from '../connect/snippets.ts';
 import { LarderError } from '../errors.ts';
 import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
 import { loadConfig } from '../settings/load.ts';
-import { hostBlocks } from '../ui/snippets.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */
 export async function runServer(file: string | undefined, version: string): Promise<void> {

@@ -2,10 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import { unescape as decodePath } from 'node:querystring';
 import type { Request, RequestHandler, Response } from 'express';
 import type { Config } from '../config.ts';
+import { loginService } from '../connect/snippets.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Tickets } from '../policy/tickets.ts';
-import { loginService } from '../ui/snippets.ts';
 
 /** Reads tokens and download links from requests, and writes links for answers. */
 export class Access {

@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { Router } from 'express';
 import type { Config } from '../config.ts';
+import type { Connection } from '../connect/snippets.ts';
 import { unlessLate } from '../storage/guard.ts';
-import type { Connection } from '../ui/snippets.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
 

@@ -1,6 +1,7 @@
 import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import './application.css';
+import type { Connection } from '../connect/snippets.ts';
 import { readToken, setToken, useData } from './api.ts';
 import { Blocks } from './blocks.tsx';
 import { Browse } from './browse.tsx';
@@ -15,7 +16,6 @@ import { Overview } from './overview.tsx';
 import type { PageProps } from './page.ts';
 import { Seal } from './seal.tsx';
 import { SignIn } from './sign-in.tsx';
-import type { Connection } from './snippets.ts';
 import { Stored } from './stored.tsx';
 import { Tokens } from './tokens.tsx';
 

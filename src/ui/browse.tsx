@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { declaration } from '../connect/snippets.ts';
 import type { VersionRow, Versions } from '../operations/browse.ts';
 import { json, startJob, useData, withQuery } from './api.ts';
 import { Action, bytes, Choice, Failure, Loading, Snippet } from './components.tsx';
 import { type PageProps, useParameters } from './page.ts';
 import { Release } from './release.tsx';
 import { Search } from './search.tsx';
-import { declaration } from './snippets.ts';
 import { purge } from './stored.tsx';
 import { Pager } from './table.tsx';
 import { Usage } from './usage.tsx';

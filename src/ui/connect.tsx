@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { hostBlocks, hostLogins, networkMirror, ociMirror, trustCommands } from '../connect/snippets.ts';
 import { Choice, Snippet } from './components.tsx';
 import type { PageProps } from './page.ts';
-import { hostBlocks, hostLogins, networkMirror, ociMirror, trustCommands } from './snippets.ts';
 import { Tools } from './tools.tsx';
 
 const PROGRAMS = { OpenTofu: 'tofu', Terraform: 'terraform' };

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
+import type { Connection } from '../connect/snippets.ts';
 import { withQuery } from './api.ts';
-import type { Connection } from './snippets.ts';
 
 /** What every page gets. Its URL ends with `#/PAGE/ID?PARAMETERS`. */
 export interface PageProps {

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
+import type { Connection } from '../connect/snippets.ts';
 import { setToken } from './api.ts';
 import { Action, Failure } from './components.tsx';
 import { beginLogin } from './login.ts';
-import type { Connection } from './snippets.ts';
 
 /** @param refusal why the last attempt has failed */
 export function SignIn({ refusal, connection }: { refusal: string; connection: Connection }): VNode {

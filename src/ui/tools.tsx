@@ -1,7 +1,15 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import {
+  type Connection,
+  gitConfig,
+  renovate,
+  tenv,
+  terragrunt,
+  terragruntCredentials,
+  tfenv,
+} from '../connect/snippets.ts';
 import { Choice, Snippet } from './components.tsx';
-import { type Connection, gitConfig, renovate, tenv, terragrunt, terragruntCredentials, tfenv } from './snippets.ts';
 
 const TOOLS = { git: Git, Terragrunt, Renovate, Trivy, tenv: Tenv, tfenv: Tfenv };
 type Name = keyof typeof TOOLS;

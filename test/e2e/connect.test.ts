@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
-import { type Connection, hostBlocks, terragrunt, terragruntCredentials, tfenv } from '../../src/ui/snippets.ts';
+import { type Connection, hostBlocks, terragrunt, terragruntCredentials, tfenv } from '../../src/connect/snippets.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { start, temporaryDirectory, testWith } from '../support/resources.ts';

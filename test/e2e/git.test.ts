@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
-import { type Connection, gitConfig } from '../../src/ui/snippets.ts';
+import { type Connection, gitConfig } from '../../src/connect/snippets.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry, status } from '../support/registry.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, inject } from 'vitest';
-import { ociMirror } from '../../src/ui/snippets.ts';
+import { ociMirror } from '../../src/connect/snippets.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, type Registry, startRegistry, status } from '../support/registry.ts';
 import { start, temporaryDirectory, testWith } from '../support/resources.ts';
