@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { generate } from 'selfsigned';
 import type { TestProject } from 'vitest/node';
 
@@ -20,7 +20,22 @@ const PROGRAMS = {
   xz: 'apt-get install xz-utils',
   bzip2: 'apt-get install bzip2',
 };
-export type Program = keyof typeof PROGRAMS;
+
+/** What only the tests in test/recipes/ run. `npm test` does not ask for these. */
+const RECIPE_PROGRAMS = {
+  actionlint: 'conda-forge: actionlint',
+  busybox: 'apt-get install busybox',
+  curl: 'apt-get install curl',
+  dash: 'apt-get install dash',
+  'docker-compose': 'conda-forge: docker-compose',
+  etcd: 'conda-forge: etcd',
+  helm: 'conda-forge: kubernetes-helm',
+  'kube-apiserver': 'conda-forge: kubernetes-server',
+  pwsh: 'conda-forge: powershell',
+  shellcheck: 'apt-get install shellcheck',
+  'systemd-analyze': 'apt-get install systemd',
+};
+export type Program = keyof typeof PROGRAMS | keyof typeof RECIPE_PROGRAMS;
 
 declare module 'vitest' {
   interface ProvidedContext {
@@ -37,9 +52,11 @@ export default async function setup(project: TestProject): Promise<() => void> {
   execFileSync('npm', ['run', '--silent', 'build'], { stdio: 'inherit', timeout: 60_000 });
 
   const cli = exists('terraform') ? 'terraform' : 'tofu';
-  const missing = (Object.keys(PROGRAMS) as Program[]).filter((name) => !exists(name === 'terraform' ? cli : name));
-  if (missing.length > 0) {
-    const message = `missing for the tests: ${missing.map((name) => `${name} (${PROGRAMS[name]})`).join(', ')}`;
+  const hints = { ...PROGRAMS, ...RECIPE_PROGRAMS };
+  const missing = (Object.keys(hints) as Program[]).filter((name) => !exists(name === 'terraform' ? cli : name));
+  const needed = missing.filter((name) => name in PROGRAMS || project.name === 'recipes');
+  if (needed.length > 0) {
+    const message = `missing for the tests: ${needed.map((name) => `${name} (${hints[name]})`).join(', ')}`;
     if (process.env['CI']) throw new Error(message);
     console.warn(`${message}; tests that need it are skipped`);
   }
@@ -64,7 +81,7 @@ export default async function setup(project: TestProject): Promise<() => void> {
 }
 
 function exists(program: string): boolean {
-  return spawnSync(program, ['--version'], { timeout: 20_000 }).error === undefined;
+  return (process.env['PATH'] ?? '').split(delimiter).some((directory) => existsSync(join(directory, program)));
 }
 
 async function writeCertificates(directory: string): Promise<void> {
