@@ -18,6 +18,9 @@ const REFRESH_EVERY_MS = 600_000;
 /** Anybody can send a token with an unknown key, so the issuer is not asked more often. */
 const PAUSE_MS = 10_000;
 
+/** Kubernetes serves its keys only as `application/jwk-set+json` (RFC 7517). */
+const ACCEPT = 'application/json, application/jwk-set+json, */*;q=0.5';
+
 const keySet = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).min(1) });
 type KeySet = z.infer<typeof keySet>;
 
@@ -116,7 +119,11 @@ export async function fetchKeys(config: IssuerConfig, client: UpstreamClient): P
 
 async function download(config: IssuerConfig, client: UpstreamClient): Promise<unknown> {
   const { issuer, keysUrl } = config;
-  const upstream = { ...namedHost(keysUrl ?? issuer, config), loginSetting: 'its tokenFile in access.issuers' };
+  const upstream = {
+    ...namedHost(keysUrl ?? issuer, config),
+    accept: ACCEPT,
+    loginSetting: 'its tokenFile in access.issuers',
+  };
   if (keysUrl) return (await client.getJson(upstream, new URL(keysUrl))).json;
   const document = new URL(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
   const { json } = await client.getJson(upstream, document);

@@ -8,6 +8,8 @@ export interface Upstream {
   readonly archiveLogin?: (host: string) => Promise<string | undefined>;
   /** Of a host that is no registry: the setting that gives it credentials, for errors. */
   readonly loginSetting?: string;
+  /** Of a host that is no registry: the Accept header for its JSON. */
+  readonly accept?: string;
   /** Whether the token is the client's own, so that the registry decides what the client may have. */
   readonly forwardsToken: boolean;
   /** @throws UPSTREAM_UNREACHABLE */

@@ -27,6 +27,10 @@ registry.on(' kubernetes.example.test/', (req, res, next) =>
   req.headers.authorization === 'Bearer service-account' ? next() : res.writeHead(403).end(),
 );
 
+registry.on(' kubernetes.example.test/keys', (req, res, next) =>
+  req.headers.accept?.includes('application/jwk-set+json') ? next() : res.writeHead(406).end(),
+);
+
 registry.on(' down.example.test/', status(500));
 
 const trust = ({ issuer }, rules, more = {}) => ({ issuer, audience: AUDIENCE, ca, rules, ...more });
