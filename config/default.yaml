@@ -13,6 +13,8 @@ tls:
   mode: selfsigned                 # selfsigned: a certificate authority is created under data/tls
                                    # files: cert and key name PEM files;  off: plain HTTP behind a proxy that terminates TLS
 publicUrl: null                    # how clients reach the mirror, such as https://larder.corp.example
+trustedProxies: []                 # reverse proxies and load balancers whose X-Forwarded-For names the client in the audit log:
+                                   # IP addresses or ranges, such as [10.0.0.7, 10.8.0.0/16]
 data: ./data                       # also LARDER_DATA
 sealed: false                      # true: no upstream is asked, and `larder seal --off` is refused
 

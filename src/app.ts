@@ -31,6 +31,7 @@ import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
 import { readCertificate } from './http/certificates.ts';
+import { ClientAddresses } from './http/client-address.ts';
 import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
@@ -286,7 +287,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const browser = new Browser(mirrors, policy, upstreams, (only) => listInventory(catalog, pins.value, only));
 
   const app = express().disable('x-powered-by').disable('etag');
-  app.locals.audit = new Audit(config.log.audit, logger, usage);
+  app.locals.audit = new Audit(config.log.audit, logger, usage, new ClientAddresses(config.trustedProxies));
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
   app.use(upgradePaths, healthRoutes);

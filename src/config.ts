@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { Cron } from 'croner';
 import * as z from 'zod';
 import { parseHostname, parsePlatform } from './address/address.ts';
+import { parseAddressRange } from './address/ip.ts';
 import { parseRedisUrl } from './address/redis-url.ts';
 import { LarderError } from './errors.ts';
 import { decodeText } from './text.ts';
@@ -42,6 +43,7 @@ const parsed = (parse: (text: string) => string) =>
     }
   });
 const hostname = parsed(parseHostname).meta({ format: 'hostname' });
+const addressRange = parsed((text) => parseAddressRange(text) && text);
 const platforms = z.array(parsed(parsePlatform)).min(1, 'name a platform, such as linux_amd64');
 const cron = parsed((text) => {
   if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
@@ -206,6 +208,7 @@ export const schema = z.strictObject({
     .url({ protocol: /^https?$/ })
     .transform((url) => url.replace(/\/+$/, ''))
     .nullable(),
+  trustedProxies: z.array(addressRange),
   data: path,
   sealed: z.boolean(),
   redis,

@@ -4,6 +4,7 @@ import type { Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
 import type { Usage } from '../operations/usage.ts';
 import type { Client } from '../policy/client.ts';
+import type { ClientAddresses } from './client-address.ts';
 
 type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };
 
@@ -16,6 +17,7 @@ export class Audit {
     private readonly file: string | null,
     private readonly logger: Logger,
     private readonly usage: Usage,
+    private readonly addresses: ClientAddresses,
   ) {}
 
   /** Is called for each finished download. */
@@ -42,7 +44,7 @@ export class Audit {
   }
 
   private append(file: string, event: string, req: Request, { name }: Pick<Client, 'name'>, details: object): void {
-    const request = { address: req.socket.remoteAddress, method: req.method, path: pathOf(req) };
+    const request = { address: this.addresses.of(req), method: req.method, path: pathOf(req) };
     this.unwritten += `${JSON.stringify({ time: new Date(), event, client: name, ...request, ...details })}\n`;
     this.writing ??= this.write(file);
   }

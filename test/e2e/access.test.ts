@@ -26,7 +26,7 @@ let widget: PublishedProvider;
 
 beforeAll(async () => {
   registry = await startRegistry();
-  larder = await startLarder({ registry, config: { access, log: { audit } } });
+  larder = await startLarder({ registry, config: { access, log: { audit }, trustedProxies: ['127.0.0.0/8'] } });
   widget = registry.provider('acme/widget', { versions: ['1.0.0', '2.0.0'] });
   registry.provider('hashicorp/null');
   const directory = temporaryDirectory();
@@ -112,6 +112,16 @@ test('the first links of a new mirror work at all its replicas, wherever a clien
     expect(link).toMatch(/^\/get\//);
     for (const replica of replicas) expect((await replica.get(link, { method: 'HEAD' })).status).toBe(200);
   }
+});
+
+test('the audit log names the client behind a trusted proxy, also for an answer from memory', async () => {
+  const addresses = ['203.0.113.1', '203.0.113.2', '203.0.113.3'];
+  for (const address of addresses) {
+    const headers = { ...bearer(TOKEN).headers, 'x-forwarded-for': `198.51.100.1, ${address}` };
+    await larder.get(`/providers/${widget}/${widget.archive('1.0.0').name}`, { headers });
+  }
+  const listAddresses = () => readFileSync(audit, 'utf8').match(/(?<="address":")[^"]+/g);
+  await expect.poll(() => listAddresses()?.slice(-3)).toEqual(addresses);
 });
 
 test('the audit log has a line for each download, also after it was moved or could not be written', async () => {
