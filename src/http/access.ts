@@ -6,6 +6,7 @@ import { loginService } from '../connect/snippets.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Tickets } from '../policy/tickets.ts';
+import { identifySession, sessionKeyIn } from './session.ts';
 
 /** Reads tokens and download links from requests, and writes links for answers. */
 export class Access {
@@ -15,9 +16,14 @@ export class Access {
     private readonly tickets: Tickets,
   ) {}
 
-  /** Identifies the client by its token, for `clientOf`. */
+  /** Identifies the client by its token or by the session of its browser, for `clientOf`. */
   readonly identify: RequestHandler = async (req, res, next) => {
-    res.locals['client'] = await this.clients.identify(tokenIn(req));
+    const key = sessionKeyIn(req);
+    // Shared caches only know by themselves that an answer to the header Authorization is private.
+    if (key !== undefined) res.set('Cache-Control', 'no-store');
+    res.locals['client'] = await (key === undefined
+      ? this.clients.identify(tokenIn(req))
+      : identifySession(req, key, this.clients));
     next();
   };
 

@@ -1,33 +1,50 @@
 import { useEffect, useState } from 'preact/hooks';
 import { explain } from '../errors.ts';
 
-const TOKEN = 'larder-token';
+/** Mirrors below two paths of one host share the local storage. */
+const SESSION = `larder-session ${new URL('.', location.href).pathname}`;
 const REFRESH_MS = 10_000;
 
-export function readToken(): string | null {
-  return sessionStorage.getItem(TOKEN);
+/** The answer to `whoami`. */
+export interface User {
+  readonly name: string;
+  readonly isAdmin: boolean;
+  readonly hasOwnTokens?: boolean;
 }
 
-/** Keeps a token until the tab is closed, or forgets it. @param reason why it is forgotten */
-export function setToken(token: string | null, reason = ''): void {
-  if (token === null) sessionStorage.removeItem(TOKEN);
-  else sessionStorage.setItem(TOKEN, token);
-  dispatchEvent(new CustomEvent('token', { detail: reason }));
+/** Returns the key that belongs to the cookie of the session. All tabs share both; see http/session.ts. */
+export function readSession(): string | null {
+  return localStorage.getItem(SESSION);
 }
 
-/** Asks the admin API. @throws Error with what the server says */
-export async function json<T>(method: string, path: string, document?: unknown): Promise<T> {
-  const token = readToken();
-  const headers = { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }) };
+export function isSignedIn(): boolean {
+  return readSession() !== null;
+}
+
+/** Keeps the key of a session, or forgets it. @param reason why it is forgotten */
+export function setSession(key: string | null, reason = ''): void {
+  if (key === null) localStorage.removeItem(SESSION);
+  else localStorage.setItem(SESSION, key);
+  dispatchEvent(new CustomEvent('session', { detail: reason }));
+}
+
+/** Asks the admin API. @param token is sent instead of the session @throws Error with what the server says */
+export async function json<T>(method: string, path: string, document?: unknown, token?: string): Promise<T> {
+  const key = token === undefined ? readSession() : null;
+  const headers = {
+    'content-type': 'application/json',
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...(key && { 'larder-session': key }),
+  };
   const body = document === undefined ? null : JSON.stringify(document);
   const response = await fetch(`admin/${path}`, { method, headers, body }).catch(() => {
     throw new Error('The mirror does not answer.');
   });
   if (response.ok) return response.json();
-  const { errors = [`the mirror answered ${response.status}`], hint } = await response.json().catch(() => ({}));
-  // Elsewhere these statuses may be about one address, or come from a registry.
-  if (path === 'whoami' && [401, 403].includes(response.status)) setToken(null, errors[0]);
-  throw new Error(explain({ message: errors[0], hint }));
+  const { errors = [`the mirror answered ${response.status}`], code, hint } = await response.json().catch(() => ({}));
+  if (code === 'TOKEN_REFUSED' && key && key === readSession()) setSession(null, errors[0]);
+  // The hints about a token are for commands.
+  throw new Error(explain({ message: errors[0], hint: token === undefined ? hint : undefined }));
 }
 
 /** Adds the parameters that have a value to a path. */

@@ -2,7 +2,7 @@ import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import './application.css';
 import type { Connection } from '../connect/snippets.ts';
-import { readToken, setToken, useData } from './api.ts';
+import { readSession, type User, useData } from './api.ts';
 import { Blocks } from './blocks.tsx';
 import { Browse } from './browse.tsx';
 import { Loading } from './components.tsx';
@@ -10,7 +10,7 @@ import { Connect } from './connect.tsx';
 import { Failures } from './failures.tsx';
 import { Gaps } from './gaps.tsx';
 import { Jobs } from './jobs.tsx';
-import { finishLogin, signOut } from './login.ts';
+import { finishLogin, signIn, signOut } from './login.ts';
 import { Manual } from './manual.tsx';
 import { Overview } from './overview.tsx';
 import type { PageProps } from './page.ts';
@@ -43,18 +43,18 @@ const PAGES: readonly Page[] = [
 
 /** @param refusal why the sign-in that has led here has failed */
 function Application({ refusal }: { refusal: string }): VNode {
-  const [access, setAccess] = useState({ token: readToken(), refusal });
+  const [access, setAccess] = useState({ session: readSession(), refusal });
   const [connection, setConnection] = useState<Connection>();
   const [error, setError] = useState('');
   const [visit, setVisit] = useState(0);
   useLayoutEffect(() => {
+    const showAccess = (refusal: string): void => setAccess({ session: readSession(), refusal });
     addEventListener('hashchange', () => {
-      takeToken();
+      void takeToken().then((refusal) => refusal && showAccess(refusal));
       setVisit((last) => last + 1);
     });
-    addEventListener('token', (event) => {
-      setAccess({ token: readToken(), refusal: (event as CustomEvent<string>).detail });
-    });
+    addEventListener('session', (event) => showAccess((event as CustomEvent<string>).detail));
+    addEventListener('storage', () => showAccess('')); // another tab has signed in or out
     fetch('connect.json')
       .then((response) => (response.ok ? response.json() : Promise.reject()))
       .then(setConnection, () => setError('The mirror does not answer. Load this page again.'));
@@ -65,26 +65,27 @@ function Application({ refusal }: { refusal: string }): VNode {
         <Loading error={error} />
       </main>
     );
-  return <Session key={access.token} {...access} connection={connection} visit={visit} />;
+  return <Session key={access.session} {...access} connection={connection} visit={visit} />;
 }
 
 interface SessionProps {
-  readonly token: string | null;
+  /** Its key; null when nobody is signed in. */
+  readonly session: string | null;
   readonly refusal: string;
   readonly connection: Connection;
   /** Counts the links that were followed. */
   readonly visit: number;
 }
 
-/** Shows the navigation and the page in the URL, as far as the token allows. */
-function Session({ token, refusal, connection, visit }: SessionProps): VNode {
-  const { value: user, error } = useData<{ name: string; isAdmin: boolean }>(token ? 'whoami' : undefined);
+/** Shows the navigation and the page in the URL, as far as the user's roles allow. */
+function Session({ session, refusal, connection, visit }: SessionProps): VNode {
+  const { value: user, error } = useData<User>(session ? 'whoami' : undefined);
   const isAdmin = user?.isAdmin ?? false;
   const roles = { read: user !== undefined || !connection.needsToken, admin: isAdmin };
   const [, asked, id = ''] = /^#\/([^/?]*)\/?([^?]*)/.exec(location.hash) ?? [];
   const find = (path?: string): Page | undefined => PAGES.find(({ title }) => title.toLowerCase() === path);
-  const page = find(asked) ?? (find(isAdmin ? 'overview' : token ? 'browse' : 'connect') as Page);
-  const needsSignIn = (asked === 'sign-in' && !token) || (page.role && !roles[page.role]);
+  const page = find(asked) ?? (find(isAdmin ? 'overview' : session ? 'browse' : 'connect') as Page);
+  const needsSignIn = (asked === 'sign-in' && !session) || (page.role && !roles[page.role]);
 
   const main = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
@@ -105,7 +106,7 @@ function Session({ token, refusal, connection, visit }: SessionProps): VNode {
     </a>
   );
   const content = (): VNode => {
-    if (token && !user) return <Loading error={error} />;
+    if (session && !user) return <Loading error={error} />;
     if (needsSignIn)
       return <SignIn connection={connection} refusal={user ? `${user.name} does not have the role admin` : refusal} />;
     return <page.View key={visit} id={decode(id)} connection={connection} isAdmin={isAdmin} />;
@@ -129,7 +130,7 @@ function Session({ token, refusal, connection, visit }: SessionProps): VNode {
         </nav>
         <div class="account">
           {user && <span class="note">{user.name}</span>}
-          {token ? (
+          {session ? (
             <button type="button" onClick={signOut}>
               Sign out
             </button>
@@ -155,13 +156,15 @@ function decode(text: string): string {
   }
 }
 
-/** Takes the token of the first start out of the address, and goes on to the first page. */
-function takeToken(): void {
+/** Takes the token of the first start out of the address, and signs in with it. Returns why that has failed. */
+async function takeToken(): Promise<string> {
   const [, token] = /^#token=(.+)$/.exec(location.hash) ?? [];
-  if (!token) return;
-  history.replaceState(null, '', '#/connect');
-  setToken(token);
+  if (!token) return '';
+  history.replaceState(null, '', '#/sign-in/connect');
+  return signIn(token).then(
+    () => '',
+    ({ message }) => message,
+  );
 }
 
-takeToken();
-render(<Application refusal={await finishLogin()} />, document.body);
+render(<Application refusal={(await takeToken()) || (await finishLogin())} />, document.body);

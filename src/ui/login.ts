@@ -1,5 +1,5 @@
 /** Signs in through the company's provider, by the same protocol as the CLIs. */
-import { json, setToken } from './api.ts';
+import { json, setSession } from './api.ts';
 
 const ATTEMPT = 'larder-login';
 
@@ -14,8 +14,7 @@ interface Attempt {
 /** Leaves for the provider. @param url of the mirror */
 export async function beginLogin(url: string): Promise<void> {
   const random = (): string => encode(crypto.getRandomValues(new Uint8Array(32)));
-  const page = location.hash === '#/sign-in' ? '#/' : location.hash;
-  const attempt: Attempt = { state: random(), verifier: random(), target: `${url}/`, page };
+  const attempt: Attempt = { state: random(), verifier: random(), target: `${url}/`, page: nextPage() };
   sessionStorage.setItem(ATTEMPT, JSON.stringify(attempt));
   const challenge = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier));
   const query = new URLSearchParams({
@@ -29,7 +28,7 @@ export async function beginLogin(url: string): Promise<void> {
   location.assign(`${url}/login/authorize?${query}`);
 }
 
-/** Exchanges the code in the address for a token, if there is one. Returns why that has failed, or an empty text. */
+/** Exchanges the code in the address for a session, if there is one. Returns why that has failed, or an empty text. */
 export async function finishLogin(): Promise<string> {
   const query = new URLSearchParams(location.search);
   const code = query.get('code');
@@ -49,15 +48,29 @@ export async function finishLogin(): Promise<string> {
     .then((response) => response.json())
     .catch(() => ({ error_description: 'the mirror does not answer' }));
   if (!answer.access_token) return answer.error_description;
-  history.replaceState(null, '', location.pathname + attempt.page);
-  setToken(answer.access_token);
-  return '';
+  return signIn(answer.access_token, attempt.page).then(
+    () => '',
+    ({ message }) => message,
+  );
 }
 
-/** Forgets the token. One that comes from a sign-in is revoked, unless the mirror is away. */
+/** Signs all tabs in with a token, and goes on to a page. @throws Error with what the server says */
+export async function signIn(token: string, page: string = nextPage()): Promise<void> {
+  if (!/^[!-~]+$/.test(token)) throw new Error('a token has no spaces and no letters other than those of ASCII');
+  const { key } = await json<{ key: string }>('POST', 'session', undefined, token);
+  history.replaceState(null, '', location.pathname + page);
+  setSession(key);
+}
+
+/** Signs all tabs out. A token that comes from a sign-in is revoked, unless the mirror is away. */
 export async function signOut(): Promise<void> {
   await json('POST', 'sign-out').catch(() => {});
-  setToken(null);
+  setSession(null);
+}
+
+/** Returns the page that has asked for the sign-in. `#/sign-in/PAGE` names one that does not need it. */
+function nextPage(): string {
+  return location.hash.replace(/^#\/sign-in\/?/, '#/');
 }
 
 function encode(bytes: Uint8Array): string {

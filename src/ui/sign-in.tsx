@@ -1,20 +1,22 @@
 import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import type { Connection } from '../connect/snippets.ts';
-import { setToken } from './api.ts';
 import { Action, Failure } from './components.tsx';
-import { beginLogin } from './login.ts';
+import { beginLogin, signIn } from './login.ts';
 
 /** @param refusal why the last attempt has failed */
 export function SignIn({ refusal, connection }: { refusal: string; connection: Connection }): VNode {
   const { url, hasLogin } = connection;
+  const [error, setError] = useState('');
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
-    setToken(`${new FormData(event.target as HTMLFormElement).get('token')}`.trim());
+    const token = `${new FormData(event.target as HTMLFormElement).get('token')}`.trim();
+    signIn(token).catch(({ message }) => setError(message));
   };
   return (
     <form class="panel sign-in" onSubmit={submit}>
       <h1>Sign in</h1>
-      <Failure message={refusal && `Refused: ${refusal}`} />
+      <Failure message={(error || refusal) && `Refused: ${error || refusal}`} />
       {hasLogin && <Action name="Sign in with your company account" isMain run={() => beginLogin(url)} />}
       <p>{hasLogin ? 'Or use' : 'Use'} the token that an operator has given you.</p>
       <div class="bar">

@@ -85,7 +85,7 @@ test.for([
   expect(readFileSync(audit, 'utf8')).toContain(`"event":"signed in","client":"${name}@example.test"`);
 });
 
-test('an operator signs in to the application, creates a token, revokes it and signs out', async () => {
+test('an operator signs in once for all tabs, creates a token, revokes it and signs out', async () => {
   const page = await openPage(`${publicUrl}/#/tokens`);
   await page.getByRole('button', { name: 'company account' }).click();
   await signInAs(page, 'ops');
@@ -100,9 +100,26 @@ test('an operator signs in to the application, creates a token, revokes it and s
   page.on('dialog', (dialog) => dialog.accept());
   await page.getByRole('button', { name: 'Revoke renovate' }).click();
   await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
-  const session = await page.evaluate("sessionStorage.getItem('larder-token')");
-  await page.getByRole('button', { name: 'Sign out' }).click();
-  await expect.poll(() => statusesOf(session)).toEqual([401, 401]);
+
+  const tab = await page.context().newPage();
+  await tab.goto(`${publicUrl}/#/seal`);
+  await tab.getByText('Not sealed').waitFor();
+  const cookies = await page.context().cookies(`${publicUrl}/admin/whoami`);
+  const session = cookies.find(({ name }) => name.startsWith('larder-session-'));
+  expect(session).toMatchObject({ path: '/admin', httpOnly: true, secure: true, sameSite: 'Strict' });
+  const cookie = `${session?.name}=${session?.value}`;
+  const withKey = { cookie, 'larder-session': await page.evaluate<string>("localStorage['larder-session /']") };
+  const atOtherReplica = await second.get('/admin/status', { headers: withKey });
+  expect([atOtherReplica.status, atOtherReplica.headers['cache-control']]).toEqual([200, 'no-store']);
+  // The cookie is all that a form on another site could send.
+  expect((await first.get('/admin/links/rotate', { method: 'POST', headers: { cookie } })).status).toBe(401);
+  const renewal = { method: 'POST', headers: { ...withKey, authorization: 'Bearer any' } };
+  expect((await first.get('/admin/session', renewal)).status).toBe(401);
+
+  await tab.getByRole('button', { name: 'Sign out' }).click();
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor();
+  expect(await page.context().cookies(`${publicUrl}/admin/whoami`)).not.toContainEqual(session);
+  await expect.poll(async () => (await second.get('/admin/status', { headers: withKey })).status).toBe(401);
 });
 
 const VERIFIER = 'v'.repeat(43);

@@ -32,7 +32,7 @@ function requireRole(role: Route['role']): RequestHandler {
     const { name, token, addresses, isAdmin, isAnonymous, refusal } = clientOf(res);
     if (isAdmin || (role === 'read' && addresses.length > 0)) return next();
     if (refusal) throw refusal;
-    const hint = `send a token with the role ${role}${role === 'admin' ? '; LARDER_ADMIN_TOKEN sets one' : ''}`;
+    const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });
     const code = isAnonymous ? 'UNAUTHENTICATED' : 'FORBIDDEN';
     throw new LarderError(code, `${name} does not have the role ${role}`, { hint });

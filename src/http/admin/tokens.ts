@@ -3,7 +3,8 @@ import { type Config, duration, rights } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import type { IssuedTokens } from '../../policy/issued-tokens.ts';
 import { checkReadable } from '../../policy/rules.ts';
-import { clientOf } from '../access.ts';
+import { clientOf, tokenIn } from '../access.ts';
+import { beginSession, endSession, sessionKeyIn } from '../session.ts';
 import { type Route, route } from './route.ts';
 import { time } from './schemas.ts';
 
@@ -77,12 +78,30 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
     }),
     route({
       method: 'post',
+      path: '/session',
+      summary: "Put the client's token into a cookie, for the web UI",
+      role: 'read',
+      answer: z.object({ key: z.string().describe('The cookie counts only with this in the header Larder-Session') }),
+      handle: async ({ req, res }) => {
+        const { isAnonymous, refusal, expiresAt } = clientOf(res);
+        const token = tokenIn(req);
+        if (refusal) throw refusal;
+        if (!token || sessionKeyIn(req) !== undefined)
+          throw new LarderError('UNAUTHENTICATED', 'a session begins with a token, not with another session');
+        if (isAnonymous) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token');
+        res.set('Cache-Control', 'no-store');
+        return { key: await beginSession(res, token, expiresAt) };
+      },
+    }),
+    route({
+      method: 'post',
       path: '/sign-out',
-      summary: "Revoke the client's own token, if it comes from a sign-in",
+      summary: "Revoke the client's own token, if it comes from a sign-in, and remove its cookie",
       role: 'read',
       answer: z.object({}),
       handle: async ({ res }) => {
         await tokens.signOut(clientOf(res).id);
+        endSession(res);
         return {};
       },
     }),

@@ -1,0 +1,88 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { IssuedToken } from '../policy/issued-tokens.ts';
+import { isSignedIn, json, type User, useData } from './api.ts';
+import { Action, Failure, Field, Form, Loading, Snippet, Time } from './components.tsx';
+import { type Column, Table } from './table.tsx';
+
+interface OwnTokensProps {
+  /** Gets the secret of each new token. */
+  readonly onCreated: (token: string) => void;
+}
+
+/** Lets a person create, see and revoke their own tokens. Tells everybody else how to get a token. */
+export function OwnTokens({ onCreated }: OwnTokensProps): VNode {
+  const { value: user, error } = useData<User>(isSignedIn() ? 'whoami' : undefined, { isLive: false });
+  if (!isSignedIn())
+    return (
+      <p>
+        <a href="#/sign-in/connect">Sign in to get a token</a>, or use one that an operator has given you.
+      </p>
+    );
+  if (!user) return <Loading error={error} />;
+  if (user.hasOwnTokens) return <PersonalTokens onCreated={onCreated} />;
+  if (user.isAdmin)
+    return (
+      <p>
+        Your token can change the mirror, so keep it out of clients. <a href="#/tokens">Create one that only reads</a>.
+      </p>
+    );
+  return <p>Use the token that you have signed in with. Only a company account can create further ones.</p>;
+}
+
+function PersonalTokens({ onCreated }: OwnTokensProps): VNode {
+  const { value, error, reload } = useData<{ tokens: IssuedToken[]; longestLifetime: string }>('own-tokens');
+  const [label, setLabel] = useState('');
+  const [patterns, setPatterns] = useState('');
+  const [lifetime, setLifetime] = useState('');
+  const [created, setCreated] = useState<IssuedToken & { token: string }>();
+  const create = async (): Promise<void> => {
+    const request = { label, addresses: patterns.match(/[^\s,]+/g) ?? undefined, lifetime: lifetime || undefined };
+    const answer = await json<IssuedToken & { token: string }>('POST', 'own-tokens', request);
+    setCreated(answer);
+    setLabel('');
+    reload();
+    onCreated(answer.token);
+  };
+  const revoke = async (token: IssuedToken): Promise<void> => {
+    if (!confirm(`Revoke “${labelOf(token)}”? Whatever uses this token stops working.`)) return;
+    await json('DELETE', 'own-tokens', { ids: [token.id] });
+    if (created?.id === token.id) setCreated(undefined);
+    reload();
+  };
+  const columns: Column<IssuedToken>[] = [
+    { name: 'Used for', cell: labelOf },
+    { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
+    { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
+    { name: 'Expires', type: 'number', cell: ({ expiresAt }) => <Time iso={expiresAt} /> },
+    {
+      name: 'Actions',
+      type: 'actions',
+      cell: (token) => <Action name="Revoke" to={labelOf(token)} run={() => revoke(token)} />,
+    },
+  ];
+  if (!value) return <Loading error={error} />;
+  return (
+    <>
+      <div class="panel">
+        <Form action="Create a token" run={create}>
+          <Field name="Used for" example="laptop" value={label} onChange={setLabel} isRequired />
+          <Field name="Addresses" example="all that you may read" value={patterns} onChange={setPatterns} />
+          <Field name="Lifetime" example={value.longestLifetime} value={lifetime} onChange={setLifetime} />
+        </Form>
+        {created && (
+          <div class="secret">
+            <p>Copy your token now. It only reads, and it cannot be shown again.</p>
+            <Snippet name="your token" text={created.token} />
+          </div>
+        )}
+      </div>
+      <Failure message={error} />
+      <Table columns={columns} items={value.tokens} keyOf={({ id }) => id} />
+    </>
+  );
+}
+
+function labelOf({ label }: IssuedToken & { label?: string }): string {
+  return label ?? 'another sign-in';
+}
