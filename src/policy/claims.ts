@@ -42,6 +42,19 @@ export function listAbsent(rules: readonly Rule[], payload: object): string[] {
   return [...new Set(rules.flatMap((rule) => Object.keys(rule.claims)))].filter((name) => !claims.has(name));
 }
 
+/**
+ * Says what to do when rules name groups and the provider has left them out. Entra ID does that for a member of more than
+ * 200 groups, and sends `_claim_names` or `hasgroups` in their place.
+ */
+export function explainOverflow(rules: readonly Rule[], payload: object): string | undefined {
+  const claims = new Map(flatten(payload));
+  const isLeftOut = claims.has('_claim_names.groups') || claims.get('hasgroups')?.[0] === 'true';
+  if (!isLeftOut || !listAbsent(rules, payload).includes('groups')) return undefined;
+  const fix =
+    'an operator can have it send only the groups assigned to the application, or use app roles (claim roles)';
+  return `the provider has left out the claim groups, as Entra ID does for members of more than 200 groups; ${fix}`;
+}
+
 /** Makes a claim fit for a line of a log or a terminal. */
 export function cleanName(text: string): string {
   return text.replace(/\p{C}/gu, ' ').slice(0, MAX_NAME_LENGTH);

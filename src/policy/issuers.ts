@@ -4,7 +4,7 @@ import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import { cleanName, grantFor } from './claims.ts';
+import { cleanName, explainOverflow, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
 import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';
 
@@ -86,7 +86,7 @@ async function verifyWith({ issuer, audience, rules, keys }: Issuer, id: string,
   const grant = grantFor(rules, payload, `${sub}`);
   if (!grant) {
     throw new LarderError('TOKEN_REFUSED', `no rule admits ${cleanName(`${sub}`)} of ${issuer}`, {
-      hint: 'an operator can add one to access.issuers',
+      hint: explainOverflow(rules, payload) ?? 'an operator can add one to access.issuers',
     });
   }
   return createClient(id, grant, (exp + CLOCK_TOLERANCE_S) * 1_000);
