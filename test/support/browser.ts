@@ -5,10 +5,15 @@ import { atEnd } from './resources.ts';
 /**
  * Opens a page in a new browser. Fails the test when the page throws, or breaks its own Content-Security-Policy.
  * @param isOwn false for pages that are not the application's, which may have errors
+ * @param program starts Chromium
  */
-export async function openPage(url: string, options: BrowserContextOptions = {}, { isOwn = true } = {}): Promise<Page> {
+export async function openPage(
+  url: string,
+  options: BrowserContextOptions = {},
+  { isOwn = true, program = '/usr/bin/chromium' } = {},
+): Promise<Page> {
   const args = ['--no-sandbox', '--disable-background-networking', '--disable-component-update'];
-  const browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args });
+  const browser = await chromium.launch({ executablePath: program, args });
   atEnd(() => browser.close());
   const context = await browser.newContext({ ignoreHTTPSErrors: true, ...options });
   await context.grantPermissions(['clipboard-read', 'clipboard-write']);

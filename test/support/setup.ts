@@ -30,7 +30,11 @@ const RECIPE_PROGRAMS = {
   'docker-compose': 'conda-forge: docker-compose',
   etcd: 'conda-forge: etcd',
   helm: 'conda-forge: kubernetes-helm',
+  ip: 'apt-get install iproute2',
+  jq: 'apt-get install jq',
   'kube-apiserver': 'conda-forge: kubernetes-server',
+  kubectl: 'conda-forge: kubernetes-client',
+  openssl: 'apt-get install openssl',
   pwsh: 'conda-forge: powershell',
   shellcheck: 'apt-get install shellcheck',
   'systemd-analyze': 'apt-get install systemd',
@@ -95,6 +99,7 @@ async function writeCertificates(directory: string): Promise<void> {
   });
   const publishers = ['releases.hashicorp.com', 'get.opentofu.org', 'github.com'];
   const names = ['localhost', 'registry.terraform.io', 'registry.opentofu.org', ...publishers, '*.example.test'];
+  names.push('larder.corp.example', 'sso.corp.example', 'token.actions.githubusercontent.com'); // as in the manual
   const server = await generate([{ name: 'commonName', value: 'localhost' }], {
     ...options,
     ca: { key: authority.private, cert: authority.cert },
