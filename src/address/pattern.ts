@@ -1,6 +1,7 @@
 import { LarderError } from '../errors.ts';
 import { parseHostname } from './address.ts';
 import { parseRange, satisfies, type Version } from './version.ts';
+import { wildcardSource } from './wildcards.ts';
 
 /** A provider, a module or a git repository, or one version of it. */
 export interface Subject {
@@ -99,7 +100,16 @@ function selects(pattern: Pattern, { kind, address, version }: Subject): boolean
 }
 
 function compile(parts: readonly string[]): RegExp {
-  const address = parts.join('/').replace(/(?:\/\*)+$/, ''); // these also stand for parts that are not there
-  const source = address.replace(/[.+?^${}()|[\]\\]/g, '\\$&').replaceAll('*', '[^/]*');
-  return new RegExp(`^${source}(?:/|$)`, 'iu');
+  // Stars at the end also stand for parts that are not there.
+  const address = parts
+    .slice(
+      0,
+      1 +
+        Math.max(
+          0,
+          parts.findLastIndex((part) => part !== '*'),
+        ),
+    )
+    .join('/');
+  return new RegExp(`^${wildcardSource(address, '[^/]')}(?:/|$)`, 'iu');
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse, relative, sep } from 'node:path';
+import { escapeRegExp, wildcardSource } from '../address/wildcards.ts';
 import { isCache, kindOf } from '../configuration/file-kinds.ts';
 import { type ChosenFile, isWanted } from '../configuration/request.ts';
 import { LarderError } from '../errors.ts';
@@ -97,8 +98,8 @@ async function expand(pattern: string): Promise<string[]> {
 async function match(directory: string, [part, ...rest]: string[]): Promise<string[]> {
   if (part === undefined) return existsSync(directory) ? [directory] : [];
   if (!/[*?]/.test(part)) return match(join(directory, part), rest);
-  const escaped = part.replace(/[^\w*?]/g, '\\$&');
-  const name = new RegExp(`^${escaped.replaceAll('?', '.').replace(/\*+/g, '.*')}$`);
+  const toSource = (literal: string): string => literal.split('?').map(escapeRegExp).join('.');
+  const name = new RegExp(`^${wildcardSource(part, '.', toSource)}$`);
   const found = part === '**' ? await match(directory, rest) : [];
   const entries = await readdir(directory, { withFileTypes: true }).catch(({ code }) => {
     if (code === 'ENOENT' || code === 'ENOTDIR') return [];
