@@ -2,7 +2,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
 import { LarderError } from '../errors.ts';
-import { unreachable } from './failures.ts';
+import { safePath, unreachable } from './failures.ts';
 import { receivedBytes } from './metrics.ts';
 
 const MAX_METADATA_BYTES = 16 * 1024 * 1024;
@@ -28,7 +28,10 @@ export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGe
     const chunks = atMinimumRate(response, stallMs);
     yield* isPacked(response) ? pipeline(chunks, createGunzip(), () => {}) : chunks;
   } catch (error) {
-    throw unreachable(url, error);
+    if ((error as NodeJS.ErrnoException).code !== 'Z_DATA_ERROR') throw unreachable(url, error);
+    const message = `${url.host} sends ${safePath(url)} with "Content-Encoding: gzip", but it is no valid gzip`;
+    const hint = 'have that header removed from the file, or from the proxy that adds it';
+    throw new LarderError('UPSTREAM_INVALID', message, { hint });
   } finally {
     body.on('error', () => {}).destroy();
   }
