@@ -48,6 +48,16 @@ export class LarderError extends Error {
   }
 }
 
+/** Several faults of one input, each on a line of its own. */
+export class ProblemList extends LarderError {
+  constructor(
+    readonly title: string,
+    readonly problems: readonly string[],
+  ) {
+    super('INVALID_REQUEST', [title, ...problems].join('\n  '));
+  }
+}
+
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is LarderError {
   return error instanceof LarderError && codes.includes(error.code);
 }

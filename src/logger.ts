@@ -1,5 +1,6 @@
 import winston from 'winston';
 import { LarderError } from './errors.ts';
+import { printable } from './text.ts';
 
 export type Logger = winston.Logger;
 
@@ -16,9 +17,16 @@ export function createLogger({ level, format }: { level: string; format: 'auto' 
     const details = Object.entries(fields).map(([name, value]) => ` ${name}=${JSON.stringify(value)}`);
     return `${timestamp} ${level} ${message}${details.join('')}`;
   });
+  const line = Symbol.for('message');
+  const escaped = winston.format((info) => Object.assign(info, { [line]: printable(`${info[line]}`) }));
   return winston.createLogger({
     level,
-    format: winston.format.combine(errors(), winston.format.timestamp(), asText ? text : winston.format.json()),
+    format: winston.format.combine(
+      errors(),
+      winston.format.timestamp(),
+      asText ? text : winston.format.json(),
+      escaped(),
+    ),
     transports: [new winston.transports.Stream({ stream: process.stderr })],
   });
 }

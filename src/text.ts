@@ -5,3 +5,25 @@ export function decodeText(bytes: Uint8Array): string {
   if ((first === 0xfe && second === 0xff) || first === 0) return new TextDecoder('utf-16be').decode(bytes);
   return new TextDecoder().decode(bytes);
 }
+
+/** Control characters, line separators, and the marks that reverse the direction of text. */
+const CONTROLS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+/** Up to the first character of what CI systems obey in a log: `::error::` at the start, `##[group]` or `##vso[` anywhere. */
+const CI_COMMANDS = /^\s*:(?=:)|#(?=#\w{0,20}\[)/g;
+
+/**
+ * Returns a line that terminals and CI systems only show. What they would obey is written like `\u001b`, so a line of
+ * JSON keeps its meaning.
+ */
+export function printable(line: string): string {
+  const escapeLast = (found: string): string => {
+    const code = found.charCodeAt(found.length - 1);
+    return `${found.slice(0, -1)}\\u${code.toString(16).padStart(4, '0')}`;
+  };
+  return line.replace(CONTROLS, escapeLast).replace(CI_COMMANDS, escapeLast);
+}
+
+/** Returns a text as one word of a shell's command. */
+export function shellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}

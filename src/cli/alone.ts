@@ -11,6 +11,7 @@ import { createLogger } from '../logger.ts';
 import type { Check } from '../operations/doctor/checks.ts';
 import { diagnose } from '../operations/doctor/doctor.ts';
 import { loadConfig } from '../settings/load.ts';
+import { printError } from './print.ts';
 
 /**
  * Calls a function with the URL and a token of a server that runs in this process meanwhile.
@@ -29,6 +30,8 @@ export async function withOwnServer<T>(
   }
   const own = randomBytes(32).toString('base64url');
   config.access.tokens.push({ name: 'command line', token: own, roles: ['read', 'admin'] });
+  // This server gets another publicUrl, but sources that name the configured one still lead to the mirror.
+  if (config.publicUrl) config.warm.mirrorNames = [...config.warm.mirrorNames, new URL(config.publicUrl).host];
   const app = await createApp(
     { ...config, tls: { mode: 'off' }, publicUrl: 'http://127.0.0.1' },
     version,
@@ -51,5 +54,5 @@ export async function diagnoseAlone(
 }
 
 function loadWithWarnings(file: string | undefined): Config {
-  return loadConfig(file, process.env, (message) => console.error(`larder: ${message}`));
+  return loadConfig(file, process.env, (message) => printError([`larder: ${message}`]));
 }

@@ -1,7 +1,8 @@
 import type { Problem } from '../configuration/configuration.ts';
 import { explain } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
-import { type Report, reportItems, showProgress } from './command.ts';
+import { type Report, reportItems } from './command.ts';
+import { showProgress } from './print.ts';
 
 export type State = 'present' | 'stored';
 

@@ -1,6 +1,8 @@
 import { Command, Option } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
+import { printable } from '../text.ts';
+import { print, printError, showProgress } from './print.ts';
 import { type Server, type ServerOptions, withServer } from './server.ts';
 
 /** What a command says. */
@@ -55,8 +57,8 @@ export function serverCommand<Options>(
           ? workAlone(command.args, options, version)
           : withServer(options, version, mayCreate, (server) => ask(server, command.args, options));
       const report = await asked.finally(() => showProgress(''));
-      const text = options.json ? JSON.stringify(report.value, null, 2) : table(report.rows);
-      if (text) console[report.toStderr ? 'error' : 'log'](text);
+      const lines = options.json ? JSON.stringify(report.value, null, 2).split('\n') : table(report.rows);
+      (report.toStderr ? printError : print)(lines);
       if (report.isBad) process.exitCode = 1;
     });
 }
@@ -86,17 +88,17 @@ export function bytes(count: number): string {
   return count < 1e9 ? `${(count / 1e6).toFixed(1)} MB` : `${(count / 1e9).toFixed(1)} GB`;
 }
 
-/** Replaces the last line of a terminal. */
-export function showProgress(text: string): void {
-  if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text.slice(0, (process.stderr.columns || 80) - 1)}`);
-}
+/** A longer cell does not widen its column, or one long name would pad every line. */
+const MAX_COLUMN_WIDTH = 120;
 
 /** Aligns the cells of each column. A line with one cell may be longer. */
-function table(rows: Report['rows']): string {
+function table(written: Report['rows']): string[] {
+  const rows = written.map((row) => row.map(printable));
   const widths: number[] = [];
   for (const row of rows.filter(({ length }) => length > 1)) {
-    for (const [index, cell] of row.entries()) widths[index] = Math.max(widths[index] ?? 0, cell.length);
+    for (const [index, { length }] of row.entries())
+      if (length <= MAX_COLUMN_WIDTH) widths[index] = Math.max(widths[index] ?? 0, length);
   }
   const pad = (cell: string, index: number) => cell.padEnd(widths[index] ?? 0);
-  return rows.map((row) => row.map(pad).join('  ').trimEnd()).join('\n');
+  return rows.map((row) => row.map(pad).join('  ').trimEnd());
 }

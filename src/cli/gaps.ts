@@ -1,8 +1,10 @@
 import { createInterface } from 'node:readline';
 import { LarderError } from '../errors.ts';
 import type { Gaps } from '../operations/gaps.ts';
-import { type Report, serverCommand, showProgress } from './command.ts';
+import { shellWord } from '../text.ts';
+import { type Report, serverCommand } from './command.ts';
 import { describeCoverage, describeUnchecked, type NeedOptions, readNeeds, withNeeds } from './needs.ts';
+import { printError, showProgress } from './print.ts';
 import type { Server } from './server.ts';
 
 /** How often the progress is written where there is no terminal. */
@@ -30,7 +32,7 @@ export async function askForGaps(server: Server, needs: unknown): Promise<Gaps> 
       if ('gaps' in event) return event.gaps;
       showProgress(event.progress);
       if (process.stderr.isTTY || performance.now() - loggedAt < LOG_EVERY_MS) continue;
-      console.error(event.progress);
+      printError([event.progress]);
       loggedAt = performance.now();
     }
   } catch (error) {
@@ -50,7 +52,7 @@ function reportGaps(gaps: Gaps): Report {
     ...notes.map((note) => [`note: ${note}`]),
   ];
   if (missing.some(({ code }) => code === 'SEALED'))
-    rows.push([`\nThis fetches what is not stored:\n  ${warmInstead(process.argv)}`]);
+    rows.push([''], ['This fetches what is not stored:'], [`  ${warmInstead(process.argv)}`]);
   return { value: gaps, rows, isBad };
 }
 
@@ -62,6 +64,5 @@ function describeRoots(roots: readonly string[]): string {
 /** Returns this command line for `warm`, for a shell and without the token. */
 function warmInstead([, , ...args]: string[]): string {
   const kept = args.filter((arg, index) => !/^--(?:token|json)/.test(arg) && args[index - 1] !== '--token').slice(1);
-  const quote = (arg: string) => (/^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`);
-  return ['larder warm', ...kept.map(quote)].join(' ');
+  return ['larder warm', ...kept.map(shellWord)].join(' ');
 }

@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { explain, LarderError } from '../errors.ts';
 import { hashFile } from '../operations/manifest.ts';
+import { print, printError } from './print.ts';
 
 export const hashCommand = new Command('hash')
   .description('print the h1: and zh: hashes of provider archives')
@@ -11,11 +12,11 @@ export const hashCommand = new Command('hash')
     for (const file of files) {
       const zh = await computeZh(file);
       const contents = await computeH1(file).catch((error) => {
-        console.error(`larder: ${file} has no h1: hash: ${explain(error)}`);
+        printError([`larder: ${file} has no h1: hash: ${explain(error)}`]);
         process.exitCode = 1;
       });
       const hashes = { ...contents, zh };
-      console.log(json ? JSON.stringify({ file, ...hashes }) : Object.values(hashes).join('\n'));
+      print(json ? [JSON.stringify({ file, ...hashes })] : Object.values(hashes));
     }
   });
 

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Job } from '../operations/jobs.ts';
-import { type Report, reportItems, showProgress } from './command.ts';
+import { type Report, reportItems } from './command.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
+import { showProgress } from './print.ts';
 import type { Server } from './server.ts';
 
 const LOOK_EVERY_MS = 500;

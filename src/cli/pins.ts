@@ -1,4 +1,5 @@
 import { serverCommand } from './command.ts';
+import { printError } from './print.ts';
 
 export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   'pin [patterns...]',
@@ -10,7 +11,7 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
     const rows = value.patterns.map((pattern) => [pattern]);
     for (const pattern of method === 'PUT' ? patterns : []) {
       const stored = await server.json<unknown[]>(`/admin/inventory?${new URLSearchParams({ pattern })}`);
-      if (stored.length === 0) console.error(`larder: ${pattern} fits nothing that is stored now`);
+      if (stored.length === 0) printError([`larder: ${pattern} fits nothing that is stored now`]);
     }
     return { value, rows };
   },

@@ -4,7 +4,7 @@ import type * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
 import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
-import { LarderError } from '../errors.ts';
+import { type LarderError, ProblemList } from '../errors.ts';
 import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from '../upgrade/settings.ts';
@@ -90,7 +90,7 @@ function readText(file: string): string {
 }
 
 function unusable(problems: readonly string[]): LarderError {
-  return new LarderError('INVALID_REQUEST', ['the configuration cannot be used:', ...problems].join('\n  '));
+  return new ProblemList('the configuration cannot be used:', problems);
 }
 
 function explainType(issue: z.core.$ZodRawIssue): string | undefined {
