@@ -14,18 +14,18 @@ import { loadConfig } from '../settings/load.ts';
 import { printError } from './print.ts';
 
 /**
- * Calls a function with the URL and a token of a server that runs in this process meanwhile.
+ * Calls a function with the URL and a token of a server that runs in this process meanwhile, and the place of its store.
  * @param mayCreate whether it may begin a new store
  */
 export async function withOwnServer<T>(
   file: string | undefined,
   version: string,
   mayCreate: boolean,
-  use: (url: string, token: string) => Promise<T>,
+  use: (url: string, token: string, store: string) => Promise<T>,
 ): Promise<T> {
   const config = loadWithWarnings(file);
   if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
-    const hint = 'use --server, --config or LARDER_DATA';
+    const hint = 'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
     throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
   }
   const own = randomBytes(32).toString('base64url');
@@ -39,7 +39,9 @@ export async function withOwnServer<T>(
   );
   await once(app.server.listen(0, '127.0.0.1'), 'listening');
   const { port } = app.server.address() as AddressInfo;
-  return use(`http://127.0.0.1:${port}`, own).finally(() => app.close());
+  const { bucket, prefix } = config.s3;
+  const store = bucket ? `s3://${bucket}/${prefix}` : resolve(config.data);
+  return use(`http://127.0.0.1:${port}`, own, store).finally(() => app.close());
 }
 
 /** Starts no server, because the fault may keep one from starting. */

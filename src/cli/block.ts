@@ -21,14 +21,15 @@ export const blockCommand: Command = serverCommand<Options>(
     const isBlocking = patterns.length > 0 && !options.remove;
     const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
     const downloads = usage ? [...describeUsage(usage), []] : [];
-    if (options.dryRun) return { value: { usage }, rows: [...downloads, ['nothing was changed']] };
+    if (options.dryRun) return { value: { usage }, rows: [...downloads, ['nothing was changed']], isChanged: false };
     const value = { ...(await send(server, patterns, options)), usage };
     const rows = value.blocks.map(({ pattern, reason, source, by, at = '' }) => [
       pattern,
       source === 'settings' ? 'blocked in the settings' : `blocked by ${by} on ${at.slice(0, 10)}`,
       reason,
     ]);
-    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']] };
+    const isChanged = patterns.length > 0 || undefined;
+    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']], isChanged };
   },
 )
   .option('--reason <text>', 'what users are told')

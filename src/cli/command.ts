@@ -1,9 +1,12 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
 import { printable } from '../text.ts';
+import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
-import { type Server, type ServerOptions, withServer } from './server.ts';
+import { type Credential, type Server, type ServerOptions, type Target, withServer } from './server.ts';
 
 /** What a command says. */
 export interface Report {
@@ -15,6 +18,8 @@ export interface Report {
   readonly isBad?: boolean;
   /** For a command that has written a file to standard output. */
   readonly toStderr?: boolean;
+  /** Set by a command that was asked for a change: whether it has made one. Its server or store is named then. */
+  readonly isChanged?: boolean | undefined;
 }
 
 /**
@@ -35,9 +40,16 @@ export function serverCommand<Options>(
   return command
     .description(description)
     .addOption(
-      new Option('--server <url>', 'ask this mirror; without it, the command works by itself').env('LARDER_SERVER'),
+      new Option(
+        '--server <url>',
+        'ask this mirror; by default that of larder login, else work on the store itself',
+      ).env('LARDER_SERVER'),
     )
-    .addOption(new Option('--token <token>', 'a token with the roles read and admin').env('LARDER_TOKEN'))
+    .addOption(
+      new Option('--token <token>', 'a token with the roles read and admin; by default that of larder login').env(
+        'LARDER_TOKEN',
+      ),
+    )
     .addOption(
       new Option('--ca <file>', "a certificate authority to trust, such as the mirror's ca.pem").env('LARDER_CA'),
     )
@@ -50,17 +62,47 @@ export function serverCommand<Options>(
       const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
       if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
       const options = command.opts<ServerOptions & { json?: true } & Options>();
+      if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
+      const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
+      const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
       const version = command.parent?.version() ?? '';
       const mayCreate = name === 'warm' || name === 'import';
-      const asked =
+      const asked: Promise<Report & { target?: Target }> =
         workAlone && !options.server
           ? workAlone(command.args, options, version)
-          : withServer(options, version, mayCreate, (server) => ask(server, command.args, options));
-      const report = await asked.finally(() => showProgress(''));
-      const lines = options.json ? JSON.stringify(report.value, null, 2).split('\n') : table(report.rows);
-      (report.toStderr ? printError : print)(lines);
-      if (report.isBad) process.exitCode = 1;
+          : withServer(options, credential, version, mayCreate, async (server, target) => ({
+              ...(await ask(server, command.args, options)),
+              target,
+            }));
+      printReport(await asked.finally(() => showProgress('')), options.json);
     });
+}
+
+/** Returns the mirror of the last login, unless there is a store that the command would work on without a login. */
+async function findDefaultServer(): Promise<string | undefined> {
+  if (process.env['LARDER_DATA']) return undefined;
+  const login = await findLogin();
+  const hasStore = ['state', 'providers', 'modules'].some((name) => existsSync(resolve('data', name)));
+  if (!login || !hasStore) return login?.server;
+  printError([`larder: this works on the store in ${resolve('data')}; for your login, add --server ${login.server}`]);
+  return undefined;
+}
+
+/** Names the target of a change on standard error, or as a further field, because scripts read standard output. */
+function printReport(report: Report & { target?: Target }, asJson = false): void {
+  const target = report.isChanged === undefined ? undefined : report.target;
+  const value = target ? { ...(report.value as object), target } : report.value;
+  (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(report.rows));
+  if (target && !asJson) {
+    const place = 'server' in target ? `the mirror at ${target.server}` : `the store in ${target.store}`;
+    printError([`larder: ${report.isChanged ? 'changed' : 'worked on'} ${place}`]);
+  }
+  if (report.isBad) process.exitCode = 1;
+}
+
+/** Returns whether any of the items was added to the store. */
+export function hasStored(items: readonly ItemProgress[]): boolean {
+  return items.some(({ state }) => state === 'stored');
 }
 
 /** Reports how many items ended in each state, and which failed and why. */

@@ -6,7 +6,7 @@ import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
 import { upgradeExportedPath } from '../upgrade/exports.ts';
 import { carry, reportCarried, type State } from './carry.ts';
-import { serverCommand } from './command.ts';
+import { hasStored, serverCommand } from './command.ts';
 import { archiveAt, ExportReader, moduleAt } from './export-reader.ts';
 import type { Server } from './server.ts';
 
@@ -37,7 +37,7 @@ export const importCommand = serverCommand<ImportOptions>(
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
     if (items.length === 0)
       throw new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
-    return reportCarried(items, [], options.dryRun);
+    return { ...reportCarried(items, [], options.dryRun), isChanged: !options.dryRun && hasStored(items) };
   },
 )
   .option('--sha256 <hex>', 'of its larder-export.json; nothing is taken that this does not list')

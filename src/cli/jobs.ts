@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Job } from '../operations/jobs.ts';
-import { type Report, reportItems } from './command.ts';
+import { hasStored, type Report, reportItems } from './command.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
 import { showProgress } from './print.ts';
 import type { Server } from './server.ts';
@@ -13,7 +13,7 @@ export async function runJob(server: Server, path: string, request?: unknown): P
   for (;;) {
     const job = await server.json<Job>(`/admin/jobs/${id}`);
     const { state, items } = job;
-    if (state !== 'running') return reportJob(job);
+    if (state !== 'running') return { ...reportJob(job), isChanged: hasStored(items) };
     showProgress(`${items.filter(({ state }) => state !== 'waiting').length} of ${items.length}`);
     await delay(LOOK_EVERY_MS);
   }

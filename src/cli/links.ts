@@ -9,6 +9,7 @@ export const rotateLinksCommand = serverCommand<{ revoke?: true }>(
     return {
       value,
       rows: [[`links have a new key; earlier ones ${revoke ? 'are refused' : 'work until they expire'}`]],
+      isChanged: true,
     };
   },
 ).option('--revoke', 'refuse earlier links, instead of letting them expire');

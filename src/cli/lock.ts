@@ -39,6 +39,7 @@ export const lockCommand = withPlatforms(
         value: { problems, providers },
         rows,
         isBad: problems.length > 0,
+        isChanged: fetch ? false : undefined, // the mirror does not say whether it had the archives
         toStderr: !check && paths.includes('-'),
       };
     },

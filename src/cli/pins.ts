@@ -13,7 +13,7 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
       const stored = await server.json<unknown[]>(`/admin/inventory?${new URLSearchParams({ pattern })}`);
       if (stored.length === 0) printError([`larder: ${pattern} fits nothing that is stored now`]);
     }
-    return { value, rows };
+    return { value, rows, isChanged: method && true };
   },
 )
   .option('--remove', 'pin it no longer')
@@ -28,6 +28,6 @@ export const unpinCommand = serverCommand(
     const rows = value.removed.map((pattern) => [pattern, 'unpinned']);
     const isBad = rows.length < new Set(patterns).size;
     if (isBad) rows.push(['not every pattern was a pin; `larder pin` lists them']);
-    return { value, rows, isBad };
+    return { value, rows, isBad, isChanged: value.removed.length > 0 };
   },
 );

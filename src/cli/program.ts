@@ -8,6 +8,7 @@ import { hashCommand } from './hash.ts';
 import { importCommand } from './import.ts';
 import { rotateLinksCommand } from './links.ts';
 import { lockCommand } from './lock.ts';
+import { loginCommand, logoutCommand } from './login.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
 import { sealCommand } from './seal.ts';
 import { serveCommand } from './serve.ts';
@@ -20,6 +21,8 @@ import { warmCommand } from './warm.ts';
 /** In the order of the help. */
 const COMMANDS: readonly Command[] = [
   serveCommand,
+  loginCommand,
+  logoutCommand,
   warmCommand,
   gapsCommand,
   lockCommand,

@@ -11,7 +11,8 @@ export const sealCommand = serverCommand<{ off?: true; status?: true }>(
       return { value, rows: [[value.sealed ? 'sealed' : 'not sealed']], isBad: !value.sealed };
     }
     const value = await server.json<{ sealed: boolean }>('/admin/seal', 'PUT', { sealed: !off });
-    return { value, rows: [[value.sealed ? 'sealed: no registry is asked any more' : 'registries are asked again']] };
+    const outcome = value.sealed ? 'sealed: no registry is asked any more' : 'registries are asked again';
+    return { value, rows: [[outcome]], isChanged: true };
   },
 )
   .option('--off', 'ask registries again')

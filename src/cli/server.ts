@@ -2,6 +2,7 @@ import type { Readable } from 'node:stream';
 import { Agent, request } from 'undici';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import { createTrust, readAuthorities } from '../upstream/trust.ts';
+import { canonicalServer, findLogin } from './logins.ts';
 
 export interface ServerOptions {
   readonly server?: string;
@@ -9,6 +10,15 @@ export interface ServerOptions {
   readonly ca?: string;
   readonly config?: string;
 }
+
+/** A token, and where it comes from, so that a refusal can say what to correct. */
+export interface Credential {
+  readonly token: string;
+  readonly source: '--token' | 'LARDER_TOKEN' | 'login' | 'input';
+}
+
+/** What a command works on: the URL of a mirror, or the directory or the bucket of a store. */
+export type Target = { readonly server: string } | { readonly store: string };
 
 type Method = 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE';
 
@@ -20,16 +30,19 @@ interface RequestOptions {
 
 /** A running mirror, as its operators reach it. */
 export class Server {
+  private readonly url: string;
   private readonly agent: Agent;
 
+  /** @throws INVALID_REQUEST */
   constructor(
-    private readonly url: string,
-    private readonly token: string | undefined,
+    url: string,
+    private readonly credential: Credential | undefined,
     caFile?: string,
   ) {
+    this.url = canonicalServer(url);
     const ca = caFile ? readAuthorities(caFile).join('\n') : undefined;
     if (ca === '') throw new LarderError('INVALID_REQUEST', `${caFile} cannot be read as a certificate in PEM format`);
-    this.agent = new Agent({ connect: /^https:/i.test(url) ? { secureContext: createTrust({ ca }) } : {} });
+    this.agent = new Agent({ connect: this.url.startsWith('https:') ? { secureContext: createTrust({ ca }) } : {} });
   }
 
   /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
@@ -37,7 +50,7 @@ export class Server {
     const encoded = path.replace(/^[^?]*/, encodeURI); // a query is encoded already
     const response = await request(this.url + encoded, {
       method,
-      headers: { ...headers, ...(this.token && { authorization: `Bearer ${this.token}` }) },
+      headers: { ...headers, ...(this.credential && { authorization: `Bearer ${this.credential.token}` }) },
       body,
       dispatcher: this.agent,
     }).catch(({ code, message }) => {
@@ -53,9 +66,13 @@ export class Server {
       const hint = 'redirects are not followed; give --server the address of the mirror itself';
       throw new LarderError('UPSTREAM_INVALID', `${this.url} answered ${statusCode} for ${path}`, { hint });
     }
-    type Answer = { errors?: string[]; code?: ErrorCode; hint?: string };
-    const { errors = [], code = 'UPSTREAM_INVALID', hint } = (await response.body.json().catch(() => ({}))) as Answer;
-    throw new LarderError(code, errors[0] ?? `${this.url} answered ${statusCode} for ${path}`, { hint });
+    type Answer = { errors?: string[]; error_description?: string; code?: ErrorCode; hint?: string };
+    const answer = (await response.body.json().catch(() => ({}))) as Answer;
+    const { errors, error_description: ofOAuth, code = 'UPSTREAM_INVALID', hint } = answer;
+    const message = errors?.[0] ?? ofOAuth ?? `${this.url} answered ${statusCode} for ${path}`;
+    if (!['UNAUTHENTICATED', 'TOKEN_REFUSED', 'FORBIDDEN'].includes(code))
+      throw new LarderError(code, message, { hint });
+    throw explainRefusal(new LarderError(code, message), this.url, this.credential);
   }
 
   /** Sends a value, if there is one, and returns the answer. */
@@ -72,17 +89,43 @@ export class Server {
   }
 }
 
+/** Says which token the mirror has refused, or that there was none, and where to give a better one. */
+function explainRefusal({ code, message }: LarderError, url: string, credential: Credential | undefined): LarderError {
+  const login = `larder login ${url}`;
+  if (!credential) {
+    const confusion = process.env['LARDER_ADMIN_TOKEN'] ? ' (only the server reads LARDER_ADMIN_TOKEN)' : '';
+    const hint = `set LARDER_TOKEN${confusion}, or run ${login}`;
+    return new LarderError(code, `${url} needs a token for this command`, { hint });
+  }
+  const hints = {
+    '--token': `give --token another token, or leave it out and run ${login}`,
+    LARDER_TOKEN: `put another token into LARDER_TOKEN, or unset it and run ${login}`,
+    login: `run ${login} again, or set LARDER_TOKEN`,
+    input: undefined,
+  };
+  return new LarderError(code, message, { hint: hints[credential.source] });
+}
+
 /**
- * Calls a function with the server of the options, or with one that runs in this process meanwhile.
+ * Calls a function with the server of the options, or with one that runs in this process meanwhile. Without a token, the
+ * server gets that of its own login.
  * @param mayCreate whether it may begin a new store
  */
 export async function withServer<T>(
-  { server: url, token, ca, config: file }: ServerOptions,
+  { server: url, ca, config: file }: ServerOptions,
+  given: Credential | undefined,
   version: string,
   mayCreate: boolean,
-  use: (server: Server) => Promise<T>,
+  use: (server: Server, target: Target) => Promise<T>,
 ): Promise<T> {
-  if (url) return use(new Server(url.replace(/\/+$/, ''), token, ca));
-  const { withOwnServer } = await import('./alone.ts');
-  return withOwnServer(file, version, mayCreate, (own, secret) => use(new Server(own, secret)));
+  if (!url) {
+    const { withOwnServer } = await import('./alone.ts');
+    return withOwnServer(file, version, mayCreate, (own, token, store) =>
+      use(new Server(own, { token, source: 'input' }), { store }),
+    );
+  }
+  // A given token needs nothing of the file, so its damage does not stop the command.
+  const login = await findLogin(url).catch((error) => (given ? undefined : Promise.reject(error)));
+  const credential = given ?? (login && { token: login.token, source: 'login' });
+  return use(new Server(url, credential, ca || login?.ca), { server: canonicalServer(url) });
 }

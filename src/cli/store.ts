@@ -47,7 +47,8 @@ export const purgeCommand = serverCommand<{ platform?: string; unused?: string; 
       ]),
       ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
     ];
-    return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad: value.purged.length === 0 };
+    const isBad = value.purged.length === 0;
+    return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad, isChanged: !isBad && !dryRun };
   },
 )
   .option('--platform <os_arch>', 'only the archives of this platform')

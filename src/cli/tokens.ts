@@ -21,7 +21,7 @@ export const createTokenCommand: Command = serverCommand<{ admin?: true; address
   async (server, [name], { admin, address: addresses, lifetime }) => {
     const request = { name, roles: admin ? ['read', 'admin'] : ['read'], addresses, lifetime };
     const value = await server.json<{ token: string }>('/admin/tokens', 'POST', request);
-    return { value, rows: [[value.token]] };
+    return { value, rows: [[value.token]], isChanged: true };
   },
 )
   .option('--address <pattern>', 'what it may read; may be repeated; by default everything', collect)
@@ -43,7 +43,7 @@ export const revokeTokenCommand: Command = serverCommand(
       ...value.revoked.map(({ id, name }) => [id, name, 'revoked']),
       ...value.remaining.map(({ id, name, by }) => [id, name, `is still valid, and ${by} may know its secret`]),
     ];
-    return { value, rows };
+    return { value, rows, isChanged: true };
   },
 );
 

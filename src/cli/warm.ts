@@ -14,7 +14,7 @@ export const warmCommand = withNeeds(
       const needs = await readNeeds(paths, options);
       if (!options.detach) return runJob(server, '/admin/warm', needs);
       const value = await server.json<{ job: string }>('/admin/warm', 'POST', needs);
-      return { value, rows: [[value.job]] };
+      return { value, rows: [[value.job]], isChanged: true };
     },
   ),
 ).option('--detach', 'print the ID of the job, and do not wait for it');

@@ -1,5 +1,5 @@
 /**
- * The mirror as an OAuth server for `tofu login`, `terraform login` and its own application: an authorization code with
+ * The mirror as an OAuth server for `tofu login`, `terraform login`, `larder login` and its web UI: an authorization code with
  * PKCE. People prove who they are at the company's OIDC provider.
  * @see https://opentofu.org/docs/internals/login-protocol/
  */
@@ -11,13 +11,14 @@ import type { IssuedTokens } from '../policy/issued-tokens.ts';
 import type { SignIn } from '../policy/sign-in.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import { parse } from './admin/route.ts';
+import { findCookie, LONGEST_SESSION_MS } from './session.ts';
 
 const ATTEMPT_MS = 600_000;
-const LONGEST_SESSION_MS = 12 * 3_600_000;
 const LOOPBACK = /^http:\/\/(?:localhost|127\.0\.0\.1|\[::1\])(?::\d+)?\/[\w./-]*$/;
 
 const authorization = z.object({
-  client_id: z.enum(['cli', 'application']),
+  /** OpenTofu or Terraform, `larder login`, or the web UI. */
+  client_id: z.enum(['cli', 'command', 'application']),
   response_type: z.literal('code'),
   redirect_uri: z.string().max(500),
   state: z.string().min(1).max(500),
@@ -45,8 +46,9 @@ export function login(signIn: SignIn, tokens: IssuedTokens, publicUrl: string): 
   const { protocol, pathname: path } = new URL(`${publicUrl}/login/callback`);
   const cookieOptions: CookieOptions = { httpOnly: true, secure: protocol === 'https:', sameSite: 'lax', path };
   const checkTarget = ({ client_id: client, redirect_uri: target }: Authorization): void => {
-    if (client === 'cli' ? LOOPBACK.test(target) && URL.canParse(target) : target === `${publicUrl}/`) return;
-    const right = client === 'cli' ? 'a loopback address, such as http://localhost:10000/login' : `${publicUrl}/`;
+    const isLocal = client !== 'application';
+    if (isLocal ? LOOPBACK.test(target) && URL.canParse(target) : target === `${publicUrl}/`) return;
+    const right = isLocal ? 'a loopback address, such as http://localhost:10000/login' : `${publicUrl}/`;
     throw new LarderError('INVALID_REQUEST', `redirect_uri has to be ${right}`);
   };
 
@@ -76,7 +78,8 @@ export function login(signIn: SignIn, tokens: IssuedTokens, publicUrl: string): 
       ? tokens.createCode({ ...grant, roles: ['read'] }, proof, lifetime)
       : tokens.createCode(grant, proof, Math.min(lifetime, LONGEST_SESSION_MS)));
     res.clearCookie(cookieName(attempt.state), cookieOptions);
-    res.redirect(303, `${request.redirect_uri}?${new URLSearchParams({ code, state: request.state })}`);
+    const answer = new URLSearchParams({ code, state: request.state, iss: publicUrl }); // RFC 9207
+    res.redirect(303, `${request.redirect_uri}?${answer}`);
   });
 
   router.post('/token', express.urlencoded({ limit: '8kb' }), async (req, res) => {
@@ -100,10 +103,9 @@ function cookieName(state: unknown): string {
 }
 
 /** @throws INVALID_REQUEST */
-function readCookie({ headers, query }: Request): z.infer<typeof cookie> {
-  const prefix = `${cookieName(query['state'])}=`;
-  const value = headers.cookie?.split(/; */).find((pair) => pair.startsWith(prefix));
-  const found = parseDisposable(cookie, value && `${Buffer.from(value.slice(prefix.length), 'base64url')}`);
+function readCookie(req: Request): z.infer<typeof cookie> {
+  const value = findCookie(req, cookieName(req.query['state']));
+  const found = parseDisposable(cookie, value && `${Buffer.from(value, 'base64url')}`);
   if (found) return found;
   throw new LarderError('INVALID_REQUEST', 'this sign-in has expired, or was begun in another browser', {
     hint: 'begin again',

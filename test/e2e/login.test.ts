@@ -10,6 +10,7 @@ import { DiskFiles } from '../../src/storage/files.ts';
 import { openPage } from '../support/browser.ts';
 import { startLarder } from '../support/larder.ts';
 import { startProvider } from '../support/oidc.ts';
+import { createPerson } from '../support/person.ts';
 import { startDeadEnd } from '../support/proxy.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
@@ -120,6 +121,22 @@ test('an operator signs in once for all tabs, creates a token, revokes it and si
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
   expect(await page.context().cookies(`${publicUrl}/admin/whoami`)).not.toContainEqual(session);
   await expect.poll(async () => (await second.get('/admin/status', { headers: withKey })).status).toBe(401);
+});
+
+test('larder login signs commands in through the browser, and logout revokes their token', async () => {
+  const { begin, run, logins } = createPerson();
+  const { written, ended, stdin } = begin(['login', publicUrl, '--ca', join(inject('identity'), 'ca.pem')]);
+  const [url = ''] = await vi.waitUntil(() => /https:\S+\/login\/authorize\S+/.exec(written.stderr), 10_000);
+  stdin.write('http://127.0.0.1/login?code=of-another-attempt&state=other\n');
+  await signInAs(await openPage(url, {}, { isOwn: false }), 'ops');
+  const login = await ended;
+  expect(login.stdout).toContain(`signed in to ${publicUrl} as ops@example.test, with the role admin until`);
+  expect(login.stderr).toContain('That is not the address');
+  const [{ token }] = JSON.parse(readFileSync(logins, 'utf8')).logins;
+  expect(login.stdout + login.stderr).not.toContain(token);
+  expect(await run(['seal', '--status'])).toEqual({ exitCode: 1, stdout: 'not sealed\n', stderr: '' });
+  expect(await run(['logout'])).toMatchObject({ exitCode: 0 });
+  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
 });
 
 const VERIFIER = 'v'.repeat(43);

@@ -134,12 +134,16 @@ export class Larder {
     return { now: read('VmRSS'), peak: read('VmHWM') };
   }
 
-  /** Runs a command such as `ls`. @param server which it asks; empty when it shall work by itself on the same data */
+  /**
+   * Runs a command such as `ls`. `output` is without the line that names the server or the store of a change, which
+   * commands.test.ts checks.
+   * @param server which it asks; empty when it shall work by itself on the same data
+   */
   async command(args: string[], server = this.url, changes = {}) {
     const options = { LARDER_SERVER: server, LARDER_TOKEN: LARDER_ADMIN_TOKEN, LARDER_CONFIG: this.configFile };
     const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca, ...changes };
     const { exited, output } = start(process.execPath, [MAIN, ...args], { env });
-    return { exitCode: await exited, output: output() };
+    return { exitCode: await exited, output: output().replace(/^larder: (?:changed|worked on) the .*\n/m, '') };
   }
 
   /** Requests a path and reads the whole answer. Rejects when it breaks off. */

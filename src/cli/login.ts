@@ -1,0 +1,106 @@
+import { resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { Writable } from 'node:stream';
+import { Command, Option } from 'commander';
+import { explain, hasCode, LarderError } from '../errors.ts';
+import { loginInBrowser } from './browser-login.ts';
+import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
+import { print, printError } from './print.ts';
+import { Server } from './server.ts';
+
+interface LoginOptions {
+  readonly withToken?: true;
+  readonly ca?: string;
+}
+
+export const loginCommand: Command = new Command('login')
+  .description('sign in to a mirror, so that commands need neither --server nor a token')
+  .argument('[url]', 'of the mirror; by default LARDER_SERVER, or that of the last login')
+  .option('--with-token', 'read a token from standard input, also where people sign in with a browser')
+  .addOption(
+    new Option('--ca <file>', "a certificate authority to trust, such as the mirror's ca.pem").env('LARDER_CA'),
+  )
+  .addHelpText('after', '\nExample:\n  larder login https://larder.corp.example')
+  .action(logIn);
+
+export const logoutCommand: Command = new Command('logout')
+  .description('forget the token of `larder login`, and revoke it if it comes from a sign-in')
+  .argument('[url]', 'of the mirror; by default LARDER_SERVER, or that of the last login')
+  .addHelpText('after', '\nExample:\n  larder logout')
+  .action(logOut);
+
+async function logIn(argument: string | undefined, options: LoginOptions): Promise<void> {
+  const named = readServer(argument);
+  const earlier = await findLogin(named);
+  const url = named ?? earlier?.server;
+  if (!url) {
+    const hint = 'run larder login https://larder.corp.example';
+    throw new LarderError('INVALID_REQUEST', 'the address of the mirror is missing', { hint });
+  }
+  const ca = options.ca ? resolve(options.ca) : earlier?.ca;
+  const { token, expiresAt } = options.withToken ? await askForToken(url) : await getToken(url, ca);
+  const server = new Server(url, { token, source: 'input' }, ca);
+  const { name, isAdmin } = await server.json<{ name: string; isAdmin: boolean }>('/admin/whoami');
+  await saveLogin({ server: url, token, ca });
+
+  const until = expiresAt ? ` until ${expiresAt.slice(0, 16).replace('T', ' ')} UTC` : '';
+  print([`signed in to ${url} as ${name}, ${isAdmin ? 'with' : 'without'} the role admin${until}`]);
+  print([`the token is in ${loginsFile()}`]);
+  const { LARDER_TOKEN, LARDER_SERVER } = process.env;
+  if (LARDER_TOKEN) printError(['larder: LARDER_TOKEN is set, and commands use it instead; unset it']);
+  if (LARDER_SERVER && URL.parse(LARDER_SERVER)?.href.replace(/\/+$/, '') !== url)
+    printError(['larder: LARDER_SERVER names another mirror, and commands ask that one; unset it']);
+}
+
+async function logOut(argument: string | undefined): Promise<void> {
+  const url = readServer(argument);
+  const login = await findLogin(url);
+  if (!login) return print([`you are not signed in${url ? ` to ${url}` : ''}`]);
+  await removeLogin(login);
+  print([`signed out of ${login.server}`]);
+  try {
+    await new Server(login.server, { token: login.token, source: 'login' }, login.ca).json('/admin/sign-out', 'POST');
+  } catch (error) {
+    if (!hasCode(error, 'TOKEN_REFUSED', 'UNAUTHENTICATED')) {
+      printError([`larder: the token is forgotten, but not revoked: ${explain(error)}`]);
+      process.exitCode = 1;
+    }
+  }
+  const next = await findLogin();
+  if (next) printError([`larder: commands now ask ${next.server}, where you are still signed in`]);
+}
+
+/** Reads the mirror that the user names. A hostname is enough, as for `tofu login`. */
+function readServer(text = process.env['LARDER_SERVER']): string | undefined {
+  if (!text) return undefined;
+  const isHostname = /^(?:localhost|[a-z0-9-]+[.:][a-z0-9.:-]+)(?:[:/]|$)/i.test(text);
+  return canonicalServer(isHostname ? `https://${text}` : text);
+}
+
+/** Signs in with the browser where the mirror offers that, and asks for a token elsewhere. */
+async function getToken(url: string, ca: string | undefined): Promise<{ token: string; expiresAt?: string }> {
+  const server = new Server(url, undefined, ca);
+  const connection = await server.json<{ url: string; hasLogin: boolean }>('/connect.json');
+  if (!connection.hasLogin) return askForToken(url);
+  const publicUrl = canonicalServer(connection.url);
+  if (publicUrl === url) return loginInBrowser(server, connection.url);
+  throw new LarderError('INVALID_REQUEST', `${url} signs people in under its publicUrl only`, {
+    hint: `run larder login ${publicUrl}, or add --with-token`,
+  });
+}
+
+/** Reads a line from standard input. A terminal does not show it. */
+async function askForToken(url: string): Promise<{ token: string; expiresAt?: string }> {
+  const { isTTY: terminal = false } = process.stdin;
+  const hidden = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const lines = createInterface({ input: process.stdin, output: hidden, terminal });
+  if (terminal) process.stderr.write(`Token for ${url}: `);
+  const { value: line = '' } = await lines[Symbol.asyncIterator]().next();
+  lines.close();
+  if (terminal) process.stderr.write('\n');
+  const token = line.trim();
+  if (/^[!-~]+$/.test(token)) return { token };
+  throw new LarderError('INVALID_REQUEST', token ? 'that is not a token' : 'no token was given', {
+    hint: 'paste it alone, or send it to standard input: larder login URL < FILE',
+  });
+}
