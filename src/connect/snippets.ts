@@ -122,19 +122,6 @@ export function gitConfig({ url, gitHosts, needsToken, hasOwnAuthority }: Connec
   return hosts.join('') + (options.length > 0 ? `[http "${url}/"]\n  ${options.join('\n  ')}\n` : '');
 }
 
-/** Returns a `renovate.json` for packages of one registry. */
-export function renovate({ url, registries, needsToken }: Connection): string {
-  const registry = registries.find((hostname) => hostname === 'registry.terraform.io') ?? registries[0];
-  const token = `,\n  "hostRules": [{ "matchHost": "${url}", "token": "YOUR TOKEN" }]`;
-  return `{
-  "packageRules": [{
-    "matchDatasources": ["terraform-provider", "terraform-module"],
-    "registryUrls": ["${url}/registry/${registry}"]
-  }]${needsToken ? token : ''}
-}
-`;
-}
-
 /** Returns the variables for Terragrunt's `tfr:///` sources, which ignore the CLI configuration. */
 export function terragrunt({ url }: Connection): string {
   return `export TG_TF_DEFAULT_REGISTRY_HOST=${new URL(url).host}\n`;

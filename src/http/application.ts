@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { Router } from 'express';
 import type { Config } from '../config.ts';
+import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { unlessLate } from '../storage/guard.ts';
 import type { Services } from '../upstream/discovery.ts';
@@ -41,6 +42,11 @@ export function application(
     ]);
     res.json({ ...connection, version, otherServices: Object.fromEntries(await Promise.all(others)) });
   });
+  for (const cli of ['terraform', 'tofu'] as const) {
+    router.get(`/renovate/${cli}.json`, (req, res) => {
+      res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
+    });
+  }
   if (config.tls.mode === 'selfsigned') {
     const file = resolve(config.data, 'tls/ca.pem');
     router.get('/ca.pem', async (_req, res) => res.type('application/x-pem-file').send(await readFile(file)));

@@ -1,7 +1,10 @@
 import { isCli, type Module, type Provider } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
 import type { MetadataCache } from '../cache/metadata-cache.ts';
 import type { Client } from '../policy/client.ts';
-import type { Parts } from './mirrored.ts';
+import { type Publication, readDates } from './dates.ts';
+import { findSuggestion } from './legacy-names.ts';
+import type { Mirrored, Parts } from './mirrored.ts';
 import { MirroredModule } from './mirrored-module.ts';
 import { MirroredCli, MirroredProvider } from './mirrored-provider.ts';
 import { MirroredRepository } from './mirrored-repository.ts';
@@ -41,6 +44,16 @@ export class Mirrors {
   /** Returns where a request for another API of a registry goes. @throws NOT_FOUND, or a refusal of the policy */
   locateApi(client: Client, hostname: string, path: string): Promise<ApiTarget> {
     return locateApi(this.parts, this.for(client), client, this.upstreams.get(hostname, client.token), path);
+  }
+
+  /** Returns when versions were published, as far as their registry says. */
+  readDates(mirrored: Mirrored, versions: readonly Version[]): Promise<Publication> {
+    return readDates(this.parts, mirrored, { wanted: versions, canDoWithout: false });
+  }
+
+  /** Returns the provider that a client probably means by one that does not exist. @throws NOT_FOUND */
+  findSuggestion(client: Client, missing: MirroredProvider): Promise<Provider> {
+    return findSuggestion(this.parts, client, missing);
   }
 
   private create(parts: Parts, client: Client | undefined): Mirror {

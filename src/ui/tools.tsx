@@ -1,14 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import {
-  type Connection,
-  gitConfig,
-  renovate,
-  tenv,
-  terragrunt,
-  terragruntCredentials,
-  tfenv,
-} from '../connect/snippets.ts';
+import { renovate, renovateBot } from '../connect/renovate.ts';
+import { type Connection, gitConfig, tenv, terragrunt, terragruntCredentials, tfenv } from '../connect/snippets.ts';
 import { Choice, Snippet } from './components.tsx';
 
 const TOOLS = { git: Git, Terragrunt, Renovate, Trivy, tenv: Tenv, tfenv: Tfenv };
@@ -75,16 +68,16 @@ function Renovate(connection: Connection): VNode {
   return (
     <>
       <p>
-        Put this into <code>renovate.json</code>
-        {connection.needsToken && ', but hostRules with the token into the configuration of the bot itself'}
+        Put this into <code>renovate.json</code> of a repository that uses OpenTofu:
+      </p>
+      <Snippet name="Renovate configuration for OpenTofu" text={renovate(connection, 'tofu')} />
+      <p>Or of one that uses Terraform:</p>
+      <Snippet name="Renovate configuration for Terraform" text={renovate(connection, 'terraform')} />
+      <p>
+        Add this to the configuration of the bot itself
         {connection.hasOwnAuthority && ', and name the certificate in NODE_EXTRA_CA_CERTS'}:
       </p>
-      <Snippet name="Renovate configuration" text={renovate(connection)} />
-      <p>
-        The mirror has no release timestamps, so <code>minimumReleaseAge</code> holds back every update. If you use it,
-        add <code>"minimumReleaseAgeBehaviour": "timestamp-optional"</code> to this rule, and ask an operator for a{' '}
-        <code>cooldown</code> of the same age.
-      </p>
+      <Snippet name="Configuration of the Renovate bot" text={renovateBot(connection)} />
     </>
   );
 }

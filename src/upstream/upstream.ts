@@ -22,6 +22,8 @@ export interface Upstream {
   readonly url?: string | undefined;
   /** Stands for the discovery document, as a `host` block does for the CLIs. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
+  /** False when it is not asked when its versions were published. */
+  readonly dates?: boolean | undefined;
   /** Of a CLI's publisher: the file with its public key. */
   readonly key?: string | undefined;
 }

@@ -25,6 +25,7 @@ repositories.commit('acme/net.git', { 'main.tf': '' }, 'v2.0.0');
 const lfs = '/git/git.example.test/acme/net.git/info/lfs/objects';
 const [oid] = /\w{64}/.exec(repositories.pointer('large')) ?? [];
 registry.serve(`https://${HOST}/v1/modules/acme/net/aws/2.0.0`, {});
+registry.serve(`https://${HOST}/v1/providers/-/widget/versions`, { id: 'acme/widget' });
 
 async function publish(...versions) {
   const location = 'git::https://git.example.test/acme/net.git?ref=v2.0.0';
@@ -46,14 +47,17 @@ const provider = `/registry/${HOST}/v1/providers/acme/widget`;
 const module = `/registry/${HOST}/v1/modules/acme/net/aws`;
 
 /**
- * A request for each route of each door: for a `list` of versions, for `version` 2.0.0, or for a
- * `repository`. A route that is null serves nothing of any address.
+ * A request for each route of each door: for a `list` of versions, for `version` 2.0.0, for a
+ * `repository`, or for a `name`. A route that is null serves nothing of any address.
  */
 const DOORS = {
   '/providers/:hostname/:namespace/:type': {
     '/index.json': { list: `${mirror}/index.json` },
     '/:version.json': { version: `${mirror}/2.0.0.json` },
     '/:file': { version: `${mirror}/${archive.name}` },
+  },
+  '/registry/:hostname/v1/providers/-/:type': {
+    '/versions': { name: `/registry/${HOST}/v1/providers/-/widget/versions` },
   },
   '/registry/:hostname/v1/providers/:namespace/:type': {
     '/versions': { list: `${provider}/versions` },
@@ -66,6 +70,9 @@ const DOORS = {
     '/versions': { list: `${module}/versions`, listsBlocked: true },
     '{/:version}/download': { version: `${module}/2.0.0/download` },
     '/:package/package.tar.gz': { version: `${module}/2.0.0/package.tar.gz` },
+  },
+  '/registry/:hostname/dates': {
+    '/*name': { list: `/registry/${HOST}/dates/acme/net/aws` },
   },
   '/registry/:hostname': {
     '/.well-known/terraform.json': null,
@@ -100,7 +107,7 @@ test('the table has a row for every route of every door', () => {
 
 async function start({ host = {}, serve = ['*'], ...rest }) {
   const tokens = [
-    { name: 'right', token: 'right', addresses: ['*/acme', '*/hashicorp/terraform', '*/opentofu/*'] },
+    { name: 'right', token: 'right', addresses: ['*/acme', '*/hashicorp', '*/opentofu/*'] },
     { name: 'limited', token: 'limited', addresses: HOSTS.map((host) => `${host}/other`) },
   ];
   const config = {
@@ -130,7 +137,7 @@ async function expectAnswers(larder, { address, version }) {
   const files = new DiskFiles(larder.store, join(larder.store, 'partial'));
   const tickets = new Tickets(60_000, { find: () => undefined }, files);
   for (const row of ROWS) {
-    const path = row.list ?? row.version ?? row.repository;
+    const path = row.list ?? row.version ?? row.repository ?? row.name;
     const ask = (url, token) => {
       const headers = token ? { authorization: `Bearer ${token}` } : {};
       return larder.get(url, { agent, headers, method: row.body ? 'POST' : 'GET', body: row.body });

@@ -38,6 +38,8 @@ export interface LoggedRequest {
   /** With the query. */
   readonly path: string;
   readonly authorization: string | undefined;
+  /** Larder sends this header, and no client does. */
+  readonly via: string | undefined;
   /** 0 until there is an answer. */
   readonly status: number;
 }
@@ -49,6 +51,8 @@ export interface ProviderOptions {
   size?: number;
   /** Makes other bytes of the same versions. */
   content?: string;
+  /** The dates of some versions. The others are years old, or new when they are added to an earlier list. */
+  published?: Record<string, Date>;
 }
 
 /** A published provider. As a string it is `HOSTNAME/NAMESPACE/TYPE`. */
@@ -89,6 +93,7 @@ export class Registry {
 
   private readonly answers = new Map<string, Answer>();
   private readonly handlers: { match: Match; handler: Handler; times: number }[] = [];
+  private readonly dates = new Map<string, Record<string, Date>>();
   private servers: Server[] = [];
   private readonly sockets = new Set<Socket>();
 
@@ -190,6 +195,7 @@ export class Registry {
       const body = () => sign(`${shasums}`);
       this.answers.set(`files.example.test/${name}/${version}/${prefix}_SHA256SUMS.sig`, { body });
     }
+    this.serveDates(name, versions, options.published);
     this.serve(`${base}/versions`, {
       versions: versions.map((version) => ({ version, protocols: ['5.0'], platforms: listed })),
     });
@@ -241,15 +247,38 @@ export class Registry {
   }
 
   /** Publishes a module. @param versions with the `X-Terraform-Get` of each */
-  module(address: string, versions: Record<string, string>): string {
+  module(address: string, versions: Record<string, string>, published?: Record<string, Date>): string {
     const { name, host, path } = this.register(address, 3);
     const base = `https://${host}/v1/modules/${path}`;
+    this.serveDates(name, Object.keys(versions), published);
     this.serve(`${base}/versions`, { modules: [{ versions: Object.keys(versions).map((version) => ({ version })) }] });
     for (const [version, location] of Object.entries(versions)) {
       const answer = { status: 204, headers: { 'x-terraform-get': location } };
       this.answers.set(`${host}/v1/modules/${path}/${version}/download`, answer);
     }
     return name;
+  }
+
+  /** Publishes dates as the two public registries do. No other registry has any. */
+  private serveDates(name: string, versions: string[], published: Record<string, Date> = {}): void {
+    const earlier = this.dates.get(name);
+    const dateOf = (version: string) =>
+      published[version] ?? earlier?.[version] ?? (earlier ? new Date() : new Date('2020-01-02T03:04:05Z'));
+    const dates = versions.map((version) => [version, dateOf(version)] as const);
+    this.dates.set(name, Object.fromEntries(dates));
+    const [host, ...path] = name.split('/');
+    const kind = path.length === 2 ? 'provider' : 'module';
+    if (host === DEFAULT_HOST) {
+      const included = dates.map(([version, date]) => ({
+        type: `${kind}-versions`,
+        attributes: { version, 'published-at': date },
+      }));
+      this.serve(`https://${host}/v2/${kind}s/${path.join('/')}`, { data: { type: `${kind}s` }, included });
+    }
+    if (host === 'registry.opentofu.org') {
+      const url = `https://api.opentofu.org/registry/docs/${kind}s/${path.join('/').toLowerCase()}/index.json`;
+      this.serve(url, { versions: dates.map(([version, date]) => ({ id: `v${version}`, published: date })) });
+    }
   }
 
   /** Reads an address with or without a hostname, which gets a discovery document. */
@@ -265,12 +294,13 @@ export class Registry {
 
   private async handle(req: IncomingMessage, res: ServerResponse): Promise<void> {
     const { method = '', url: path = '', headers } = req;
-    const { host = '', authorization } = headers;
+    const { host = '', authorization, via } = headers;
     this.requests.push({
       method,
       host,
       path,
       authorization,
+      via,
       get status() {
         return res.headersSent ? res.statusCode : 0;
       },

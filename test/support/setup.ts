@@ -36,6 +36,7 @@ const RECIPE_PROGRAMS = {
   kubectl: 'conda-forge: kubernetes-client',
   openssl: 'apt-get install openssl',
   pwsh: 'conda-forge: powershell',
+  renovate: 'npm: renovate, with the Node.js that it needs',
   shellcheck: 'apt-get install shellcheck',
   'systemd-analyze': 'apt-get install systemd',
 };
@@ -97,7 +98,7 @@ async function writeCertificates(directory: string): Promise<void> {
       { name: 'keyUsage', keyCertSign: true, cRLSign: true, critical: true },
     ],
   });
-  const publishers = ['releases.hashicorp.com', 'get.opentofu.org', 'github.com'];
+  const publishers = ['releases.hashicorp.com', 'get.opentofu.org', 'api.opentofu.org', 'github.com'];
   const names = ['localhost', 'registry.terraform.io', 'registry.opentofu.org', ...publishers, '*.example.test'];
   names.push('larder.corp.example', 'sso.corp.example', 'token.actions.githubusercontent.com'); // as in the manual
   const server = await generate([{ name: 'commonName', value: 'localhost' }], {

@@ -10,7 +10,9 @@ import { handleVia } from '../../upstream/via.ts';
 import { type Access, clientOf } from '../access.ts';
 import type { OpenModule, OpenProvider } from '../params.ts';
 import { cliReleases } from './cli-releases.ts';
+import { dates } from './dates.ts';
 import { git } from './git.ts';
+import { legacyNames } from './legacy-names.ts';
 import { moduleRegistry } from './module-registry.ts';
 import { networkMirror } from './network-mirror.ts';
 import { ociRegistry } from './oci-registry.ts';
@@ -33,8 +35,10 @@ export function listDoors({ mirrors, policy, access, files, upstreamClient }: Do
   const openModule: OpenModule = (res, module) => open(res, mirrors.for(clientOf(res)).openModule(module));
   return {
     '/providers/:hostname/:namespace/:type': networkMirror(openProvider, access),
+    '/registry/:hostname/v1/providers/-/:type': legacyNames(openProvider, mirrors),
     '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(openProvider, access),
     '/registry/:hostname/v1/modules/:namespace/:name/:system': moduleRegistry(openModule, access),
+    '/registry/:hostname/dates': dates(openProvider, openModule, mirrors),
     '/registry/:hostname': registryApis(mirrors, upstreamClient, access),
     '/terraform': cliReleases(CLIS.terraform, openProvider, access),
     '/tofu': cliReleases(CLIS.tofu, openProvider, access),

@@ -1,0 +1,79 @@
+import type { Version } from '../address/version.ts';
+import { type Answer, INCOMPLETE_MS } from '../cache/metadata-cache.ts';
+import { explain, hasCode } from '../errors.ts';
+import { fetchDates, hasDates } from '../upstream/publication-dates.ts';
+import type { Mirrored, Parts } from './mirrored.ts';
+
+/** What is known of when the versions of an address were published. Cached as JSON. */
+export interface Publication {
+  /** False when the registry has no dates for any address. */
+  readonly hasDates: boolean;
+  /** In milliseconds since the epoch. A version that was asked about and has no date has null. */
+  readonly dates: Readonly<Record<Version, number | null>>;
+  /** Why the last lookup has failed. */
+  readonly problem?: string | undefined;
+}
+
+interface Question {
+  /** The versions whose dates are needed. */
+  readonly wanted: readonly Version[];
+  /** When the client asked, by `performance.now()`. */
+  readonly startedAt?: number;
+  /** Whether the client can be served something without dates. It then waits only briefly for the first lookup. */
+  readonly canDoWithout: boolean;
+}
+
+/**
+ * Returns dates of publication. A date that is known is not asked for again. A version that has got none is asked about
+ * again in the background. Never rejects: a failure is the `problem` of the answer.
+ */
+export async function readDates(
+  parts: Parts,
+  { upstream, address, validity }: Pick<Mirrored, 'upstream' | 'address' | 'validity'>,
+  { wanted, startedAt = performance.now(), canDoWithout }: Question,
+): Promise<Publication> {
+  if (!hasDates(upstream)) return { hasDates: false, dates: {} };
+  const unknown = (problem: string): Publication => ({ hasDates: true, dates: {}, problem });
+  const read = (freshMs: number, earlier?: Publication): Promise<Answer<Publication>> =>
+    parts.metadata
+      .read(`dates ${address}`, freshMs, () => lookUp(parts, { upstream, address }, wanted, earlier), {
+        startedAt,
+        findStored: async () => (canDoWithout ? unknown('the registry takes too long to answer') : undefined),
+      })
+      .catch((error) => ({ value: unknown(explain(error)), fetchedAt: 0 }));
+
+  const first = await read(Number.POSITIVE_INFINITY);
+  const { value: known, fetchedAt } = first;
+  const lacksDates = ({ dates }: Publication): boolean => wanted.some((version) => !dates[version]);
+  if (!lacksDates(known)) return known;
+
+  const retryMs = known.problem ? Math.min(parts.freshness.versions, INCOMPLETE_MS) : parts.freshness.versions;
+  // A request does not repeat a lookup that it has already waited for.
+  const hasWaited = fetchedAt === 0 || Date.now() - fetchedAt <= performance.now() - startedAt;
+  const isNew = wanted.some((version) => known.dates[version] === undefined);
+  const isDue = !hasWaited && (isNew || Date.now() - fetchedAt >= retryMs);
+  const again = isDue ? read(0, known) : first;
+  const mustWait = isNew || (known.problem !== undefined && !canDoWithout);
+  const answer = mustWait ? await again : first;
+  if (lacksDates(answer.value)) validity.until(answer.fetchedAt + retryMs);
+  return answer.value;
+}
+
+/** Asks the registry. A failure is an answer too, so that it is cached and the next client does not wait for it. */
+async function lookUp(
+  parts: Parts,
+  { upstream, address }: Pick<Mirrored, 'upstream' | 'address'>,
+  wanted: readonly Version[],
+  earlier: Publication | undefined,
+): Promise<Publication> {
+  const dates = { ...Object.fromEntries(wanted.map((version) => [version, null])), ...earlier?.dates };
+  try {
+    const found = await fetchDates(parts.client, upstream, await parts.discover(upstream), address);
+    return { hasDates: found !== undefined, dates: { ...dates, ...found } };
+  } catch (error) {
+    if (hasCode(error, 'SEALED')) throw error;
+    if (hasCode(error, 'NOT_FOUND')) return { hasDates: true, dates }; // the dates lag behind the list of versions
+    parts.logger.warn('the dates of publication could not be read', { address: `${address}`, error });
+    return { hasDates: earlier?.hasDates ?? true, dates, problem: explain(error) };
+  }
+}
