@@ -79,8 +79,9 @@ import { upgradeStore } from './upgrade/store/upgrade.ts';
 import { uploadRoutes } from './upgrade/uploads.ts';
 import { CliCredentials } from './upstream/cli-credentials.ts';
 import { UpstreamClient } from './upstream/client.ts';
-import { discover, discoveryKey } from './upstream/discovery.ts';
+import { discover, discoveryKey, discoveryUrl } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
+import { SLOW_MS } from './upstream/health.ts';
 import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
 import { Workers } from './workers.ts';
@@ -88,15 +89,14 @@ import { Workers } from './workers.ts';
 /** How much of `limits.metadataDeadline` an upstream gets. */
 const UPSTREAM_SHARE = 7 / 8;
 
-/** How long an upstream may take when an old answer can stand in. */
-const PATIENCE_MS = 1_500;
-/** Git needs longer, and the tag that a client wants may be new. */
+/** A git host that answers may take longer for a fetch, because the tag that a client wants may be new. */
 const GIT_PATIENCE_MS = 10_000;
 
 /** How long a change by hand may go unnoticed. A bucket charges for lists, so there the scans of the catalog suffice. */
 const DISK_LISTING_MS = 5_000;
 const BUCKET_LISTING_MS = 600_000;
 
+const CHECK_HOSTS_EVERY_MS = 250;
 const CLEAN_EVERY_MS = 3_600_000;
 
 export interface App {
@@ -193,7 +193,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
   const deadlineMs = upstreamDeadline(config);
-  const timing = { deadlineMs, patienceMs: Math.min(PATIENCE_MS, deadlineMs), absentMs, keepMs };
+  const timing = { deadlineMs, patienceMs: Math.min(SLOW_MS, deadlineMs), absentMs, keepMs };
   const metadata = new MetadataCache(documents, timing);
 
   const pins = new State<readonly string[]>(files, 'state/pins.json', []);
@@ -216,9 +216,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
   background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
+  background.every('probing hosts', CHECK_HOSTS_EVERY_MS, () => upstreamClient.health.check(logger));
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
-    return (await metadata.read(discoveryKey(upstream), discovery, load)).value;
+    const name = `discovery ${upstream.hostname}`;
+    upstreamClient.health.relate(name, discoveryUrl(upstream));
+    const hosts = upstreamClient.health.of(name);
+    return (await metadata.read(discoveryKey(upstream), discovery, load, { hosts })).value;
   };
 
   const parts: Parts = {

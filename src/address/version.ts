@@ -47,6 +47,10 @@ export function isVersion(text: string): boolean {
   return canonicalModuleVersion(text) === text;
 }
 
+export function isPrerelease(version: Version): boolean {
+  return /^[^+]*-/.test(version);
+}
+
 /** @throws INVALID_ADDRESS unless `text` is in canonical form */
 export function parseVersion(text: string): Version {
   if (isVersion(text)) return text;
@@ -94,7 +98,7 @@ function meets(version: Version, [operator, boundary]: Constraint): boolean {
 
 function meetsAll(version: Version, constraints: readonly Constraint[]): boolean {
   const isNamed = constraints.some(([operator, boundary]) => operator === '=' && boundary === version);
-  return (isNamed || !/^[^+]*-/.test(version)) && constraints.every((constraint) => meets(version, constraint));
+  return (isNamed || !isPrerelease(version)) && constraints.every((constraint) => meets(version, constraint));
 }
 
 /**

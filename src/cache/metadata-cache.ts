@@ -2,11 +2,16 @@ import { LRUCache } from 'lru-cache';
 import { hasCode, LarderError } from '../errors.ts';
 import { cacheLookups } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
-import { within } from '../storage/guard.ts';
+import { unlessLate, within } from '../storage/guard.ts';
 import type { Validity } from './validity.ts';
 
-/** How old an answer may be that lacks what a client wants. Not 0, because it may not exist. */
+/**
+ * How old an answer may be that lacks what a client wants. Not 0, or each request for an unknown version would reach the
+ * registry.
+ */
 export const INCOMPLETE_MS = 10_000;
+/** How often a client that waits for a host learns whether the host has turned out to be in trouble. */
+const LOOK_EVERY_MS = 50;
 
 /** What an upstream said, and when. */
 export interface Answer<T> {
@@ -15,13 +20,32 @@ export interface Answer<T> {
   readonly fetchedAt: number;
   /** Why the upstream could not confirm an answer that is no longer fresh. */
   readonly stale?: LarderError;
+  /** Set when `refresh` has found news. Such an answer is not fresh: the first client has it confirmed. */
+  readonly isUnconfirmed?: true;
 }
+
+export interface Trouble {
+  /** `slow`: it answers, but late. `silent`: an answer is overdue. `failing`: requests have failed. */
+  readonly kind: 'slow' | 'silent' | 'failing';
+  readonly error: LarderError;
+}
+
+/** How the hosts are that an answer comes from. */
+export interface HostState {
+  findTrouble(): Trouble | undefined;
+  /** Whether a request that nobody waits for may be sent now. For a host in trouble, that is true only now and then. */
+  mayRefresh(): boolean;
+}
+
+/** Asks the upstream. @param earlier its last answer, for a conditional request */
+type Load<T> = (earlier: T | undefined) => Promise<T>;
 
 interface ReadOptions<T> {
   startedAt?: number;
   validity?: Validity;
   isComplete?: (value: T) => boolean;
   findStored?: () => Promise<T | undefined>;
+  hosts?: HostState;
 }
 
 interface Loading<T> {
@@ -33,7 +57,7 @@ interface Loading<T> {
 /**
  * Caches answers of upstreams that may change. Serves a fresh answer from the cache, and asks for an old one again,
  * once for all who wait. Serves the old answer when the upstream is slow, unreachable or does not answer in its
- * protocol.
+ * protocol, and does so at once when its host is known to be in trouble.
  */
 export class MetadataCache {
   private readonly loading = new Map<string, Loading<unknown>>();
@@ -62,15 +86,11 @@ export class MetadataCache {
    * @param freshMs how long an answer is served without asking again, in milliseconds
    * @param isComplete tells whether an answer has what the client wants; if not, it is soon asked for again
    * @param findStored finds what stands in when there is no old answer
+   * @param hosts while they are in trouble, nobody waits for them who can have something else
    * @param validity ends when the answer is no longer fresh, or is replaced
    * @throws what `load` throws, unless something can stand in
    */
-  async read<T>(
-    key: string,
-    freshMs: number,
-    load: () => Promise<T>,
-    options: ReadOptions<T> = {},
-  ): Promise<Answer<T>> {
+  async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Answer<T>> {
     const answer = await this.choose(key, freshMs, load, options);
     const { fetchedAt, stale } = answer;
     if (stale?.code === 'SEALED') return answer; // nothing replaces it until the seal is lifted
@@ -80,49 +100,95 @@ export class MetadataCache {
     return answer;
   }
 
-  private async choose<T>(
-    key: string,
-    freshMs: number,
-    load: () => Promise<T>,
-    { startedAt = performance.now(), isComplete = () => true, findStored }: ReadOptions<T>,
-  ): Promise<Answer<T>> {
+  /** Returns when any replica has last fetched an answer, in milliseconds since the epoch; 0 when there is none. */
+  async findFetchedAt(key: string): Promise<number> {
+    return (await this.documents.get<Answer<unknown>>(key, 0))?.fetchedAt ?? 0;
+  }
+
+  /**
+   * Asks the upstream again, although no client has.
+   * @param hasNews tells whether the new answer could send clients to something that only the upstream has
+   * @throws what `load` throws
+   */
+  async refresh<T>(key: string, load: Load<T>, hasNews: (earlier: T, later: T) => boolean): Promise<void> {
     const known = await this.documents.get<Answer<T>>(key);
-    const maxAgeMs = known && isComplete(known.value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);
-    // The time is in the future when the clock has been wrong.
-    const isFresh = known && Math.abs(Date.now() - known.fetchedAt) < maxAgeMs;
-    cacheLookups.inc({ cache: 'metadata', result: isFresh ? 'hit' : 'miss' });
-    if (isFresh) return known;
-    const { answer, since } = this.load(key, load);
-    const [, address] = key.split(' ');
-    const tooLate = () =>
-      new LarderError('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${address}`);
-    try {
-      return await within(since + this.options.patienceMs - performance.now(), answer, tooLate);
-    } catch (error) {
-      const stale = error as LarderError;
-      const isTrouble = !hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
+    const isUnconfirmed = (value: T): boolean => !known || known.isUnconfirmed || hasNews(known.value, value);
+    await this.load(key, () => load(known?.value), isUnconfirmed).answer;
+  }
+
+  private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
+    const { startedAt = performance.now(), isComplete = () => true, findStored, hosts } = options;
+    const isFresh = ({ value, fetchedAt, isUnconfirmed }: Answer<T>): boolean => {
+      const maxAgeMs = isComplete(value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);
+      return !isUnconfirmed && Math.abs(Date.now() - fetchedAt) < maxAgeMs; // the clock may have been ahead
+    };
+    const remembered = await this.documents.get<Answer<T>>(key);
+    const mayBeRenewed = remembered && freshMs > 0 && !isFresh(remembered); // by another replica
+    const known = mayBeRenewed ? await this.documents.get<Answer<T>>(key, 0) : remembered;
+    const isHit = known && isFresh(known);
+    cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
+    if (isHit) return known;
+
+    const begin = (): Loading<T> => this.load(key, () => load(known?.value));
+    const findStandIn = async (stale: LarderError): Promise<Answer<T> | undefined> => {
+      const isTrouble = !hasCode(stale, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
       if (known && isComplete(known.value) && isTrouble) return { ...known, stale };
       const value = await findStored?.();
-      if (value !== undefined && isComplete(value)) return { value, fetchedAt: 0, stale };
-      return within(startedAt + this.options.deadlineMs - performance.now(), answer, tooLate);
+      return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale } : undefined;
+    };
+    const trouble = hosts?.findTrouble();
+    const atOnce = trouble && (await findStandIn(trouble.error));
+    if (atOnce) {
+      if (!this.loading.has(key) && hosts?.mayRefresh()) begin().answer.catch(() => {});
+      return atOnce;
+    }
+    const loading = begin();
+    const [, address] = key.split(' ');
+    const tooLate = (): LarderError =>
+      new LarderError('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${address}`);
+    try {
+      return await this.waitPatiently(loading, hosts, tooLate);
+    } catch (error) {
+      const standIn = await findStandIn(error as LarderError);
+      return standIn ?? within(startedAt + this.options.deadlineMs - performance.now(), loading.answer, tooLate);
     }
   }
 
-  private load<T>(key: string, load: () => Promise<T>): Loading<T> {
+  /** Waits for an answer for as long as a client would that can have something else. */
+  private async waitPatiently<T>(
+    { answer, since }: Loading<T>,
+    hosts: HostState | undefined,
+    tooLate: () => LarderError,
+  ): Promise<Answer<T>> {
+    for (;;) {
+      const leftMs = since + this.options.patienceMs - performance.now();
+      const arrived = await unlessLate(Math.min(leftMs, LOOK_EVERY_MS), answer);
+      if (arrived) return arrived;
+      const trouble = hosts?.findTrouble();
+      if (trouble || leftMs <= LOOK_EVERY_MS) throw trouble?.error ?? tooLate();
+    }
+  }
+
+  private load<T>(key: string, load: () => Promise<T>, isUnconfirmed?: (value: T) => boolean): Loading<T> {
     const present = this.loading.get(key) as Loading<T> | undefined;
     if (present) return present;
-    const answer = this.fetch(key, load).finally(() => this.loading.delete(key));
+    const answer = this.fetch(key, load, isUnconfirmed).finally(() => this.loading.delete(key));
     const loading = { answer, since: performance.now() };
     this.loading.set(key, loading);
     return loading;
   }
 
-  private async fetch<T>(key: string, load: () => Promise<T>): Promise<Answer<T>> {
+  private async fetch<T>(
+    key: string,
+    load: () => Promise<T>,
+    isUnconfirmed?: (value: T) => boolean,
+  ): Promise<Answer<T>> {
     const absent = this.absent.get(key);
     if (absent) throw absent;
     try {
       const answer = { fetchedAt: Date.now(), value: await load() };
-      void this.documents.set(key, answer, this.options.keepMs); // clients need not wait for the disk
+      const kept = isUnconfirmed?.(answer.value) ? { ...answer, isUnconfirmed: true } : answer;
+      void this.documents.set(key, kept, this.options.keepMs); // clients need not wait for the disk
       return answer;
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) this.absent.set(key, error);

@@ -1,3 +1,4 @@
+import type { HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
@@ -18,7 +19,7 @@ export async function confirmToken(
   client: Client,
   name: string,
   request: (upstream: Upstream) => Promise<unknown>,
-  options: { startedAt?: number; validity?: Validity } = {},
+  options: { startedAt?: number; validity?: Validity; hosts?: HostState } = {},
 ): Promise<void> {
   const isShown = async (token: string | undefined) => {
     try {

@@ -2,14 +2,16 @@ import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import * as z from 'zod';
 import type { Module } from '../address/address.ts';
-import { isVersion, type Version } from '../address/version.ts';
+import { compareVersions, isVersion, type Version } from '../address/version.ts';
 import type { Incoming } from '../cache/artifact-cache.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { ModuleRecord } from '../storage/catalog.ts';
-import { fetchModule, nameOf } from '../upstream/module-fetcher.ts';
+import { targetOf } from '../upstream/git/remote.ts';
+import { filesOf } from '../upstream/health.ts';
+import { fetchModule, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
 import { ModuleRegistry } from '../upstream/module-registry.ts';
-import type { ModuleLocation } from '../upstream/module-source.ts';
+import type { ModuleLocation, ModuleSource } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 import { type Download, Mirrored } from './mirrored.ts';
@@ -129,6 +131,24 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
     }
     return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
+  }
+
+  /** A new version probably has its files where the newest stored one had them. */
+  protected override async relateFileHost(stored: readonly ListedVersion[]): Promise<string> {
+    const newest = stored
+      .map(({ version }) => version)
+      .sort(compareVersions)
+      .at(-1);
+    const release = newest && (await this.withoutOutage(this.findStored(newest)));
+    if (release && 'source' in release.location)
+      this.parts.client.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
+    return filesOf(this.address);
+  }
+
+  private findFileHost(source: ModuleSource): URL {
+    const { hosts } = this.parts.git;
+    const url = new URL('git' in source ? source.git : source.archive);
+    return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;
   }
 
   private async listRecords(): Promise<ModuleRecord[]> {

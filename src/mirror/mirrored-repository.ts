@@ -8,8 +8,9 @@ import { findCommit, type Revision, readTrees, type Tree, writeTrees } from '../
 import { fetchAll } from '../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
-import { Remote, type Rights, settingsOf } from '../upstream/git/remote.ts';
+import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../upstream/git/remote.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
+import { filesOf } from '../upstream/health.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
 import type { Layout } from '../upstream/repack.ts';
 import { createCounter } from '../upstream/unpack.ts';
@@ -63,10 +64,15 @@ export class MirroredRepository {
         storeError ?? new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`)
       );
     }
-    // An error is cached, too, so that a host in trouble is not asked for each request.
+    const { health } = this.parts.client;
+    health.relate(filesOf(this.address), targetOf(git.hosts, this.url, { withheld: undefined }));
+    // A fetch from a silent host must end soon, or it would keep the next one waiting when the host is back.
+    const firstAnswerMs = isComplete ? SILENT_GIT_MS : undefined;
+    // A refusal is cached, too, so that the host is not asked for each request.
     const load = (): Promise<unknown> =>
-      this.fetch(fetchAll).catch((error: Error) => {
+      this.fetch((remote, directory) => fetchAll(remote, directory, firstAnswerMs)).catch((error: Error) => {
         logger.warn('a repository could not be fetched', { repository: this.address, error });
+        if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
         return error;
       });
     // The CLIs clone without naming the tag that they want, so any mirror may lack it.
@@ -74,6 +80,7 @@ export class MirroredRepository {
     const { value: error } = await git.refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
+      hosts: health.of(filesOf(this.address)),
     });
     if (isComplete || (await this.has(names))) return;
     if (error) throw error;

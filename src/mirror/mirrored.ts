@@ -3,7 +3,7 @@ import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
 import { isVersion, type Version } from '../address/version.ts';
 import type { Artifact, ArtifactCache } from '../cache/artifact-cache.ts';
-import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
+import type { Answer, HostState, MetadataCache } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
@@ -15,12 +15,14 @@ import { parseDisposable } from '../storage/disposable.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
 import { within } from '../storage/guard.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
-import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
+import { discover, discoveryUrl, type Services, serviceUrl } from '../upstream/discovery.ts';
+import { apiOf, filesOf } from '../upstream/health.ts';
 import type { Packer } from '../upstream/module-packer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import type { FirstSeen, FirstSeenRecords } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
+import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
 import type { Repositories } from './repositories.ts';
 
 /** How long one request waits for the store in all. The registry needs the rest of the client's time. */
@@ -76,7 +78,8 @@ export interface Offer extends VersionList {
 }
 
 interface Registry<A> {
-  versions(address: A): Promise<VersionList>;
+  /** @param earlier is returned if the list has not changed */
+  versions(address: A, earlier?: VersionList): Promise<VersionList>;
 }
 
 /**
@@ -127,7 +130,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    * its download fails.
    * @throws NOT_FOUND, SEALED
    */
-  async versions(): Promise<Answer<Offer>> {
+  async versions(): Promise<Answer<Offer & News>> {
     const stored = (await this.withoutOutage(this.listStored())) ?? [];
     if (stored.length === 0) this.refuseIfSealed(`${this.address}`);
     const answer = await this.listed();
@@ -151,14 +154,67 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       if (heldUntil > now) this.validity.until(heldUntil);
       if (this.kind === 'providers' || refusal.code !== 'BLOCKED') versions.delete(version);
     }
+    const { knownSince = now, added } = answer.value;
+    const [isAdded, isStored] = [new Set(added), new Set(stored.map(({ version }) => version))];
+    const wasHeld = (version: Version): boolean =>
+      firstSeen[version] !== undefined &&
+      this.parts.policy.heldUntil({ ...this.subject, version }, firstSeen[version]) > knownSince;
+    const newcomers = [...versions.keys()].filter(
+      (version) => !isStored.has(version) && (isAdded.has(version) || wasHeld(version)),
+    );
     const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
     if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
     else withheld.push(...readWithheld(this.address, answer.value).filter(({ version }) => !versions.has(version)));
     return {
       ...(this.outage && { stale: this.outage }),
       ...answer,
-      value: { versions: [...versions.values()], warnings, withheld },
+      value: { versions: [...versions.values()], warnings, withheld, stored, newcomers },
     };
+  }
+
+  /**
+   * Lists the versions for a client that will choose one and download it. During an outage, leaves out new versions that
+   * it would choose instead of a stored one, so that an `init` that has succeeded before succeeds again.
+   * @throws as `versions`
+   */
+  async offer(): Promise<Answer<Offer & News>> {
+    const answer = await this.versions();
+    const displacing = selectDisplacing(answer.value);
+    if (displacing.length === 0) return answer;
+    const fileHost = this.parts.client.health.of(await this.relateFileHost(answer.value.stored));
+    const { apiHost } = this;
+    const findFailure = (): LarderError | undefined =>
+      [apiHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble?.kind === 'failing')?.error;
+    const outage = findFailure() ?? (apiHost.findTrouble()?.kind === 'slow' ? undefined : answer.stale);
+    this.validity.while(() => !outage && !findFailure());
+    if (!outage) return answer;
+    const versions = answer.value.versions.filter(({ version }) => !displacing.includes(version));
+    const warning = `Not stored, and left out while ${this.upstream.hostname} or its files cannot be reached: ${displacing.join(', ')}.`;
+    return {
+      ...answer,
+      stale: outage,
+      value: { ...answer.value, versions, warnings: [...answer.value.warnings, warning] },
+    };
+  }
+
+  /** Notes which host has the files, if the store tells. Returns its name for `HostHealth`. */
+  protected async relateFileHost(_stored: readonly ListedVersion[]): Promise<string> {
+    return filesOf(this.address);
+  }
+
+  /** Returns when any replica has last fetched the list, in milliseconds since the epoch. */
+  findListedAt(): Promise<number> {
+    return this.parts.metadata.findFetchedAt(this.listKey);
+  }
+
+  /** Asks the registry for its list before a client needs it. */
+  refreshList(): Promise<void> {
+    return this.parts.metadata.refresh(this.listKey, (earlier) => this.list(earlier), hasAdditions);
+  }
+
+  /** The host of the registry's API. */
+  get apiHost(): HostState {
+    return this.parts.client.health.of(apiOf(this.upstream.hostname, this.kind));
   }
 
   /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
@@ -166,10 +222,15 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const { parts, upstream, client, startedAt, validity } = this;
     if (!upstream.forwardsToken || !client || client.hasTicket) return;
     const request = async (asked: Upstream) => {
-      const list = await this.list(asked);
-      await this.listed(undefined, async () => list); // so that a slow registry is not asked again for the same list
+      const list = await this.list(undefined, asked);
+      // So that a slow registry is not asked again for the same list.
+      await this.listed(undefined, async (earlier) => noteAdditions(earlier, list));
     };
-    await confirmToken(parts, upstream, client, `${this.address}`, request, { startedAt, validity });
+    await confirmToken(parts, upstream, client, `${this.address}`, request, {
+      startedAt,
+      validity,
+      hosts: this.apiHost,
+    });
   }
 
   /** Applies all rules to a version, also when its release is known. @throws a refusal of the policy */
@@ -190,8 +251,12 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   }
 
   /** Asks the registry for its list. */
-  private list(upstream: Upstream = this.upstream): Promise<VersionList> {
-    return this.ask((registry) => registry.versions(this.address), upstream);
+  private async list(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
+    return noteAdditions(earlier, await this.ask((registry) => registry.versions(this.address, earlier), upstream));
+  }
+
+  private get listKey(): string {
+    return `versions ${this.directory}`;
   }
 
   protected get directory(): string {
@@ -206,7 +271,10 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const { client, discover: findServices, isSealed } = this.parts;
     const { hostname } = this.upstream;
     if (isSealed()) throw new LarderError('SEALED', `the mirror is sealed and does not ask ${hostname}`);
+    const api = apiOf(hostname, this.kind);
+    client.health.relate(api, discoveryUrl(this.upstream)); // until the services are known
     const base = serviceUrl(await findServices(this.upstream), `${this.kind}.v1`, hostname);
+    client.health.relate(api, new URL(base));
     return question(this.registry(base, upstream)).catch(async (error) => {
       if (hasCode(error, 'NOT_FOUND')) await discover(client, this.upstream);
       throw error;
@@ -308,8 +376,15 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
       findStored: async () => recorded,
+      hosts: this.releaseHosts,
     });
     return reading.catch(this.rethrow);
+  }
+
+  /** The hosts that a release comes from. After a start, the file host of an address is not known yet. */
+  protected get releaseHosts(): HostState {
+    const { hostname } = this.upstream;
+    return this.parts.client.health.of(apiOf(hostname, this.kind), filesOf(this.address), filesOf(hostname));
   }
 
   /** Writes a JSON file of this address. Logs errors, so that clients get their answers while the disk is full. */
@@ -327,7 +402,10 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    * @param version should be in the list
    * @param list asks the registry
    */
-  private listed(version?: Version, list = () => this.list()): Promise<Answer<VersionList>> {
+  private listed(
+    version?: Version,
+    list = (earlier: VersionList | undefined) => this.list(earlier),
+  ): Promise<Answer<VersionList>> {
     const isComplete = ({ versions }: VersionList) =>
       version === undefined || versions.some((listed) => listed.version === version);
     const findStored = async () => {
@@ -335,11 +413,12 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       return stored.length > 0 ? { versions: [], warnings: [] } : undefined;
     };
     const { metadata, freshness } = this.parts;
-    const reading = metadata.read(`versions ${this.directory}`, freshness.versions, list, {
+    const reading = metadata.read(this.listKey, freshness.versions, list, {
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete,
       findStored,
+      hosts: this.apiHost,
     });
     return reading.catch(this.rethrow);
   }

@@ -3,6 +3,7 @@ import { archiveName, type Platform, type Provider, parseArchiveName } from '../
 import { canonicalVersion, type Version } from '../address/version.ts';
 import { ignoreNotFound, LarderError } from '../errors.ts';
 import type { UpstreamClient } from './client.ts';
+import { apiOf, filesOf } from './health.ts';
 import { listOf } from './json.ts';
 import { digestsIn, type ProviderSource, type Release, verifyRelease } from './provider-registry.ts';
 import type { Upstream } from './upstream.ts';
@@ -30,25 +31,29 @@ export function filesUrl({ url }: Upstream, { type: cli }: Provider): URL {
 }
 
 /** Reads the releases of a CLI from its publisher, as if this were a registry. */
-export function cliReleases(client: UpstreamClient, upstream: Upstream, { type: cli }: Provider): ProviderSource {
+export function cliReleases(client: UpstreamClient, upstream: Upstream, address: Provider): ProviderSource {
+  const cli = address.type;
   const { list, files, openpgp, cosign } = LAYOUTS[cli === 'tofu' ? cli : 'terraform'];
   const standIn = upstream.url?.replace(/\/+$/, '');
   const locate = (url: string) => new URL(standIn ? url.replace(/^https:\/\/[^/]+/, standIn) : url);
   const hasToken = upstream.url !== undefined; // without `url`, only the host of the list gets the token
   const urlOf = (provider: Provider, { version, published }: ListedVersion, platform: Platform) =>
     locate(`${files}${published}/${archiveName({ provider, version, platform })}`);
+  client.health.relate(apiOf(upstream.hostname, 'providers'), locate(list));
+  client.health.relate(filesOf(address), locate(files));
   return {
-    async versions(provider) {
-      const { json } = await client.getJson(upstream, locate(list));
-      const entries = listOf(entry).parse(Object.values(json['versions'] ?? {}));
-      const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
-        const version = canonicalVersion(published);
-        const names = [...files, ...builds.map(({ filename }) => filename)];
-        const platforms = names.flatMap((name) => parseArchiveName(provider, name)?.platform ?? []);
-        return version && platforms.length > 0 ? [{ version, published, protocols: [], platforms }] : [];
+    async versions(provider, earlier) {
+      return client.getList(upstream, locate(list), earlier, (json) => {
+        const entries = listOf(entry).parse(Object.values(json['versions'] ?? {}));
+        const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
+          const version = canonicalVersion(published);
+          const names = [...files, ...builds.map(({ filename }) => filename)];
+          const platforms = names.flatMap((name) => parseArchiveName(provider, name)?.platform ?? []);
+          return version && platforms.length > 0 ? [{ version, published, protocols: [], platforms }] : [];
+        });
+        if (versions.length > 0) return { versions, warnings: [] };
+        throw new LarderError('UPSTREAM_INVALID', `${upstream.hostname} did not answer with versions of ${cli}`);
       });
-      if (versions.length > 0) return { versions, warnings: [] };
-      throw new LarderError('UPSTREAM_INVALID', `${upstream.hostname} did not answer with versions of ${cli}`);
     },
 
     async release(provider, { version, published }) {

@@ -17,9 +17,9 @@ const failures = new Counter({
   help: 'Requests that failed after all retries. reason: connection, timeout, busy (429), failing (5xx), refused or invalid.',
   labelNames: ['host', 'reason'],
 });
-export const openCircuits = new Gauge({
+export const troubledHosts = new Gauge({
   name: 'larder_circuit_open',
-  help: 'How many hosts of a registry are left alone, because they just gave no answer.',
+  help: 'How many hosts of a registry are slow, silent or failing. No client waits for them for what is known.',
   labelNames: ['host'],
 });
 const waitingByHost = new Gauge({

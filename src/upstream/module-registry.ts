@@ -21,15 +21,16 @@ export class ModuleRegistry {
   ) {}
 
   /** @throws NOT_FOUND when the registry has no such module */
-  async versions(module: Module): Promise<VersionList> {
-    const { json } = await this.client.getJson(this.upstream, new URL(`${module.path}/versions`, this.base));
-    const parsed = versionsDocument.safeParse(json);
-    if (!parsed.success) throw this.invalid(`a list of versions for ${module.path}`);
-    const versions = parsed.data.modules[0].versions.flatMap(({ version: published }) => {
-      const version = canonicalModuleVersion(published);
-      return version === undefined ? [] : [{ version, published, protocols: [], platforms: [] }];
+  async versions(module: Module, earlier?: VersionList): Promise<VersionList> {
+    return this.client.getList(this.upstream, new URL(`${module.path}/versions`, this.base), earlier, (json) => {
+      const parsed = versionsDocument.safeParse(json);
+      if (!parsed.success) throw this.invalid(`a list of versions for ${module.path}`);
+      const versions = parsed.data.modules[0].versions.flatMap(({ version: published }) => {
+        const version = canonicalModuleVersion(published);
+        return version === undefined ? [] : [{ version, published, protocols: [], platforms: [] }];
+      });
+      return { versions, warnings: [] };
     });
-    return { versions, warnings: [] };
   }
 
   /**

@@ -5,6 +5,7 @@ import { canonicalVersion } from '../address/version.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
 import { isHostDown } from './failures.ts';
+import { filesOf } from './health.ts';
 import { anyCase, listOf } from './json.ts';
 import { verifySignature } from './signature.ts';
 import type { Upstream } from './upstream.ts';
@@ -64,17 +65,18 @@ export class ProviderRegistry {
   ) {}
 
   /** @throws NOT_FOUND when the registry has no such provider */
-  async versions({ path }: Provider): Promise<VersionList> {
-    const { json } = await this.client.getJson(this.upstream, new URL(`${path}/versions`, this.base));
-    const parsed = anyCase(versionsDocument).safeParse(json);
-    if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
-    const versions = parsed.data.versions.flatMap((entry) => {
-      const version = canonicalVersion(entry.version);
-      if (version === undefined) return []; // the CLIs skip these too
-      const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
-      return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
+  async versions({ path }: Provider, earlier?: VersionList): Promise<VersionList> {
+    return this.client.getList(this.upstream, new URL(`${path}/versions`, this.base), earlier, (json) => {
+      const parsed = anyCase(versionsDocument).safeParse(json);
+      if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
+      const versions = parsed.data.versions.flatMap((entry) => {
+        const version = canonicalVersion(entry.version);
+        if (version === undefined) return []; // the CLIs skip these too
+        const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
+        return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
+      });
+      return { versions, warnings: parsed.data.warnings };
     });
-    return { versions, warnings: parsed.data.warnings };
   }
 
   /**
@@ -85,6 +87,7 @@ export class ProviderRegistry {
   async release(provider: Provider, listed: ListedVersion): Promise<Release> {
     const name = `${provider} ${listed.version}`;
     const document = await this.anyPackage(provider, listed);
+    this.noteFileHost(provider, document);
     const checksums = await this.checksums(name, document);
     const packages = packagesOf(document, checksums.shasums);
     const release: Release = {
@@ -136,8 +139,9 @@ export class ProviderRegistry {
     signal: AbortSignal,
   ) {
     const open = async (maxAgeMs: number) => {
-      const { download_url, url } = await this.package(provider, listed, platform, maxAgeMs);
-      return this.client.open(this.upstream, resolveUrl(download_url, url), offset, signal);
+      const document = await this.package(provider, listed, platform, maxAgeMs);
+      this.noteFileHost(provider, document);
+      return this.client.open(this.upstream, resolveUrl(document.download_url, document.url), offset, signal);
     };
     return open(RECENT_MS).catch((error) => {
       if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return open(0);
@@ -187,6 +191,11 @@ export class ProviderRegistry {
     if (os && arch && `${os}_${arch}` !== platform)
       throw this.invalid(`the package of ${path} ${published} for ${platform}, but with that of another platform`);
     return { ...parsed.data, platform, url };
+  }
+
+  private noteFileHost(provider: Provider, { download_url, url }: PackageDocument): void {
+    const files = URL.parse(download_url, url.href);
+    if (files) for (const owner of [provider, provider.hostname]) this.client.health.relate(filesOf(owner), files);
   }
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {

@@ -56,8 +56,8 @@ async function* atMinimumRate({ body, registry }: Response, stallMs: number): As
 }
 
 /** Some hosts send a file compressed, whatever the request accepts. */
-export function isPacked({ headers }: Response): boolean {
-  return /^(?:x-)?gzip$/i.test(`${headers['content-encoding']}`);
+export function isPacked({ statusCode, headers }: Response): boolean {
+  return statusCode !== 304 && /^(?:x-)?gzip$/i.test(`${headers['content-encoding']}`);
 }
 
 /** Reads a document. @throws UPSTREAM_INVALID when it is too large for one */

@@ -1,3 +1,5 @@
+import { hash } from 'node:crypto';
+import type { IncomingHttpHeaders } from 'node:http';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 
@@ -6,6 +8,18 @@ export interface VersionList {
   readonly versions: readonly ListedVersion[];
   /** Shown by the CLIs to whoever installs the provider. */
   readonly warnings: readonly string[];
+  /** For a conditional request, if the registry has sent `ETag` or `Last-Modified`. */
+  readonly validator?: Validator | undefined;
+  /** When the mirror first had a list of this address, in milliseconds since the epoch. */
+  readonly knownSince?: number | undefined;
+  /** The versions that this first list did not have. */
+  readonly added?: readonly Version[] | undefined;
+}
+
+interface Validator {
+  /** The hash of the URL, which changes with the settings and may hold a secret. */
+  readonly source: string;
+  readonly headers: Record<string, string>;
 }
 
 export interface ListedVersion {
@@ -17,4 +31,16 @@ export interface ListedVersion {
   readonly platforms: readonly Platform[];
   /** Since when the registry has listed it, in milliseconds since the epoch; only noted with a cooldown. */
   readonly firstSeen?: number | undefined;
+}
+
+/** Returns what a later request needs to ask whether an answer has changed. */
+export function validatorOf(url: URL, { etag, 'last-modified': modified }: IncomingHttpHeaders): Validator | undefined {
+  const source = hash('sha256', url.href);
+  if (typeof etag === 'string') return { source, headers: { 'if-none-match': etag } };
+  return typeof modified === 'string' ? { source, headers: { 'if-modified-since': modified } } : undefined;
+}
+
+/** Returns the headers that ask whether a list has changed, if it came from the same URL. */
+export function conditionsFor(url: URL, earlier: VersionList | undefined): Record<string, string> | undefined {
+  return earlier?.validator?.source === hash('sha256', url.href) ? earlier.validator.headers : undefined;
 }

@@ -16,7 +16,7 @@ export function cliReleases(cli: Provider, open: OpenProvider, access: Access): 
   const sumsOf = (version: Version) => `${cli.type}_${version}_SHA256SUMS`;
   /** Lists the newest version first. */
   const list = async (res: Response) => {
-    const { value, stale } = await (await open(res, cli)).versions();
+    const { value, stale } = await (await open(res, cli)).offer();
     return { versions: [...value.versions].sort((a, b) => compareVersions(b.version, a.version)), stale };
   };
   const describe = (req: Request, version: Version, platforms: readonly Platform[]) => {

@@ -15,7 +15,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
 
   router.get<ModuleParams>('/versions', async (req, res) => {
     const module = await open(res, moduleIn(req.params));
-    const { value, stale } = await module.versions();
+    const { value, stale } = await module.offer();
     sendJson(req, res, { modules: [{ versions: value.versions.map(({ version }) => ({ version })) }] }, stale);
   });
 
@@ -46,7 +46,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
 
 /** Returns the version that the CLIs install without a constraint. @throws NOT_FOUND */
 async function newestVersion(module: MirroredModule): Promise<Version> {
-  const versions = (await module.versions()).value.versions.map(({ version }) => version);
+  const versions = (await module.offer()).value.versions.map(({ version }) => version);
   const newest = newestOf(versions, []);
   if (newest) return newest;
   throw new LarderError('NOT_FOUND', `${module.address} has no version, or only prereleases`);

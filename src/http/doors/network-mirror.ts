@@ -22,7 +22,7 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
 
   router.get<ProviderParams>('/index.json', async (req, res) => {
     const provider = await open(res, providerIn(req.params));
-    const { value, stale } = await provider.versions();
+    const { value, stale } = await provider.offer();
     sendJson(req, res, { versions: Object.fromEntries(value.versions.map(({ version }) => [version, {}])) }, stale);
   });
 

@@ -70,7 +70,7 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
 
   router.get<ProviderParams>(`${REPOSITORY}/tags/list`, async (req, res) => {
     const provider = await open(res, providerIn(req.params));
-    const { value, stale } = await provider.versions();
+    const { value, stale } = await provider.offer();
     const tags = value.versions.map(({ version }) => version.replace('+', '_')).sort();
     sendJson(req, res, { name: `providers/${provider.address}`, tags }, stale);
   });

@@ -26,7 +26,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
 
   router.get<ProviderParams>('/versions', async (req, res) => {
     const provider = await open(res, providerIn(req.params));
-    const { value, stale } = await provider.versions();
+    const { value, stale } = await provider.offer();
     const versions = value.versions.map(({ version, protocols, platforms }) => {
       return { version, protocols, platforms: platforms.map(split) };
     });

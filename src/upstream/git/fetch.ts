@@ -16,7 +16,7 @@ const LOCAL_REF = /(?:^|-g)[0-9a-f]{4,40}$|(?:^|\/)origin\/|[~^]/i;
 export async function fetchRevision(url: URL, ref: string | undefined, options: RemoteOptions): Promise<Revision> {
   const remote = new Remote(url, options, ref);
   const directory = await mkdtemp(join(options.scratch, 'git-'));
-  await remote.run(directory, 'init', '--quiet', '--template=');
+  await runGit(directory, ['init', '--quiet', '--template=']);
   let name = ref;
   try {
     await remote.run(directory, 'fetch', '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');
@@ -36,10 +36,11 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
 
 /**
  * Brings a bare repository up to date with all branches and tags. Deleted tags stay, as stored versions do.
+ * @param firstAnswerMs how long the host may take for its first answer
  * @throws as `Remote.run`
  */
-export async function fetchAll(remote: Remote, directory: string): Promise<void> {
-  const listed = await remote.run(directory, 'ls-remote', '--symref', 'origin', 'HEAD');
+export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<void> {
+  const listed = await remote.readHead(directory, firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (!listed) await remote.requireRefs(directory);
   await remote.run(

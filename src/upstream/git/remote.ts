@@ -13,6 +13,9 @@ import type { Upstream } from '../upstream.ts';
 import { viaHeader } from '../via.ts';
 import { GitError, runGit } from './process.ts';
 
+/** A git host that has not named its HEAD after this time counts as silent. */
+export const SILENT_GIT_MS = 7_000;
+
 type GitHost = Partial<Config['git'][string]>;
 
 export interface RemoteOptions {
@@ -55,25 +58,62 @@ export class Remote {
    * Runs git in a local repository, with this one as `origin`.
    * @throws UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID, NOT_FOUND, SEALED, STORAGE
    */
-  async run(directory: string, ...args: string[]): Promise<string> {
-    const { scratch, signal } = this.options;
+  run(directory: string, ...args: string[]): Promise<string> {
+    return this.runWatched(directory, args, { signal: this.options.signal, isDownload: true });
+  }
+
+  /** Returns what `ls-remote` says about HEAD. @param limitMs ends the wait for a silent host @throws as `run` */
+  readHead(directory: string, limitMs?: number): Promise<string> {
+    const { signal } = this.options;
+    const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
+    return this.runWatched(directory, ['ls-remote', '--symref', 'origin', 'HEAD'], {
+      signal: until,
+      isDownload: false,
+    });
+  }
+
+  /** Follows redirects, and notes how each host answers. */
+  private async runWatched(
+    directory: string,
+    args: readonly string[],
+    { signal, isDownload }: { signal: AbortSignal; isDownload: boolean },
+  ): Promise<string> {
+    const { client, scratch } = this.options;
     for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
       const connection = await this.connect();
-      const caFile = resolve(scratch, randomUUID());
-      const env = environmentOf(connection, caFile);
-      const trusted = authorities(connection.upstream.certificates().ca);
-      try {
-        await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
-        return await runGit(directory, args, { env, signal });
-      } catch (error) {
-        if (!(error instanceof GitError)) throw error;
-        if (!/returned error: 30[12378]/.test(error.stderr)) throw this.failure(error.stderr);
-        this.url = await this.followRedirect(directory, connection, env);
-      } finally {
-        await rm(caFile, { force: true }).catch(() => {});
-      }
+      const run = (): Promise<string | URL> => this.runOnce(connection, signal, directory, args);
+      const probe = async (): Promise<unknown> => {
+        client.admit(connection.upstream, connection.target);
+        return this.runOnce(connection, AbortSignal.timeout(SILENT_GIT_MS), scratch, ['ls-remote', 'origin', 'HEAD']);
+      };
+      const request = { url: connection.target, registry: 'git', isDownload, probe, cancelled: this.options.signal };
+      const result = await client.health.watch(request, run);
+      if (typeof result === 'string') return result;
+      this.url = result;
     }
     throw this.invalid(`redirects more than ${MAX_REDIRECTS} times`);
+  }
+
+  /** Returns what git writes, or the repository that a redirect leads to. */
+  private async runOnce(
+    connection: Connection,
+    signal: AbortSignal,
+    directory: string,
+    args: readonly string[],
+  ): Promise<string | URL> {
+    const caFile = resolve(this.options.scratch, randomUUID());
+    const env = environmentOf(connection, caFile);
+    const trusted = authorities(connection.upstream.certificates().ca);
+    try {
+      await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
+      return await runGit(directory, args, { env, signal });
+    } catch (error) {
+      if (!(error instanceof GitError)) throw error;
+      if (!/returned error: 30[12378]/.test(error.stderr)) throw this.failure(error.stderr);
+      return await this.followRedirect(directory, connection, { env, signal });
+    } finally {
+      await rm(caFile, { force: true }).catch(() => {});
+    }
   }
 
   /** Throws unless the repository has a branch or tag. Git mistakes some login pages for an empty repository. */
@@ -87,9 +127,7 @@ export class Remote {
     const { url, options } = this;
     const rights = options.rightsFor(url);
     const host = settingsOf(options.hosts, url);
-    // Ssh cannot ask anonymously, and it would try the keys of the machine.
-    const own = rights.withheld ? overHttps(url) : url;
-    const target = host.url ? new URL(host.url + url.pathname) : own;
+    const target = targetOf(options.hosts, url, rights);
     const token = rights.withheld ? undefined : await readToken(host, url.host);
     const authorization = token && basicLogin(host.username ?? 'git', token);
     const upstream = gitUpstream(url.host, host, rights);
@@ -102,8 +140,12 @@ export class Remote {
   }
 
   /** Returns the repository that a redirect leads to. Git tells that only in its trace. */
-  private async followRedirect(directory: string, { target, host }: Connection, env: NodeJS.ProcessEnv): Promise<URL> {
-    const tracing = { env: { ...env, GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' }, signal: this.options.signal };
+  private async followRedirect(
+    directory: string,
+    { target, host }: Connection,
+    { env, signal }: { env: NodeJS.ProcessEnv; signal: AbortSignal },
+  ): Promise<URL> {
+    const tracing = { env: { ...env, GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' }, signal };
     const trace = await runGit(directory, ['ls-remote', 'origin', 'HEAD'], tracing).catch((error) => error.stderr);
     const [, location] = /<= Recv header: location: *(\S+)/i.exec(trace) ?? [];
     const next = location && URL.parse(location, `${target.href}/info/refs`);
@@ -136,6 +178,8 @@ export class Remote {
     const withheld = code === 'UPSTREAM_REFUSED' ? options.rightsFor(url).withheld : undefined;
     return new LarderError(code, `git cannot fetch ${ref} of ${this}: ${reason.slice(0, 400)}`, {
       hint: withheld ?? fix?.replace('HOST', url.host),
+      // An error with a cause tells that the host gave no answer.
+      cause: code === 'UPSTREAM_UNREACHABLE' && !/returned error: \d/.test(stderr) ? 'no answer' : undefined,
     });
   }
 }
@@ -156,6 +200,13 @@ const MEANINGS = [
 /** Returns the settings of a repository's host; none when it is not configured. */
 export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'host'>): GitHost {
   return (Object.hasOwn(hosts, host) && hosts[host]) || {};
+}
+
+/** Returns where a repository is asked for, which is at a stand-in if its host has one. */
+export function targetOf(hosts: RemoteOptions['hosts'], url: URL, { withheld }: Pick<Rights, 'withheld'>): URL {
+  const standIn = settingsOf(hosts, url).url;
+  if (standIn) return new URL(standIn + url.pathname);
+  return withheld ? overHttps(url) : url; // ssh cannot ask anonymously, and it would try the keys of the machine
 }
 
 /** Returns the HTTPS address of a repository that may be named by its ssh address. */

@@ -1,0 +1,248 @@
+import { LRUCache } from 'lru-cache';
+import type { HostState, Trouble } from '../cache/metadata-cache.ts';
+import { hasCode, LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import { isHostDown } from './failures.ts';
+import { troubledHosts } from './metrics.ts';
+
+/** A host that takes longer for a document is slow. No client waits longer for something that is known. */
+export const SLOW_MS = 1_500;
+/** When a download has had no answer for this long, its host is probed. Some hosts fetch a file before they answer. */
+const SUSPECT_MS = 5_000;
+const PROBE_EVERY_MS = 3_000;
+/** A longer `Retry-After` is cut to this, so that recovery takes 10 s at most. */
+const LONGEST_PAUSE_MS = 8_000;
+/** A host is down when so many different requests in a row got no answer. A single path may fail by itself. */
+const DOWN_AFTER_PATHS = 3;
+/** A host that nobody has needed for this long is no longer probed. */
+const FORGET_AFTER_MS = 3_600_000;
+
+/** One request to a host, with its retries and redirects. */
+export interface HostRequest {
+  readonly url: URL;
+  /** The configured registry that it is made for, or `git`. A label of metrics. */
+  readonly registry: string;
+  /** Whether a healthy host may take long for it. Such a request is also sent while its host is down. */
+  readonly isDownload: boolean;
+  /** Asks the host something small, within a deadline. Throws as the request does. */
+  readonly probe: () => Promise<unknown>;
+  /** Aborts when the caller no longer wants the answer. */
+  readonly cancelled?: AbortSignal | undefined;
+}
+
+/** Names the host of a registry's API, for `relate`. */
+export function apiOf(hostname: string, kind: 'providers' | 'modules'): string {
+  return `${kind} ${hostname}`;
+}
+
+/** Names the host that has the files of a provider, a module or a repository; for a registry, the one used last. */
+export function filesOf(owner: { toString(): string }): string {
+  return `files ${owner}`;
+}
+
+/**
+ * Knows which registries, file hosts and git hosts are slow, silent or failing. It learns that from all requests, and
+ * probes such a host in the background until it is back.
+ */
+export class HostHealth {
+  private readonly hosts = new LRUCache<string, Host>({ max: 1_000 });
+  private readonly origins = new LRUCache<string, string>({ max: 20_000 });
+
+  /** Sends a request and notes how its host answers. @throws UPSTREAM_UNREACHABLE at once while the host is down */
+  async watch<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
+    const host = this.hostAt(request.url);
+    host.admit(request);
+    return host.observe(request, send);
+  }
+
+  /** Notes that a host has sent `Retry-After`, before the request is tried again. */
+  notePause(url: URL, error: LarderError): void {
+    this.hostAt(url).fail(error);
+  }
+
+  /** Notes which host something is at. @param name such as one from `apiOf` or `filesOf` */
+  relate(name: string, url: URL): void {
+    this.origins.set(name, originOf(url));
+  }
+
+  /** Returns the state of the hosts that the names are related to, now or later. */
+  of(...names: string[]): HostState {
+    const findTroubled = (): Host | undefined => {
+      for (const name of names) {
+        const host = this.hosts.peek(this.origins.get(name) ?? '');
+        if (host?.findTrouble()) return host;
+      }
+    };
+    return { findTrouble: () => findTroubled()?.findTrouble(), mayRefresh: () => findTroubled()?.mayRefresh() ?? true };
+  }
+
+  /** Returns one sentence for each host in trouble. */
+  describe(): string[] {
+    return [...this.hosts.values()].flatMap((host) => host.findTrouble()?.error.message ?? []);
+  }
+
+  /** Starts the probes that are due, and reports changes. Call it several times a second. */
+  check(logger: Pick<Logger, 'info' | 'warn'>): void {
+    const counts = new Map<string, number>();
+    for (const [origin, host] of [...this.hosts.entries()]) {
+      const isForgotten = performance.now() - host.neededAt > FORGET_AFTER_MS;
+      const isTroubled = !isForgotten && host.findTrouble() !== undefined;
+      counts.set(host.registry, (counts.get(host.registry) ?? 0) + Number(isTroubled));
+      if (isForgotten) this.hosts.delete(origin);
+      else {
+        host.reportChange(logger);
+        host.probeIfDue();
+      }
+    }
+    for (const [registry, count] of counts) troubledHosts.set({ host: registry }, count);
+  }
+
+  private hostAt(url: URL): Host {
+    const host = this.hosts.get(originOf(url)) ?? new Host(url.host);
+    this.hosts.set(originOf(url), host);
+    return host;
+  }
+}
+
+/** Times are by `performance.now()`. */
+class Host {
+  registry = '';
+  neededAt = performance.now();
+  /** Whether the log has its current trouble. */
+  private isReported = false;
+  private trouble: Trouble | undefined;
+  /** The requests that began after the last prompt answer and still wait, the oldest first. */
+  private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number }>();
+  /** How each path went wrong since the last prompt answer. */
+  private readonly faults = new Map<string, 'late' | 'error' | 'unanswered'>();
+  private latest: HostRequest | undefined;
+  private lastAnswered: HostRequest | undefined;
+  private lastProbed: HostRequest | undefined;
+  private isProbing = false;
+  private nextProbeAt = 0;
+  private nextRefreshAt = 0;
+
+  constructor(private readonly name: string) {}
+
+  findTrouble(): Trouble | undefined {
+    if (this.trouble || !this.hasWaitedFor(SLOW_MS, (request) => !request.isDownload)) return this.trouble;
+    return { kind: 'silent', error: this.tooSlow() };
+  }
+
+  /** Lets one refresh through every few seconds, which shows when only some paths of the host fail. */
+  mayRefresh(): boolean {
+    if (this.trouble?.kind === 'slow') return true;
+    if (performance.now() < this.nextRefreshAt) return false;
+    this.nextRefreshAt = performance.now() + pauseAfter(this.trouble?.error);
+    return true;
+  }
+
+  /** @throws UPSTREAM_UNREACHABLE with the last reason, while the host is down */
+  admit(request: HostRequest): void {
+    this.registry = request.registry;
+    this.neededAt = performance.now();
+    this.latest = request;
+    const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
+    if (request.isDownload || !this.trouble || unanswered.length < DOWN_AFTER_PATHS) return;
+    const { message, hint, retryAfter } = this.trouble.error;
+    const said = `${message}; it is asked again in a few seconds`;
+    throw new LarderError('UPSTREAM_UNREACHABLE', said, { hint, retryAfter });
+  }
+
+  async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
+    const entry = { request, startedAt: performance.now() };
+    this.waiting.add(entry);
+    const end = (error?: unknown): void => {
+      const isLatestNews = this.waiting.delete(entry); // else the host has answered another request meanwhile
+      const isLate = !request.isDownload && performance.now() - entry.startedAt >= SLOW_MS;
+      if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
+      if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
+        if (isLatestNews) this.noteFailure(request, error);
+      } else if (!isLate) this.noteAnswer(request);
+      else if (isLatestNews) this.noteLateAnswer(request);
+    };
+    try {
+      const answer = await send();
+      end();
+      return answer;
+    } catch (error) {
+      end(error);
+      throw error;
+    }
+  }
+
+  fail(error: LarderError): void {
+    this.trouble = { kind: 'failing', error };
+    if (error.retryAfter === undefined) return;
+    this.nextProbeAt = performance.now() + pauseAfter(error);
+    this.nextRefreshAt = this.nextProbeAt;
+  }
+
+  reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
+    const error = this.findTrouble()?.error;
+    if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
+    if (!error && this.isReported) logger.info('a host is back', { host: this.name });
+    this.isReported = error !== undefined;
+  }
+
+  /** Repeats the latest request. While only one path is known to fail, takes turns with one that was answered. */
+  probeIfDue(): void {
+    if (this.isProbing || performance.now() < this.nextProbeAt) return;
+    if (!this.findTrouble() && !this.hasWaitedFor(SUSPECT_MS, () => true)) return;
+    const triesAnother = this.faults.size === 1 && this.lastProbed === this.latest;
+    const request = (triesAnother && this.lastAnswered) || this.latest;
+    if (!request) return;
+    this.lastProbed = request;
+    this.isProbing = true;
+    this.nextProbeAt = performance.now() + PROBE_EVERY_MS;
+    this.observe({ ...request, isDownload: false, cancelled: undefined }, request.probe)
+      .catch(() => {}) // `observe` has noted it
+      .finally(() => {
+        this.isProbing = false;
+      });
+  }
+
+  private noteAnswer(request: HostRequest): void {
+    this.trouble = undefined;
+    this.lastAnswered = request;
+    this.waiting.clear();
+    this.faults.clear();
+  }
+
+  private noteLateAnswer({ url }: HostRequest): void {
+    if (this.trouble?.kind === 'failing') this.faults.clear();
+    this.noteFault(url, 'late');
+    this.trouble = { kind: 'slow', error: this.tooSlow() };
+  }
+
+  /** An answer such as 500 may concern a single provider, so it counts for the host only when a second path has it. */
+  private noteFailure({ url }: HostRequest, error: LarderError): void {
+    this.noteFault(url, isHostDown(error) ? 'unanswered' : 'error');
+    if (isHostDown(error) || this.faults.size > 1 || this.trouble) this.fail(error);
+  }
+
+  private noteFault({ pathname }: URL, fault: 'late' | 'error' | 'unanswered'): void {
+    this.faults.delete(pathname);
+    this.faults.set(pathname, fault);
+    const [oldest = ''] = this.faults.keys();
+    if (this.faults.size > DOWN_AFTER_PATHS) this.faults.delete(oldest);
+  }
+
+  private hasWaitedFor(ms: number, counts: (request: HostRequest) => boolean): boolean {
+    for (const { request, startedAt } of this.waiting) if (counts(request)) return performance.now() - startedAt >= ms;
+    return false;
+  }
+
+  private tooSlow(): LarderError {
+    return new LarderError('UPSTREAM_UNREACHABLE', `${this.name} takes more than ${SLOW_MS / 1_000} s to answer`);
+  }
+}
+
+function pauseAfter(error: LarderError | undefined): number {
+  return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PAUSE_MS) : PROBE_EVERY_MS;
+}
+
+/** Unlike `URL.origin`, it also tells ssh hosts apart. */
+function originOf({ protocol, host }: URL): string {
+  return `${protocol}//${host}`;
+}
