@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { LarderError } from '../errors.ts';
 import type { Block } from '../policy/blocks.ts';
 import { serverCommand } from './command.ts';
+import { describeProposals, readProposals } from './proposals.ts';
 import type { Server } from './server.ts';
 import { describeUsage, readUsage } from './usage.ts';
 
@@ -16,20 +17,23 @@ interface Options {
 export const blockCommand: Command = serverCommand<Options>(
   'block [patterns...]',
   'refuse releases to all clients, stored or not; without patterns, list the blocks',
-  "larder block 'registry.terraform.io/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
+  "larder block '*/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
   async (server, patterns, options) => {
     const isBlocking = patterns.length > 0 && !options.remove;
     const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
     const downloads = usage ? [...describeUsage(usage), []] : [];
-    if (options.dryRun) return { value: { usage }, rows: [...downloads, ['nothing was changed']], isChanged: false };
-    const value = { ...(await send(server, patterns, options)), usage };
+    const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
+    const notes = describeProposals(proposals ?? []);
+    if (options.dryRun)
+      return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
+    const value = { ...(await send(server, patterns, options)), usage, proposals };
     const rows = value.blocks.map(({ pattern, reason, source, by, at = '' }) => [
       pattern,
       source === 'settings' ? 'blocked in the settings' : `blocked by ${by} on ${at.slice(0, 10)}`,
       reason,
     ]);
     const isChanged = patterns.length > 0 || undefined;
-    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']], isChanged };
+    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']], notes, isChanged };
   },
 )
   .option('--reason <text>', 'what users are told')

@@ -14,6 +14,8 @@ export interface Report {
   readonly value: unknown;
   /** For people: lines of cells. */
   readonly rows: readonly (readonly string[])[];
+  /** For people, on standard error. */
+  readonly notes?: readonly string[];
   /** Whether the answer is bad news; the exit code says so. */
   readonly isBad?: boolean;
   /** For a command that has written a file to standard output. */
@@ -93,6 +95,7 @@ function printReport(report: Report & { target?: Target }, asJson = false): void
   const target = report.isChanged === undefined ? undefined : report.target;
   const value = target ? { ...(report.value as object), target } : report.value;
   (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(report.rows));
+  if (!asJson) printError((report.notes ?? []).map((note) => `larder: ${note}`));
   if (target && !asJson) {
     const place = 'server' in target ? `the mirror at ${target.server}` : `the store in ${target.store}`;
     printError([`larder: ${report.isChanged ? 'changed' : 'worked on'} ${place}`]);

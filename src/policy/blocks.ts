@@ -2,6 +2,7 @@ import { Pattern, type Subject } from '../address/pattern.ts';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import type { State } from '../storage/state.ts';
+import { type Proposal, proposeAllRegistries } from './other-registries.ts';
 import { checkBlock } from './rules.ts';
 
 export interface Block {
@@ -31,6 +32,12 @@ export class Blocks {
 
   find(subject: Subject): Block | undefined {
     return this.read().find(([pattern]) => pattern.covers(subject))?.[1];
+  }
+
+  /** Finds the patterns that would leave the same release at other registries unblocked. @throws INVALID_ADDRESS */
+  propose(patterns: readonly string[]): Proposal[] {
+    const existing = this.list().map(({ pattern }) => pattern);
+    return proposeAllRegistries(patterns, existing, Object.keys(this.config.upstreams.hosts));
   }
 
   /** Returns a function that tells whether the blocks are still the same. */

@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import type { Block } from '../policy/blocks.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';
+import { OtherRegistries } from './other-registries.tsx';
 import { useParameters } from './page.ts';
 import { type Column, FilteredTable } from './table.tsx';
 import { Usage } from './usage.tsx';
@@ -19,6 +20,10 @@ export function Blocks(): VNode {
     setPattern('');
     setReason('');
     reload();
+  };
+  const choose = (proposed: string): void => {
+    setPattern(proposed);
+    review({ pattern: proposed });
   };
   const lift = async (pattern: string): Promise<void> => {
     if (confirm(`Let clients have ${pattern} again?`))
@@ -53,7 +58,7 @@ export function Blocks(): VNode {
         <Form action="Review" isMain={!reviewed} run={async () => review({ pattern })}>
           <Field
             name="Pattern"
-            example="registry.terraform.io/acme/widget >= 2.1, < 2.3"
+            example="*/acme/widget >= 2.1, < 2.3"
             value={pattern}
             onChange={setPattern}
             isWide
@@ -62,6 +67,12 @@ export function Blocks(): VNode {
         </Form>
         {reviewed && reviewed === pattern && (
           <>
+            {reviewed.startsWith('*/') && (
+              <p class="note">
+                The * at the beginning stands for all registries, so this holds for OpenTofu and Terraform.
+              </p>
+            )}
+            <OtherRegistries path="blocks" pattern={reviewed} onChoose={choose} />
             <h2>Who has downloaded it</h2>
             <Usage key={reviewed} pattern={reviewed} />
             <Form action="Block" run={block}>

@@ -88,7 +88,7 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
             <div class="title">
               <h2>Version {selected.version}</h2>
               <span class="note">{selected.stored ? `${bytes(selected.stored.bytes)} stored` : 'not stored'}</span>
-              {isAdmin && <Actions {...value} row={selected} onChange={reload} />}
+              {isAdmin && <Actions {...value} row={selected} registries={connection.registries} onChange={reload} />}
             </div>
             {selected.withheld ? (
               <p class={`notice ${selected.withheld.isBlocked ? 'bad' : 'warning'}`}>{selected.withheld.reason}</p>
@@ -133,10 +133,18 @@ function Downloads({ address, version }: { address: string; version: string }): 
   );
 }
 
+interface ActionsProps extends Versions {
+  readonly row: VersionRow;
+  readonly registries: readonly string[];
+  readonly onChange: () => void;
+}
+
 /** What operators can do with a version. */
-function Actions({ kind, address, row, onChange }: Versions & { row: VersionRow; onChange: () => void }): VNode {
+function Actions({ kind, address, row, registries, onChange }: ActionsProps): VNode {
   const { version, stored, withheld } = row;
   const pattern = `${address} ${version}`;
+  // OpenTofu and Terraform get the same release from different registries.
+  const everywhere = pattern.replace(/^[^/]*/, (host) => (registries.includes(host) ? '*' : host));
   return (
     <div class="actions">
       {!stored && !withheld && <Action name="Warm" run={() => startJob('warm', { [`${kind}s`]: [pattern] })} />}
@@ -144,7 +152,7 @@ function Actions({ kind, address, row, onChange }: Versions & { row: VersionRow;
         <Action name="Pin" run={() => json('PUT', 'pins', { patterns: [pattern] }).then(onChange)} />
       )}
       {stored && <Action name="Remove" run={() => purge(pattern).then(onChange)} />}
-      <a class="button" href={withheld?.isBlocked ? '#/blocks' : withQuery('#/blocks', { pattern })}>
+      <a class="button" href={withheld?.isBlocked ? '#/blocks' : withQuery('#/blocks', { pattern: everywhere })}>
         {withheld?.isBlocked ? 'See blocks' : 'Block…'}
       </a>
     </div>

@@ -144,10 +144,13 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
 
   for (const name of ['Stored', 'acme/bad', 'Block…']) await follow(name);
   await page.getByRole('row', { name: /acme\/bad.*anonymous/ }).waitFor();
+  expect(await page.getByLabel('Pattern').inputValue()).toBe('*/acme/bad 1.0.0');
   await page.getByLabel('Reason').fill('<b>deletes</b> volumes');
   await page.keyboard.press('Enter');
   await page.getByRole('cell', { name: '<b>deletes</b> volumes' }).waitFor();
   expect(await download()).toBe(410);
+  const ofOpenTofu = `/providers/registry.opentofu.org/acme/bad/${provider.archive().name}`;
+  expect((await larder.get(ofOpenTofu)).status).toBe(410);
 
   for (const name of ['Overview', 'See why']) await follow(name);
   await page.getByText('is blocked: <b>deletes</b>').waitFor();

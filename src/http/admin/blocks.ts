@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { blockReason } from '../../config.ts';
 import type { Blocks } from '../../policy/blocks.ts';
 import { clientOf } from '../access.ts';
+import { proposalQuery, proposals } from './proposals.ts';
 import { type Route, route } from './route.ts';
 
 const patterns = z.array(z.string()).min(1);
@@ -16,7 +17,17 @@ const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.ar
 
 export function blockRoutes(blocks: Blocks): Route[] {
   return [
-    route({ ...common, method: 'get', summary: 'List the blocks', handle: () => ({ blocks: blocks.list() }) }),
+    route({
+      ...common,
+      method: 'get',
+      summary: 'List the blocks',
+      query: proposalQuery,
+      answer: common.answer.extend({ proposals: proposals.optional() }),
+      handle: ({ query: { pattern } }) => ({
+        blocks: blocks.list(),
+        proposals: pattern.length > 0 ? blocks.propose(pattern) : undefined,
+      }),
+    }),
     route({
       ...common,
       method: 'put',
