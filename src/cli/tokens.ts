@@ -47,7 +47,7 @@ export const revokeTokenCommand: Command = serverCommand(
   },
 );
 
-function describe({ id, name, roles, addresses = ['*'], by, expiresAt }: IssuedToken): string[] {
-  const origin = by === undefined ? 'signed in' : `created by ${by}`;
+function describe({ id, name, roles, addresses = ['*'], by, label, expiresAt }: IssuedToken): string[] {
+  const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
   return [id, name, roles.join(', '), origin, `expires ${expiresAt.slice(0, 10)}`, addresses.join(', ')];
 }

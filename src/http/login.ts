@@ -76,7 +76,7 @@ export function login(signIn: SignIn, tokens: IssuedTokens, publicUrl: string): 
     // A CLI keeps its token in a plain file under a registry's name, so that token only reads.
     const code = await (request.client_id === 'cli'
       ? tokens.createCode({ ...grant, roles: ['read'] }, proof, lifetime)
-      : tokens.createCode(grant, proof, Math.min(lifetime, LONGEST_SESSION_MS)));
+      : tokens.createCode({ ...grant, isSession: true }, proof, Math.min(lifetime, LONGEST_SESSION_MS)));
     res.clearCookie(cookieName(attempt.state), cookieOptions);
     const answer = new URLSearchParams({ code, state: request.state, iss: publicUrl }); // RFC 9207
     res.redirect(303, `${request.redirect_uri}?${answer}`);

@@ -9,6 +9,8 @@ export interface Client {
   /** What it may read. */
   readonly addresses: readonly Pattern[];
   readonly isAdmin?: boolean;
+  /** Set for a person who has signed in to the web UI or with `larder login`. */
+  readonly isSession?: true | undefined;
   /** Whether it has no token that the mirror accepts. */
   readonly isAnonymous?: boolean;
   /** The token that it sent, unless that is meant for the mirror. For registries with `credentials.forward`. */

@@ -3,6 +3,7 @@ import { LarderError } from '../errors.ts';
 import type { Files } from '../storage/files.ts';
 import { State } from '../storage/state.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
+import { narrowGrant } from './own-tokens.ts';
 
 /** Tells these tokens from those of registries, also when they have expired, and lets secret scanners find them. */
 export const TOKEN_PREFIX = 'larder_';
@@ -10,13 +11,16 @@ export const TOKEN_PREFIX = 'larder_';
 const MAX_TOKENS = 10_000;
 /** A further sign-in of the same person ends their oldest one. */
 const MAX_SIGN_INS_OF_ONE = 20;
+const MAX_OWN_TOKENS = 20;
 const CODE_LIFETIME_MS = 120_000;
 
 /** What operators see of a token. Times are in ISO 8601. */
 export interface IssuedToken extends Grant {
   readonly id: string;
-  /** The operator who has created it; undefined for a sign-in. */
+  /** Who has created it; undefined for a sign-in. */
   readonly by?: string | undefined;
+  /** What a person's own token is used for. */
+  readonly label?: string | undefined;
   readonly createdAt: string;
   readonly expiresAt: string;
 }
@@ -25,10 +29,18 @@ export interface IssuedToken extends Grant {
 export interface PersonalGrant extends Grant {
   /** The claim `sub`. A rule may give several people one name. */
   readonly person: string;
+  /**
+   * Set for the web UI and `larder login`. Only such a short sign-in manages the person's own tokens: a token that lies in
+   * a file for weeks must not be able to create its successor.
+   */
+  readonly isSession?: true;
 }
 
 interface Entry extends IssuedToken {
   readonly person?: string | undefined;
+  readonly isSession?: true | undefined;
+  /** The `person` of an own token. It has another name, because further sign-ins end the entries with a `person`. */
+  readonly owner?: string | undefined;
   /** Of the secret, in hexadecimal. */
   readonly sha256: string;
   /** While the secret is an authorization code: what its client has to prove, and how long its token will last. */
@@ -58,9 +70,7 @@ export class IssuedTokens {
     const { value } = this.state;
     if (value !== this.indexed) {
       const tokens = value.filter(({ code }) => !code);
-      this.clients = new Map(
-        tokens.map((one) => [one.sha256, createClient(one.sha256, one, Date.parse(one.expiresAt))]),
-      );
+      this.clients = new Map(tokens.map((one) => [one.sha256, toClient(one)]));
       this.indexed = value;
     }
     return unlessExpired(this.clients.get(sha256));
@@ -92,6 +102,45 @@ export class IssuedTokens {
     const entry = { ...createEntry(token, grant, lifetimeMs), by };
     await this.state.update((entries) => add(entries, entry));
     return { ...describe(entry), token };
+  }
+
+  /**
+   * Lists a person's own tokens and their other sign-ins, the newest first.
+   * @param session the SHA-256 of the token with which the person has signed in
+   * @throws FORBIDDEN, STORAGE
+   */
+  async listOwn(session: string): Promise<IssuedToken[]> {
+    return listOwned(await this.state.read(), session)
+      .map(describe)
+      .reverse();
+  }
+
+  /** Returns a new token within the rights of a person. @throws FORBIDDEN, INVALID_REQUEST, STORAGE */
+  async createOwn(
+    session: string,
+    label: string,
+    addresses: readonly string[] | undefined,
+    lifetimeMs: number,
+  ): Promise<IssuedToken & { token: string }> {
+    const signedIn = getSession(await this.state.read(), session); // so that a refusal takes no lock
+    const token = createToken();
+    const grant = narrowGrant(signedIn, addresses);
+    const entry = { ...createEntry(token, grant, lifetimeMs), by: grant.name, owner: signedIn.person, label };
+    await this.state.update((entries) => {
+      // This also refuses a person who has just been revoked.
+      if (listOwned(entries, session).filter(({ owner }) => owner).length < MAX_OWN_TOKENS) return add(entries, entry);
+      const hint = 'revoke one first';
+      throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} own tokens`, { hint });
+    });
+    return { ...describe(entry), token };
+  }
+
+  /** Revokes tokens that `listOwn` lists, all or none. @throws FORBIDDEN, NOT_FOUND, STORAGE */
+  async revokeOwn(session: string, ids: readonly string[]): Promise<IssuedToken[]> {
+    const revoked = listOwned(await this.state.read(), session).filter(({ id }) => ids.includes(id));
+    if (revoked.length < new Set(ids).size) throw new LarderError('NOT_FOUND', 'you have no token with this ID');
+    await this.state.update((entries) => entries.filter((entry) => !revoked.some(({ id }) => id === entry.id)));
+    return revoked.map(describe);
   }
 
   /** Returns an authorization code for a person who has signed in. @throws INVALID_REQUEST, STORAGE */
@@ -156,8 +205,8 @@ function createToken(): string {
   return TOKEN_PREFIX + randomBytes(32).toString('base64url');
 }
 
-function createEntry(secret: string, grant: Grant & Pick<Entry, 'person'>, lifetimeMs: number): Entry {
-  const { name, roles, addresses, person } = grant;
+function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSession'>, lifetimeMs: number): Entry {
+  const { name, roles, addresses, person, isSession } = grant;
   const times = { createdAt: new Date().toISOString(), expiresAt: new Date(Date.now() + lifetimeMs).toISOString() };
   return {
     id: randomBytes(6).toString('hex'),
@@ -166,8 +215,29 @@ function createEntry(secret: string, grant: Grant & Pick<Entry, 'person'>, lifet
     roles,
     addresses,
     person,
+    isSession,
     ...times,
   };
+}
+
+function toClient(entry: Entry): Client {
+  return { ...createClient(entry.sha256, entry, Date.parse(entry.expiresAt)), isSession: entry.isSession };
+}
+
+/** @throws FORBIDDEN */
+function getSession(entries: readonly Entry[], sha256: string): Entry & { person: string } {
+  const found = entries.find((entry) => entry.sha256 === sha256 && entry.isSession && !entry.code && isValid(entry));
+  if (found?.person) return { ...found, person: found.person };
+  throw new LarderError('FORBIDDEN', 'only a person who has signed in with a company account has own tokens', {
+    hint: 'sign in to the web UI, or ask an operator for a token',
+  });
+}
+
+/** Lists the valid tokens of the person with this session, except for the session itself. @throws FORBIDDEN */
+function listOwned(entries: readonly Entry[], session: string): Entry[] {
+  const { person } = getSession(entries, session);
+  const others = entries.filter((entry) => entry.sha256 !== session && !entry.code && isValid(entry));
+  return others.filter((entry) => (entry.owner ?? entry.person) === person);
 }
 
 /** Adds an entry, and drops those that have expired. @throws INVALID_REQUEST */
@@ -188,6 +258,6 @@ function isValid({ expiresAt }: Entry): boolean {
   return Date.parse(expiresAt) > Date.now();
 }
 
-function describe({ sha256: _sha256, code: _code, person: _person, ...token }: Entry): IssuedToken {
-  return token;
+function describe({ id, name, roles, addresses, by, label, createdAt, expiresAt }: Entry): IssuedToken {
+  return { id, name, roles, addresses, by, label, createdAt, expiresAt };
 }

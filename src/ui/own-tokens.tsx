@@ -83,6 +83,6 @@ function PersonalTokens({ onCreated }: OwnTokensProps): VNode {
   );
 }
 
-function labelOf({ label }: IssuedToken & { label?: string }): string {
+function labelOf({ label }: IssuedToken): string {
   return label ?? 'another sign-in';
 }

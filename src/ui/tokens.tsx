@@ -22,7 +22,7 @@ export function Tokens(): VNode {
     },
     { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
     { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
-    { name: 'Created by', cell: ({ by }) => by ?? 'signing in' },
+    { name: 'Created by', cell: ({ by = 'signing in', label }) => (label ? `${by}, for ${label}` : by) },
     { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
     { name: 'Expires', type: 'number', cell: ({ expiresAt }) => <Time iso={expiresAt} /> },
     {

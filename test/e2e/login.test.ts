@@ -135,6 +135,18 @@ test('larder login signs commands in through the browser, and logout revokes the
   const [{ token }] = JSON.parse(readFileSync(logins, 'utf8')).logins;
   expect(login.stdout + login.stderr).not.toContain(token);
   expect(await run(['seal', '--status'])).toEqual({ exitCode: 1, stdout: 'not sealed\n', stderr: '' });
+
+  const createOwn = async (secret: string, request = {}) => {
+    const headers = { authorization: `Bearer ${secret}`, 'content-type': 'application/json' };
+    const body = JSON.stringify({ label: 'script', ...request });
+    return (await second.get('/admin/own-tokens', { method: 'POST', headers, body })).json();
+  };
+  const own = await createOwn(token);
+  expect(own).toMatchObject({ name: 'ops@example.test', roles: ['read'] });
+  expect(await createOwn(own.token)).toMatchObject({ code: 'FORBIDDEN' });
+  expect(await createOwn(token, { roles: ['admin'] })).toMatchObject({ code: 'INVALID_REQUEST' });
+  expect((await createOwn(token, { lifetime: '31d' })).errors[0]).toContain('at most 30d');
+
   expect(await run(['logout'])).toMatchObject({ exitCode: 0 });
   await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
 });
@@ -223,6 +235,29 @@ test('a person has at most 20 sign-ins, and ends none of others with the same na
     ids.push((await tokens.redeemCode(code, 'proof')).id);
   }
   expect((await tokens.list()).map(({ id }) => id)).toEqual(ids.toSpliced(1, 1).reverse());
+});
+
+test('people manage only their own tokens, and only after a sign-in that ends soon', async () => {
+  const tokens = new IssuedTokens(new DiskFiles(temporaryDirectory(), temporaryDirectory()));
+  const signIn = async (person: string, kind = {}) => {
+    const code = await tokens.createCode({ name: 'developer', roles: ['read'], person, ...kind }, 'proof', 600_000);
+    return hash('sha256', (await tokens.redeemCode(code, 'proof')).token);
+  };
+  const [one, other] = [await signIn('one', { isSession: true }), await signIn('other', { isSession: true })];
+  const create = (session: string) => tokens.createOwn(session, 'laptop', undefined, 600_000);
+  const { id, token } = await create(one);
+  expect([await tokens.listOwn(one), await tokens.listOwn(other)]).toMatchObject([[{ id, label: 'laptop' }], []]);
+  await expect(tokens.revokeOwn(other, [id])).rejects.toThrow('you have no token with this ID');
+  const ofOperator = await tokens.create({ name: 'developer', roles: ['read'] }, 600_000, 'admin');
+  for (const sha256 of [hash('sha256', token), hash('sha256', ofOperator.token), await signIn('one'), ''])
+    await expect(create(sha256)).rejects.toMatchObject({ code: 'FORBIDDEN' });
+
+  for (let count = 1; count < 20; count += 1) await create(one);
+  await expect(create(one)).rejects.toThrow('at most 20 own tokens');
+  await tokens.signOut(hash('sha256', token));
+  expect(await tokens.revokeOwn(one, [id])).toMatchObject([{ id }]);
+  await tokens.revoke(['developer']);
+  expect(await tokens.list()).toEqual([]);
 });
 
 test('revoking takes a secret or a name in any case, and names what its owner has created', async () => {

@@ -39,12 +39,16 @@ export function browseRoutes(browser: Browser): Route[] {
       path: '/whoami',
       summary: 'Get the name and the role of the client',
       role: 'read',
-      answer: z.object({ name: z.string(), isAdmin: z.boolean() }),
+      answer: z.object({
+        name: z.string(),
+        isAdmin: z.boolean(),
+        hasOwnTokens: z.literal(true).optional().describe('Set for a person who may use /admin/own-tokens'),
+      }),
       handle: ({ res }) => {
-        const { name, isAdmin = false, isAnonymous, token, refusal } = clientOf(res);
+        const { name, isAdmin = false, isAnonymous, isSession, token, refusal } = clientOf(res);
         if (refusal) throw refusal;
         if (isAnonymous && token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token');
-        return { name, isAdmin };
+        return { name, isAdmin, hasOwnTokens: isSession };
       },
     }),
     route({

@@ -5,26 +5,16 @@ import type { IssuedTokens } from '../../policy/issued-tokens.ts';
 import { checkReadable } from '../../policy/rules.ts';
 import { clientOf, tokenIn } from '../access.ts';
 import { beginSession, endSession, sessionKeyIn } from '../session.ts';
+import { ownTokenRoutes } from './own-tokens.ts';
 import { type Route, route } from './route.ts';
-import { time } from './schemas.ts';
+import { createdToken, issuedToken, tokenAddresses, tokenName } from './token-schemas.ts';
 
 const LONGEST_LIFETIME_MS = 730 * 86_400_000;
 
-const issued = z.object({
-  id: z.string(),
-  name: z.string(),
-  ...rights,
-  by: z.string().optional().describe('The operator who has created it; missing for a sign-in'),
-  createdAt: time,
-  expiresAt: time,
-});
 const request = z.strictObject({
-  name: z
-    .string()
-    .trim()
-    .regex(/^\P{C}{1,200}$/u, 'write one line of at most 200 characters'),
+  name: tokenName,
   roles: rights.roles.refine(({ length }) => length > 0, 'name a role'),
-  addresses: rights.addresses.refine((list) => list?.length !== 0, 'name a pattern, or leave the list out'),
+  addresses: tokenAddresses,
   lifetime: duration
     .refine((ms) => ms > 0 && ms <= LONGEST_LIFETIME_MS, 'must be above 0s and at most 730d')
     .prefault('90d'),
@@ -37,7 +27,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       ...common,
       method: 'get',
       summary: 'List the tokens that the mirror has issued, the newest first',
-      answer: z.object({ tokens: z.array(issued) }),
+      answer: z.object({ tokens: z.array(issuedToken) }),
       handle: async () => ({ tokens: await tokens.list() }),
     }),
     route({
@@ -47,7 +37,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       isChange: true,
       body: request,
       status: 201,
-      answer: issued.extend({ token: z.string().describe('The secret, which cannot be had again') }),
+      answer: createdToken,
       handle: ({ body: { lifetime, ...grant }, res }) => {
         if (grant.name === 'anonymous' || config.access.tokens.some(({ name }) => name === grant.name))
           throw new LarderError('INVALID_REQUEST', `another client has the name ${grant.name}`, {
@@ -67,8 +57,8 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
         tokens: z.array(z.string()).min(1).describe('IDs, SHA-256 hashes, or names for all of their tokens'),
       }),
       answer: z.object({
-        revoked: z.array(issued),
-        remaining: z.array(issued).describe('What their owners have created for others, which stays valid'),
+        revoked: z.array(issuedToken),
+        remaining: z.array(issuedToken).describe('What their owners have created for others, which stays valid'),
       }),
       handle: async ({ body }) => {
         const revoked = await tokens.revoke(body.tokens);
@@ -76,6 +66,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
         return { revoked, remaining };
       },
     }),
+    ...ownTokenRoutes(tokens, config),
     route({
       method: 'post',
       path: '/session',
