@@ -153,7 +153,7 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   expect((await larder.get(ofOpenTofu)).status).toBe(410);
 
   for (const name of ['Overview', 'See why']) await follow(name);
-  await page.getByText('is blocked: <b>deletes</b>').waitFor();
+  await page.getByText(`${provider} 1.0.0 is blocked: <b>deletes</b>`).waitFor();
   await follow('Blocks');
   page.once('dialog', (dialog) => dialog.accept());
   await page.getByRole('button', { name: 'Lift' }).click();
