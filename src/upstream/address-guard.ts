@@ -3,6 +3,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { LarderError } from '../errors.ts';
+import { learnPrefixes, translate } from './nat64.ts';
 import { hostOf } from './proxy.ts';
 import { LOOP_HINT } from './via.ts';
 
@@ -15,14 +16,16 @@ export function checkAddress(url: URL): void {
 /** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID when one is private and may not be */
 export async function lookUp(url: URL, mayBePrivate: boolean): Promise<LookupAddress[]> {
   const addresses = await lookup(hostOf(url), { all: true });
+  if (mayBePrivate) return addresses;
+  if (addresses.some(({ family, address }) => family === 6 && address !== '::1')) await learnPrefixes();
   const hidden = addresses.find(({ address }) => !isPublic(address));
-  if (hidden && !mayBePrivate) throw refusal(url.hostname, hidden.address);
+  if (hidden) throw refusal(url.hostname, hidden.address);
   return addresses;
 }
 
 function isPublic(address: string): boolean {
   // `::/96` holds the deprecated form of IPv4 addresses, which the library takes for public ones.
-  const parsed = ipaddr.process(address);
+  const parsed = translate(ipaddr.process(address));
   return parsed.range() === 'unicast' && !(parsed.kind() === 'ipv6' && parsed.match(ipaddr.parse('::'), 96));
 }
 
