@@ -1,8 +1,11 @@
 import type { Readable } from 'node:stream';
-import { Agent, request } from 'undici';
+import { request } from 'undici';
 import { type ErrorCode, LarderError } from '../errors.ts';
-import { createTrust, readAuthorities } from '../upstream/trust.ts';
+import { Connections } from '../upstream/connections.ts';
+import { readAuthorities } from '../upstream/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
+
+const CONNECT_MS = 10_000;
 
 export interface ServerOptions {
   readonly server?: string;
@@ -30,8 +33,8 @@ interface RequestOptions {
 
 /** A running mirror, as its operators reach it. */
 export class Server {
-  private readonly url: string;
-  private readonly agent: Agent;
+  readonly url: string;
+  private readonly connections: Connections;
 
   /** @throws INVALID_REQUEST */
   constructor(
@@ -42,7 +45,7 @@ export class Server {
     this.url = canonicalServer(url);
     const ca = caFile ? readAuthorities(caFile).join('\n') : undefined;
     if (ca === '') throw new LarderError('INVALID_REQUEST', `${caFile} cannot be read as a certificate in PEM format`);
-    this.agent = new Agent({ connect: this.url.startsWith('https:') ? { secureContext: createTrust({ ca }) } : {} });
+    this.connections = new Connections({ certificates: { ca }, privateNetwork: true, timeoutMs: CONNECT_MS });
   }
 
   /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
@@ -52,12 +55,18 @@ export class Server {
       method,
       headers: { ...headers, ...(this.credential && { authorization: `Bearer ${this.credential.token}` }) },
       body,
-      dispatcher: this.agent,
-    }).catch(({ code, message }) => {
+      dispatcher: this.connections.dispatcher,
+    }).catch((error) => {
+      if (/ through the proxy |_PROXY /.test(error.message)) throw error;
+      const { code, message } = (error instanceof LarderError && error.cause) || error;
       const hint = /^UNABLE_TO|SELF_SIGNED/.test(code)
         ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE"
         : undefined;
-      throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} does not answer: ${code ?? message}`, { hint });
+      throw new LarderError(
+        'UPSTREAM_UNREACHABLE',
+        `${this.url} does not answer: ${typeof code === 'string' ? code : message}`,
+        { hint },
+      );
     });
     const { statusCode } = response;
     if (statusCode < 300 || statusCode === 304) return response;
@@ -76,8 +85,8 @@ export class Server {
   }
 
   /** Sends a value, if there is one, and returns the answer. */
-  async json<T>(path: string, method: Method = 'GET', value?: unknown): Promise<T> {
-    const headers = { 'content-type': 'application/json' };
+  async json<T>(path: string, method: Method = 'GET', value?: unknown, moreHeaders = {}): Promise<T> {
+    const headers = { 'content-type': 'application/json', ...moreHeaders };
     const { body } = await this.send(path, {
       method,
       headers,

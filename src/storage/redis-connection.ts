@@ -1,9 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
+import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
 import type { Config } from '../config.ts';
 
+export type RedisSettings = Config['redis'] & {
+  /** The TLS settings of all outgoing connections. `ca` replaces their authorities. */
+  readonly tlsOptions?: () => SecureContextOptions;
+};
 type Login = Config['redis']['sentinel'];
 
 /** A master that is cut off from its Sentinels does not learn that it was replaced. */
@@ -14,10 +19,10 @@ const ASK_SENTINELS_EVERY_MS = 5_000;
  * connection, which reads the files and finds the servers again.
  * @param life is aborted with the reason when the connection fails. Aborting it closes the connection.
  */
-export async function connect(settings: Config['redis'], life: AbortController): Promise<RedisClientType> {
+export async function connect(settings: RedisSettings, life: AbortController): Promise<RedisClientType> {
   const url = parseRedisUrl(settings.url ?? '');
   if (!url) throw new TypeError('redis.url cannot be read');
-  const options = await readOptions(url, { ...url, passwordFile: settings.passwordFile }, settings.ca);
+  const options = await readOptions(url, { ...url, passwordFile: settings.passwordFile }, settings);
   if (url.topology === 'cluster') return connectToCluster(url, options, life);
   const node = url.topology === 'sentinel' ? await followMaster(url, settings, life) : url.nodes[0];
   return connectToNode(node, { ...options, database: url.database }, life);
@@ -69,7 +74,7 @@ async function connectToCluster(
  * Returns the master, and aborts `life` when the Sentinels name another one. The library's Sentinel client is not used:
  * it queues commands without limit during a failover, and prints errors past the log.
  */
-async function followMaster(url: RedisUrl, settings: Config['redis'], life: AbortController): Promise<RedisNode> {
+async function followMaster(url: RedisUrl, settings: RedisSettings, life: AbortController): Promise<RedisNode> {
   const master = await getMaster(url, settings);
   const timer = setInterval(async () => {
     const now = await getMaster(url, settings).catch(() => master);
@@ -80,8 +85,8 @@ async function followMaster(url: RedisUrl, settings: Config['redis'], life: Abor
 }
 
 /** Returns the master that most Sentinels name. */
-async function getMaster(url: RedisUrl, settings: Config['redis']): Promise<RedisNode> {
-  const options = await readOptions(url, settings.sentinel, settings.ca);
+async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisNode> {
+  const options = await readOptions(url, settings.sentinel, settings);
   const problems: string[] = [];
   const named: RedisNode[] = [];
   const ask = async (node: RedisNode): Promise<void> => {
@@ -114,7 +119,7 @@ export function reasonOf(error: unknown): string | undefined {
   return message || code;
 }
 
-async function readOptions({ hasTls }: RedisUrl, login: Login, caFile: string | null): Promise<RedisClientOptions> {
+async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSettings): Promise<RedisClientOptions> {
   const password = login.passwordFile ? (await readFile(login.passwordFile, 'utf8')).trim() : login.password;
   const socket = { connectTimeout: 1_000, socketTimeout: 3_000, reconnectStrategy: false } as const;
   return {
@@ -122,7 +127,9 @@ async function readOptions({ hasTls }: RedisUrl, login: Login, caFile: string | 
     ...(password && { password }),
     disableOfflineQueue: true,
     pingInterval: 1_000,
-    socket: hasTls ? { ...socket, tls: true, ...(caFile && { ca: await readFile(caFile) }) } : socket,
+    socket: hasTls
+      ? { ...socket, tls: true, ...settings.tlsOptions?.(), ...(settings.ca && { ca: await readFile(settings.ca) }) }
+      : socket,
   };
 }
 

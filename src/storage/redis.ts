@@ -2,12 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import KeyvRedis, { type RedisClientType } from '@keyv/redis';
-import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { Guard, within } from './guard.ts';
 import { unsharedLeases } from './metrics.ts';
-import { connect, reasonOf } from './redis-connection.ts';
+import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
 
 const CONNECT_MS = 10_000;
 const RECONNECT_AFTER_MS = 500;
@@ -29,7 +28,7 @@ export class Redis {
   /** Of the current connection, by namespace. */
   private readonly stores = new Map<string, KeyvRedis<string>>();
 
-  constructor(settings: Config['redis'], logger: Logger) {
+  constructor(settings: RedisSettings, logger: Logger) {
     this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000 }, logger);
     this.ready = new Promise((resolve) => void this.stayConnected(settings, resolve));
   }
@@ -69,7 +68,7 @@ export class Redis {
     this.life.abort();
   }
 
-  private async stayConnected(settings: Config['redis'], onAttempt: () => void): Promise<void> {
+  private async stayConnected(settings: RedisSettings, onAttempt: () => void): Promise<void> {
     while (!this.isClosed) {
       this.life = new AbortController();
       const ended = once(this.life.signal, 'abort');

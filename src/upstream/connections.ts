@@ -26,14 +26,18 @@ interface ConnectionsOptions {
 /** Makes and keeps outgoing connections, directly or through the egress proxy, for undici and for `node:http`. */
 export class Connections {
   readonly dispatcher: Dispatcher;
-  private readonly secureContext: SecureContext;
-  private readonly handshake: buildConnector.connector;
+  private secureContext: SecureContext | undefined;
+  private handshake: buildConnector.connector | undefined;
   private readonly agents = new Map<string, HttpAgent>();
 
   constructor(private readonly options: ConnectionsOptions) {
-    this.secureContext = createTrust(options.certificates);
-    this.handshake = buildConnector({ secureContext: this.secureContext, timeout: options.timeoutMs });
     this.dispatcher = new Agent({ factory: (origin) => this.createPool(new URL(origin)) });
+  }
+
+  /** Returns the TLS settings. They are created at their first use, because that takes about 50 ms. */
+  trust(): { secureContext: SecureContext } {
+    this.secureContext ??= createTrust(this.options.certificates);
+    return { secureContext: this.secureContext };
   }
 
   /** Returns an agent of `node:http` for the origin of a URL. */
@@ -65,8 +69,21 @@ export class Connections {
   secure(url: URL, socket: Socket): Promise<TLSSocket> {
     const target = { protocol: 'https:', host: url.host, hostname: hostOf(url), port: url.port, httpSocket: socket };
     return new Promise((resolve, reject) => {
+      this.handshake ??= buildConnector({ ...this.trust(), timeout: this.options.timeoutMs });
       this.handshake(target, (error, secured) => (error ? reject(error) : resolve(secured as TLSSocket)));
     });
+  }
+
+  /** Opens a connection for an agent of `node:http`, with TLS if the URL asks for it. @throws as `open` */
+  async openForAgent(url: URL, servername = ''): Promise<Duplex> {
+    const raw = await this.open(url);
+    if (url.protocol !== 'https:') return raw;
+    // Node.js 26 drops a new socket that has unread bytes, even those of the handshake. A stream hides them.
+    const socket = Duplex.from({ readable: raw, writable: raw });
+    const options: ConnectionOptions = { socket, host: hostOf(url), servername, ...this.trust() };
+    const secured = connectTls(options).once('close', () => raw.destroy());
+    // An agent calls these, so that an idle connection does not keep the process running.
+    return Object.assign(secured, { ref: () => raw.ref(), unref: () => raw.unref() });
   }
 
   async close(): Promise<void> {
@@ -93,16 +110,8 @@ export class Connections {
   private createAgent(url: URL): HttpAgent {
     const isSecure = url.protocol === 'https:';
     const agent = new (isSecure ? HttpsAgent : HttpAgent)({ keepAlive: true, timeout: IDLE_MS });
-    const connect = async ({ servername = '' }: RequestOptions): Promise<Duplex> => {
-      const raw = await this.open(url);
-      if (!isSecure) return raw;
-      // Node.js 26 drops a new socket that has unread bytes, even those of the handshake. A stream hides them.
-      const socket = Duplex.from({ readable: raw, writable: raw });
-      const options: ConnectionOptions = { socket, host: hostOf(url), servername, secureContext: this.secureContext };
-      return connectTls(options).once('close', () => raw.destroy());
-    };
     const createConnection = (options: RequestOptions, done: (error: Error | null, socket?: Duplex) => void): void => {
-      connect(options).then((socket) => done(null, socket), done);
+      this.openForAgent(url, options.servername).then((socket) => done(null, socket), done);
     };
     return Object.assign(agent, { createConnection });
   }

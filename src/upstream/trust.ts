@@ -1,6 +1,7 @@
+import { getFips } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
+import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 import type { Certificates } from './upstream.ts';
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the authorities of the machine. */
@@ -11,6 +12,12 @@ const SYSTEM_BUNDLES = [
   '/etc/ssl/cert.pem',
 ];
 const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]*CERTIFICATE-----/g;
+
+/**
+ * The key exchanges that are offered. Node.js 24 would add a post-quantum key share, with which the ClientHello takes two
+ * packets, and some firewalls reset such a connection. OpenSSL in FIPS mode may lack the first and the last.
+ */
+const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448';
 
 let common: string[] | undefined;
 
@@ -26,9 +33,13 @@ export function authorities(ca = ''): string[] {
 
 /** Creates the TLS settings of a client. Blocks for about 50 ms, so keep the result. */
 export function createTrust({ ca, cert, key }: Partial<Certificates> = {}): SecureContext {
+  return createSecureContext({ ...tlsOptions(ca), ...(cert && key && { cert, key }) });
+}
+
+/** Returns the same settings for a library that creates its own TLS context. */
+export function tlsOptions(ca?: string): SecureContextOptions & { allowPartialTrustChain: boolean } {
   // As for Go and git, a trusted authority need not be a root.
-  const trust = { ca: authorities(ca), allowPartialTrustChain: true };
-  return createSecureContext({ ...trust, ...(cert && key && { cert, key }) });
+  return { ca: authorities(ca), allowPartialTrustChain: true, ecdhCurve: CURVES };
 }
 
 function readCommon(): string[] {
