@@ -12,6 +12,7 @@ import { filesOf } from '../upstream/health.ts';
 import { fetchModule, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
 import { ModuleRegistry } from '../upstream/module-registry.ts';
 import type { ModuleLocation, ModuleSource } from '../upstream/module-source.ts';
+import { hideSecrets } from '../upstream/secret-paths.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 import { type Download, Mirrored } from './mirrored.ts';
@@ -21,6 +22,8 @@ interface ModuleRelease {
   readonly location: ModuleLocation;
   /** The path of its package below the registry's modules, such as `acme/net/aws/1.0.0`. */
   readonly package: string;
+  /** Whether a secret of a configured URL was taken out of the location. The registry is asked again for the files. */
+  readonly isHidden?: boolean | undefined;
   /** Whether a record in a lower-case directory counts for every spelling of the address. */
   readonly anyCase?: boolean | undefined;
 }
@@ -181,15 +184,22 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
     const load = async () => {
-      const listed = await this.find(version);
-      const location = await this.ask((registry) => registry.location(this.address, listed));
-      const release = { location, package: await this.packageOf(version, location) };
+      const location = await this.askLocation(version);
+      const hidden = hideLocation(location);
+      const release = hidden
+        ? { location: hidden, package: `${this.address.path}/${version}`, isHidden: true }
+        : { location, package: await this.packageOf(version, location) };
       // A version whose package is stored keeps it, wherever the registry points now.
       if (!(await this.withoutOutage(this.findStored(version)))) await this.writeRecord(`${version}.json`, release);
       return release;
     };
     const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // not imported
     return (await this.readRelease(version, `${version}.json`, freshMs, load, isComplete)).value;
+  }
+
+  private async askLocation(version: Version): Promise<ModuleLocation> {
+    const listed = await this.find(version);
+    return this.ask((registry) => registry.location(this.address, listed));
   }
 
   /**
@@ -232,9 +242,9 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const directory = `modules/${this.address.hostname}`;
     let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));
     if (!release && isVersion(name)) release = await this.release(name, freshMs);
-    if (!release || 'elsewhere' in release.location || (isShared && release.package !== path))
-      throw this.noPackage(name);
-    const { location } = release;
+    if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
+    const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
+    if ('elsewhere' in location) throw this.noPackage(name);
     const options = { client, upstream: this.upstream, hosts: git.hosts };
     const file = await packer.pack(
       nameOf(location.source),
@@ -243,4 +253,14 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     );
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }
+}
+
+/** Returns a location without the secrets of configured URLs; undefined when it has none. */
+function hideLocation(location: ModuleLocation): ModuleLocation | undefined {
+  if ('elsewhere' in location) return undefined;
+  const { source } = location;
+  const url = 'git' in source ? source.git : source.archive;
+  const hidden = hideSecrets(url, new URL(url).host);
+  if (hidden === url) return undefined;
+  return { ...location, source: 'git' in source ? { ...source, git: hidden } : { ...source, archive: hidden } };
 }

@@ -10,6 +10,7 @@ import { decodeText } from '../text.ts';
 import { upgradeSettings } from '../upgrade/settings.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
 import { normalize, type Report } from './normalize.ts';
+import { removeSecretsFromUrls } from './public-urls.ts';
 
 const TYPES: Record<string, string> = {
   string: 'text; put a number in quotes',
@@ -60,6 +61,7 @@ export function loadConfig(
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back');
   if (!config || problems.length > 0) throw unusable(problems);
 
+  removeSecretsFromUrls(config, warn);
   if (config.tls.mode === 'off' && config.publicUrl === null) {
     warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
   }

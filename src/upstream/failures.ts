@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { hasCode, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
+import { hideSecrets } from './secret-paths.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -92,9 +93,9 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
   return new LarderError('UPSTREAM_INVALID', said);
 }
 
-/** Returns the path of a URL for messages. Leaves out long parts, which are the tickets of download links. */
-export function safePath({ pathname }: URL): string {
-  return pathname.replace(/[^/]{100,}/g, '...');
+/** Returns the path of a URL for messages. Leaves out configured secrets, and long parts such as tickets of links. */
+export function safePath({ host, pathname }: URL): string {
+  return hideSecrets(pathname, host).replace(/[^/]{100,}/g, '...');
 }
 
 /** Returns the reason that an answer gives and the server that wrote it, to end a message; empty without either. */
@@ -112,7 +113,7 @@ function withoutSecrets({ url, authorization = '' }: WrongAnswer, raw: string): 
   const parameters = [...url.searchParams.values()].filter((value) => value.length >= 8);
   return [credentials, password, url.search, ...parameters]
     .filter(Boolean)
-    .reduce((rest, secret) => rest.replaceAll(secret, '...'), raw)
+    .reduce((rest, secret) => rest.replaceAll(secret, '...'), hideSecrets(raw, url.host))
     .replace(/\?\S+|[^\s/]{100,}/g, '...')
     .replace(/[\s\p{C}]+/gu, ' ')
     .trim()

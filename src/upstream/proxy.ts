@@ -19,7 +19,9 @@ export function proxyFor(url: URL, env: NodeJS.ProcessEnv = process.env): URL | 
   const exceptions = read('NO_PROXY').match(/[^\s,]+/g) ?? [];
   if (exceptions.some((exception) => covers(exception, url))) return undefined;
   const proxy = URL.parse(text.includes('://') ? text.replace(/^socks:/, 'socks5:') : `http://${text}`);
-  if (proxy?.hostname && proxy.protocol in DEFAULT_PORTS) return proxy;
+  // With an @ behind the host, the host is the start of a login, and messages would show it.
+  const isCutOff = proxy && `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@');
+  if (proxy?.hostname && proxy.protocol in DEFAULT_PORTS && !isCutOff) return proxy;
   throw new LarderError('UPSTREAM_UNREACHABLE', `${url.host} cannot be reached: ${variable} does not name a proxy`, {
     hint: 'write it like http://USER:PASSWORD@proxy.corp.example:3128, and percent-encode # / ? in the password',
   });

@@ -37,7 +37,10 @@ test.for<[noProxy: string, direct: string, proxied: string]>([
   expect(proxyFor(new URL(`https://${proxied}`), { ...env, NO_PROXY: `${NO_PROXY},*` })).toBeUndefined();
 });
 
-test.for(['http://me:secret#1@proxy:3128', 'ftp://me:secret@proxy'])('refuses %s and does not repeat it', (text) => {
-  const find = (): unknown => proxyFor(new URL('https://a.example'), { HTTPS_PROXY: text });
-  expect(find).toThrow(/^a.example cannot be reached: HTTPS_PROXY does not name a proxy$/);
-});
+test.for(['http://me:secret#1@proxy:3128', 'http://me:123/secret@proxy', 'ftp://me:secret@proxy'])(
+  'refuses %s and does not repeat it',
+  (text) => {
+    const find = (): unknown => proxyFor(new URL('https://a.example'), { HTTPS_PROXY: text });
+    expect(find).toThrow(/^a.example cannot be reached: HTTPS_PROXY does not name a proxy$/);
+  },
+);

@@ -47,6 +47,7 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
     directory,
     'fetch',
     '--quiet',
+    '--no-write-fetch-head', // it would hold the URL, whose path may be secret
     '--force',
     '--tags',
     '--prune',

@@ -7,6 +7,7 @@ import { LarderError } from '../../errors.ts';
 import { storing } from '../../storage/files.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../client.ts';
 import { portOf, proxyFor } from '../proxy.ts';
+import { hideSecrets } from '../secret-paths.ts';
 import { authorities, readAuthorities } from '../trust.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
@@ -109,7 +110,8 @@ export class Remote {
       return await runGit(directory, args, { env, signal });
     } catch (error) {
       if (!(error instanceof GitError)) throw error;
-      if (!/returned error: 30[12378]/.test(error.stderr)) throw this.failure(error.stderr);
+      if (!/returned error: 30[12378]/.test(error.stderr))
+        throw this.failure(hideSecrets(error.stderr, connection.target.host));
       return await this.followRedirect(directory, connection, { env, signal });
     } finally {
       await rm(caFile, { force: true }).catch(() => {});
@@ -136,7 +138,7 @@ export class Remote {
   }
 
   toString(): string {
-    return this.url.host + this.url.pathname;
+    return this.url.host + hideSecrets(this.url.pathname, this.url.host); // a stand-in may have redirected to itself
   }
 
   /** Returns the repository that a redirect leads to. Git tells that only in its trace. */

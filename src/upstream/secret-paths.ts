@@ -1,0 +1,93 @@
+/**
+ * The path of a configured URL may hold a login: Nexus has the Base64 of user and password there. Which part it is cannot
+ * be known, so all parts but a few usual words are hidden, also where a host repeats them in links and errors.
+ */
+import { unescape as percentDecode } from 'node:querystring';
+import type { Config } from '../config.ts';
+
+const HIDDEN = '...';
+const USUAL_WORDS = new Set([
+  ...['api', 'artifactory', 'git', 'packages', 'registry', 'repository', 'providers', 'modules', 'releases'],
+  ...['hashicorp', 'opentofu', 'terraform', 'tofu'],
+  ...['.well-known', 'certs', 'discovery', 'jwks', 'jwks.json', 'keys', 'oauth', 'openid'],
+]);
+
+interface Rule {
+  /** Undefined for what is a secret at any host. */
+  readonly host: string | undefined;
+  readonly pattern: RegExp;
+  readonly replacement: string;
+}
+
+/** For the whole process, because every message about a URL needs them. */
+let rules: readonly Rule[] = [];
+let hosts: ReadonlySet<string> = new Set();
+
+/** Tells `hideSecrets` the URLs of the configuration. */
+export function learnSecretPaths({ upstreams, clis, git, access }: Config): void {
+  const standIns = { ...upstreams.hosts, ...clis };
+  const urls = [
+    ...[...Object.values(standIns), ...Object.values(git)].map((host) => host?.url),
+    ...Object.values(upstreams.hosts).flatMap(({ services = {} }) => Object.values(services)),
+    ...access.issuers.map(({ keysUrl }) => keysUrl),
+  ].flatMap((text) => (text ? [new URL(text)] : []));
+  const names = new Set([...Object.keys(standIns), ...Object.keys(git)]); // another Larder has them in its paths
+  const isUsual = (part: string): boolean => /^(?:v\d+)?$/.test(part) || USUAL_WORDS.has(part) || names.has(part);
+  const paths = urls.flatMap((url) => ruleForPath(url, isUsual));
+  const tokens = urls.flatMap((url) => listTokens(partsOf(url).filter((part) => !isUsual(part))));
+  const forTokens = tokens.map((token) => ({ host: undefined, pattern: patternOf(token), replacement: HIDDEN }));
+  const longestFirst = (one: Rule, other: Rule): number => other.pattern.source.length - one.pattern.source.length;
+  rules = [...paths.sort(longestFirst), ...forTokens.sort(longestFirst)];
+  hosts = new Set(paths.map(({ host }) => `${host}`));
+}
+
+/**
+ * Replaces what may be secret in the configured URLs.
+ * @param host whose path or answer the text is; undefined when it may be about any
+ */
+export function hideSecrets(text: string, host?: string): string {
+  return rules
+    .filter((rule) => !rule.host || !host || rule.host === host)
+    .reduce((rest, { pattern, replacement }) => rest.replace(pattern, () => replacement), text);
+}
+
+/** Whether a configured URL at this host may have a secret in its path. */
+export function hasSecretPath(host: string): boolean {
+  return hosts.has(host);
+}
+
+function partsOf({ pathname }: URL): string[] {
+  return pathname.split('/').map((part) => percentDecode(part));
+}
+
+/** Covers the path up to its last unusual part, so that a short secret is found, and one with a slash in it. */
+function ruleForPath(url: URL, isUsual: (part: string) => boolean): Rule[] {
+  const all = partsOf(url);
+  const parts = all.slice(0, all.findLastIndex((part) => !isUsual(part)) + 1);
+  if (parts.length === 0) return [];
+  const replacement = parts.map((part) => (isUsual(part) ? part : HIDDEN)).join('/');
+  return [{ host: url.host, pattern: patternOf(parts.join('/'), '(?![\\w.-])'), replacement }];
+}
+
+/** Lists what is hidden wherever it stands: parts that are no plain word, and the password in a part that is Base64. */
+function listTokens(parts: readonly string[]): string[] {
+  const passwords = parts.flatMap(
+    (part) => /^[ -9;-~]+:([ -~]{6,})$/.exec(`${Buffer.from(part, 'base64')}`)?.[1] ?? [],
+  );
+  const tokens = parts.filter((part) => part.length >= (/^[a-z-]*$/.test(part) ? 16 : 8));
+  return [...tokens, ...passwords];
+}
+
+/** Matches a text also when it is percent-encoded or in JSON, and without the padding of Base64. */
+function patternOf(text: string, end = ''): RegExp {
+  const spell = (character: string): string => {
+    if (/[a-z0-9]/i.test(character)) return character;
+    const hex = Array.from(Buffer.from(character), (byte) => byte.toString(16).padStart(2, '0'));
+    const anyCase = hex.map((digits) => digits.replace(/[a-f]/g, (digit) => `[${digit}${digit.toUpperCase()}]`));
+    const literal = character.replace(/[$()*+.?[\\\]^{|}]/, '\\$&');
+    return `(?:\\\\?${literal}|%${anyCase.join('%')}|\\\\u00${anyCase[0]})`;
+  };
+  const unpadded = text.replace(/=+$/, '');
+  const padding = unpadded === text ? '' : `${spell('=')}*`;
+  return new RegExp(Array.from(unpadded, spell).join('') + padding + end, 'g');
+}
