@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
@@ -86,13 +87,24 @@ export class MirroredRepository {
     if (error) throw error;
     // A submodule may name a commit that is in no branch or tag. Git asks for one at a time.
     const [commit] = (await this.listMissing(names)).filter((name) => COMMIT.test(name));
-    const args = ['fetch', '--quiet', '--no-tags', 'origin', `${commit}:refs/commits/${commit}`];
+    const args = [
+      'fetch',
+      '--quiet',
+      '--no-tags',
+      '--no-write-fetch-head',
+      'origin',
+      `${commit}:refs/commits/${commit}`,
+    ];
     if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
   }
 
   /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
   answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
     this.parts.git.repositories.markUsed(this.address).catch(() => {}); // the disk may be full
+    return this.uploadPack(body, protocol);
+  }
+
+  private uploadPack(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
     const settings = ['allowFilter=true', 'allowAnySHA1InWant=true', 'hideRefs=refs/lfs', 'hideRefs=refs/commits'];
     const options = settings.flatMap((setting) => ['-c', `uploadpack.${setting}`]);
     const args = [...options, 'upload-pack', '--stateless-rpc', ...(body ? [] : ['--advertise-refs']), '.'];
@@ -166,6 +178,8 @@ export class MirroredRepository {
       await repositories.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));
     }
     await repositories.save(address);
+    // Git may read a repository that it refuses to serve, so the first step of a clone is tried, too.
+    await buffer(this.uploadPack(undefined, ''));
     if (!this.parts.isSealed()) repositories.markUsed(address, 1_000).catch(() => {}); // warming counts as use
     const requireLargeFiles = async (pointers: readonly Pointer[]): Promise<void> => {
       await this.requireLargeFiles(pointers);

@@ -145,6 +145,27 @@ test('a mirror of 0.2 is stored whole while sealed, and imports add to it', asyn
   expect(await listRefs(larder, 'old')).toBe(refs);
 }, 60_000);
 
+// Only root can give files away.
+test.skipIf(process.getuid() !== 0)('a store of another owner is served', async () => {
+  const larder = await startLarder({ registry, config });
+  const commit = repositories.commit('acme/owned.git', { 'main.tf': '' });
+  await listRefs(larder, 'owned');
+  execFileSync('chown', ['-R', '12345', larder.data]);
+  expect(await listRefs(larder, 'owned')).toContain(commit);
+});
+
+test('a repository that git reads but does not serve is a gap', async () => {
+  const larder = await startLarder({ registry, config });
+  repositories.commit('acme/unserved.git', { 'main.tf': '' });
+  await listRefs(larder, 'unserved');
+  expect((await findGaps(larder, 'github.com/acme/unserved')).missing).toEqual([]);
+  await seal(larder);
+  const settings = join(larder.data, 'git/github.com/acme%2Funserved.git/config');
+  writeFileSync(settings, '[uploadpack]\nkeepAlive = no number\n', { flag: 'a' });
+  expect(await listRefs(larder, 'unserved')).toContain('git cannot read the mirror');
+  expect((await findGaps(larder, 'github.com/acme/unserved')).missing).toMatchObject([{ code: 'STORAGE' }]);
+});
+
 test('a damaged note in a local mirror stops neither the start nor a clone', async () => {
   repositories.commit('acme/noted.git', { 'main.tf': '' });
   const larder = await startLarder({ registry, config });

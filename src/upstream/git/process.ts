@@ -1,7 +1,9 @@
 import { spawn } from 'node:child_process';
 import { constants, getPriority, setPriority } from 'node:os';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { CONFIG_DIRECTORY } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import { NICE_INCREMENT } from '../../priority.ts';
 import { storageError } from '../../storage/files.ts';
@@ -17,7 +19,8 @@ const ENVIRONMENT = {
   GIT_ALLOW_PROTOCOL: 'https:ssh',
   GIT_TERMINAL_PROMPT: '0',
   GIT_CONFIG_NOSYSTEM: '1',
-  GIT_CONFIG_GLOBAL: '/dev/null',
+  GIT_CONFIG_GLOBAL: join(CONFIG_DIRECTORY, 'git/config'),
+  XDG_CONFIG_HOME: CONFIG_DIRECTORY, // the same file, for git 2.31
   GIT_ATTR_NOSYSTEM: '1',
 };
 
