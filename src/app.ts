@@ -32,6 +32,7 @@ import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
 import { readCertificate } from './http/certificates.ts';
 import { ClientAddresses } from './http/client-address.ts';
+import { doctorProbe } from './http/doctor-probe.ts';
 import { doors } from './http/doors/doors.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
@@ -83,6 +84,8 @@ import { discover, discoveryKey, discoveryUrl } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
 import { SLOW_MS } from './upstream/health.ts';
 import { Packer } from './upstream/module-packer.ts';
+import { hideSecrets, learnSecretPaths } from './upstream/secret-paths.ts';
+import { tlsOptions } from './upstream/trust.ts';
 import type { Upstream } from './upstream/upstream.ts';
 import { Workers } from './workers.ts';
 
@@ -122,6 +125,7 @@ interface Base extends Dependencies {
 }
 
 export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
+  learnSecretPaths(config);
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
   const background = new Background(logger);
@@ -137,7 +141,9 @@ export async function createBase(config: Config, version: string, logger: Logger
         logger,
       )
     : local;
-  const redis = config.redis.url ? new (await import('./storage/redis.ts')).Redis(config.redis, logger) : undefined;
+  const redis = config.redis.url
+    ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
+    : undefined;
   const sealState = new State<SealState>(files, 'state/seal.json', { sealed: false });
   const seal = new Seal(sealState, config.sealed);
   const { isSealed } = seal;
@@ -217,12 +223,15 @@ export async function createApp(config: Config, version: string, logger: Logger)
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
   background.every('probing hosts', CHECK_HOSTS_EVERY_MS, () => upstreamClient.health.check(logger));
+  const unstored = new MetadataCache(inMemory(), timing);
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
     const name = `discovery ${upstream.hostname}`;
     upstreamClient.health.relate(name, discoveryUrl(upstream));
     const hosts = upstreamClient.health.of(name);
-    return (await metadata.read(discoveryKey(upstream), discovery, load, { hosts })).value;
+    const key = discoveryKey(upstream);
+    const cache = hideSecrets(key) === key ? metadata : unstored; // the services repeat a secret in the configured URL
+    return (await cache.read(key, discovery, load, { hosts })).value;
   };
 
   const parts: Parts = {
@@ -291,10 +300,11 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const browser = new Browser(mirrors, policy, upstreams, (only) => listInventory(catalog, pins.value, only));
 
   const app = express().disable('x-powered-by').disable('etag');
-  app.locals.audit = new Audit(config.log.audit, logger, usage, new ClientAddresses(config.trustedProxies));
+  const addresses = new ClientAddresses(config.trustedProxies);
+  app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
   const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
-  app.use(upgradePaths, healthRoutes);
+  app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
   const getStatus = () => readStatus(catalog, traffic, base);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [

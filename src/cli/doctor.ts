@@ -4,10 +4,12 @@ import { type Report, serverCommand } from './command.ts';
 
 export const doctorCommand: Command = serverCommand(
   'doctor [addresses...]',
-  'check upstreams, git, Redis, the store and the certificate; credentials with the private addresses that are named',
+  'check upstreams, sign-in, the store, publicUrl and more; credentials with the private addresses that are named',
   'larder doctor registry.corp.example/platform/vault https://git.corp.example/platform/net.git',
-  async (server, targets) =>
-    report((await server.json<{ checks: Check[] }>('/admin/doctor', 'POST', { targets })).checks),
+  async (server, targets) => {
+    const headers = { 'larder-url': server.url }; // a proxy on the way may change the Host header and the path
+    return report((await server.json<{ checks: Check[] }>('/admin/doctor', 'POST', { targets }, headers)).checks);
+  },
   async (targets, { config }, version) => {
     const { diagnoseAlone } = await import('./alone.ts');
     return report(await diagnoseAlone(config, version, targets));

@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { Larder, startLarder } from '../support/larder.ts';
-import { publishIssuer } from '../support/oidc.ts';
+import { publishIssuer, startProvider } from '../support/oidc.ts';
 import { startProxy } from '../support/proxy.ts';
 import { startRedis } from '../support/redis.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, freePort, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
 const test = testWith('git', 'gpg', 'minio', 'redis-server');
@@ -43,13 +43,18 @@ const RIGHT = {
 };
 
 test('a server that is set up well passes, and a sealed one asks nobody', async () => {
-  const larder = await startLarder({ registry, config: RIGHT, env: s3.env });
+  const port = await freePort();
+  const config = { ...RIGHT, publicUrl: `https://localhost:${port}`, log: { audit: join(keysFile, '../audit.log') } };
+  // As in a container whose /tmp is read-only.
+  const larder = await startLarder({ registry, port, config, env: { ...s3.env, TMPDIR: '/dev/null' } });
   const { exitCode, output } = await larder.command(['doctor', `${widget}`, 'https://git.example.test/acme/net.git']);
   expect(exitCode, output).toBe(0);
   expect(output).toMatch(/^(?:ok .*\n)+$/);
   for (const name of ['DNS', 'connection', 'TLS', 'discovery', 'credentials for acme/widget +the token is accepted'])
     expect(output).toMatch(new RegExp(`^ok +${HOST} +${name}`, 'm'));
-  expect(output).toMatch(/repository acme\/net.git.*keys.*git version.*Redis.*bucket.*certificate/s);
+  expect(output).toMatch(
+    /repository acme\/net.git.*keys.*git version.*Redis.*bucket.*audit log.*certificate.*answer.*links.*reasons/s,
+  );
 
   await larder.admin('PUT', '/seal', { sealed: true });
   const { length } = registry.requests;
@@ -80,6 +85,7 @@ test('nobody is asked while the seal cannot be read', async () => {
 });
 
 const proxy = await startProxy(registry, { login: 'me:right-secret' });
+const login = { ...(await startProvider(RIGHT.publicUrl)), rules: [{ claims: {} }] };
 const empty = join(temporaryDirectory(), 'empty.pem');
 writeFileSync(empty, '');
 test.for([
@@ -115,6 +121,12 @@ test.for([
     { access: { login: { issuer: `${issuer}/realm`, clientId: 'larder', ca, rules: [{ claims: {} }] } } },
     'https.* sign-in .*/realm/.well-known/openid-configuration answered 404.*access.login.issuer',
   ],
+  [
+    'a sign-in client that the provider refuses',
+    { access: { login: { ...login, clientSecret: 'wrong-secret' } } },
+    'https.* client .*refuses this mirror; check clientId and clientSecret',
+  ],
+  ['an audit log without a directory', { log: { audit: `${empty}.d/audit.log` } }, 'audit log .*ENOENT; create its'],
   ['a wrong Redis user', { redis: { url: redis.url.replace('//', '//me:wrong-secret@') } }, 'Redis .*WRONGPASS'],
   ['a name that the certificate lacks', { publicUrl: 'https://larder.test' }, 'certificate .*but not for larder.test'],
 ])('without a server, %s is named with its fix', async ([, { env, ...config }, line]) => {

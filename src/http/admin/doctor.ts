@@ -1,11 +1,15 @@
+import type { Request } from 'express';
 import * as z from 'zod';
 import { type Dependencies, diagnose } from '../../operations/doctor/doctor.ts';
+import type { Arrival } from '../../operations/doctor/public-url.ts';
 import { type Route, route } from './route.ts';
+
+const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
 
 const check = z.object({
   subject: z.string(),
   name: z.string(),
-  verdict: z.enum(['ok', 'failed', 'not checked']),
+  verdict: z.enum(['ok', 'warning', 'failed', 'not checked']),
   detail: z.string(),
 });
 
@@ -15,11 +19,16 @@ export function doctorRoutes(dependencies: Dependencies): Route[] {
     route({
       method: 'post',
       path: '/doctor',
-      summary: 'Check upstreams, git, Redis, the store and the certificate',
+      summary: 'Check upstreams, sign-in, git, Redis, the store, the audit log, the certificate and publicUrl',
       role: 'admin',
       body: z.strictObject({ targets: targets.default([]) }).prefault({}),
       answer: z.object({ checks: z.array(check) }),
-      handle: async ({ body }) => ({ checks: await diagnose(dependencies, body.targets) }),
+      handle: async ({ body, req }) => ({ checks: await diagnose(dependencies, body.targets, arrivalOf(req)) }),
     }),
   ];
+}
+
+function arrivalOf(req: Request): Arrival {
+  const hasProxyHeaders = PROXY_HEADERS.some((name) => name in req.headers);
+  return { host: req.get('host'), askedAt: req.get('larder-url'), hasProxyHeaders };
 }

@@ -18,12 +18,16 @@ import type { Redis } from '../../storage/redis.ts';
 import type { State } from '../../storage/state.ts';
 import { cliReleases, filesUrl } from '../../upstream/cli-releases.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
+import type { Connections } from '../../upstream/connections.ts';
 import { runGit } from '../../upstream/git/process.ts';
 import { gitUpstream, Remote, settingsOf } from '../../upstream/git/remote.ts';
 import { hostOf } from '../../upstream/proxy.ts';
+import { readAuthorities } from '../../upstream/trust.ts';
 import type { SealState } from '../seal.ts';
+import { checkAuditLog } from './audit-log.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from './checks.ts';
 import { connectionSteps, dayOf, ofRegistry } from './hosts.ts';
+import { type Arrival, ofPublicUrl } from './public-url.ts';
 
 /** The first that takes settings from the environment. */
 const OLDEST_GIT = '2.31';
@@ -46,14 +50,19 @@ export interface Dependencies {
 /**
  * Checks all that the mirror depends on. Changes nothing.
  * @param targets private providers, modules and URLs of repositories, with which credentials are checked
+ * @param arrival undefined without a server
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
-export async function diagnose(dependencies: Dependencies, targets: readonly string[]): Promise<Check[]> {
-  const { config, signIn } = dependencies;
+export async function diagnose(
+  dependencies: Dependencies,
+  targets: readonly string[],
+  arrival?: Arrival,
+): Promise<Check[]> {
+  const { config, files, signIn } = dependencies;
+  const { audit } = config.log;
   const client = dependencies.client.clone(); // so that no open connection or circuit hides what holds now
-  const scratch = await mkdtemp(join(tmpdir(), 'larder-doctor-'));
   try {
-    const remote = listRemote({ ...dependencies, client }, targets, scratch);
+    const remote = listRemote({ ...dependencies, client }, targets);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
     const notChecked = await explainSeal(dependencies);
     const all = [
@@ -61,16 +70,17 @@ export async function diagnose(dependencies: Dependencies, targets: readonly str
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
         : remote),
       ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
-      ...(signIn ? [single(signIn.config.issuer, 'sign-in', () => checkSignIn(signIn))] : []),
-      single('git', 'program', () => checkGit(scratch)),
+      ...(signIn ? [ofSignIn(signIn)] : []),
+      single('git', 'program', checkGit),
       single('Redis', 'write', () => checkRedis(dependencies.redis)),
       single(store, 'write', () => checkStore(dependencies)),
+      ...(audit ? [single('audit log', 'write', () => checkAuditLog(audit))] : []),
       single('certificate', 'names', () => checkCertificate(dependencies)),
+      ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, client }) }),
     ];
     return (await Promise.all(all.map(examine))).flat();
   } finally {
     await client.close();
-    await rm(scratch, { recursive: true, force: true });
   }
 }
 
@@ -86,7 +96,7 @@ async function explainSeal({ sealState, isSealed }: Dependencies): Promise<strin
 }
 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
-function listRemote(dependencies: Dependencies, targets: readonly string[], scratch: string): Examination[] {
+function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
   const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
   const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
@@ -101,7 +111,7 @@ function listRemote(dependencies: Dependencies, targets: readonly string[], scra
     remote.push(ofPublisher(dependencies, cli));
   for (const host of gitHosts) {
     const own = repositories.filter((url) => url.host === host);
-    remote.push(ofGitHost(dependencies, host, own, scratch));
+    remote.push(ofGitHost(dependencies, host, own));
   }
   for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));
   return remote;
@@ -121,13 +131,15 @@ function ofPublisher({ client, upstreams }: Dependencies, cli: Provider): Examin
   return { subject: cli.hostname, steps: [...connection, ['releases', list]] };
 }
 
-function ofGitHost({ config, client }: Dependencies, host: string, repositories: URL[], scratch: string): Examination {
+function ofGitHost({ config, client }: Dependencies, host: string, repositories: URL[]): Examination {
   const settings = settingsOf(config.git, { host });
   const { url: standIn, token, tokenFile, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
-  const options = { hosts: config.git, client, scratch, rightsFor: () => rights };
+  const options = { hosts: config.git, client, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
-    await new Remote(url, { ...options, signal: AbortSignal.timeout(GIT_MS) }).requireRefs(scratch);
+    const scratch = await createScratch(config.data);
+    const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
+    await remote.requireRefs(scratch).finally(() => rm(scratch, { recursive: true, force: true }));
     const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
     const isServed = settings.serve?.some((text) => new Pattern(text, host).matches(address));
     return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
@@ -146,18 +158,51 @@ function ofGitHost({ config, client }: Dependencies, host: string, repositories:
   };
 }
 
+/** Creates a temporary directory, where the server has its own if it can: in a container, /tmp may be read-only. */
+function createScratch(data: string): Promise<string> {
+  const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
+  return createIn(join(data, 'partial'))
+    .catch(() => createIn(data))
+    .catch(() => createIn(tmpdir()))
+    .catch(({ code }) => {
+      const hint = 'check data, or set TMPDIR';
+      throw new LarderError('STORAGE', `git needs a temporary directory, and none can be created: ${code}`, { hint });
+    });
+}
+
+/** Returns connections that trust the mirror's own certificate, beside the usual authorities. */
+async function connectToSelf({ config, client, readCertificate }: Dependencies): Promise<Connections> {
+  const generated = config.tls.mode === 'selfsigned' ? readAuthorities(join(config.data, 'tls/ca.pem')) : [];
+  const ca = (await readCertificate().catch(() => undefined)) ?? generated.join('\n');
+  return client.connectionsOf({ certificates: () => ({ ca, cert: undefined, key: undefined }), privateNetwork: true });
+}
+
 function ofIssuer(client: UpstreamClient, config: IssuerConfig): Examination {
   const count = async (): Outcome => `${(await fetchKeys(config, client)).keys.length} to verify tokens with`;
   return single(config.issuer, 'keys', count);
 }
 
-async function checkSignIn(signIn: SignIn): Outcome {
-  await signIn.discover();
-  return 'the provider answers; only a sign-in shows whether it accepts clientId and clientSecret';
+function ofSignIn(signIn: SignIn): Examination {
+  const unknown = { notChecked: 'the provider does not tell; only a sign-in shows it' };
+  const checkProvider = (): Outcome => signIn.discover().then(() => 'the provider answers');
+  const checkClient = async (): Outcome => {
+    const accepted = await signIn.checkClient();
+    return accepted ? `${signIn.config.clientId} is accepted with ${accepted}` : unknown;
+  };
+  const checkCallback = async (): Outcome =>
+    (await signIn.checkCallback()) ? `${signIn.callback} is accepted` : unknown;
+  return {
+    subject: signIn.config.issuer,
+    steps: [
+      ['sign-in', checkProvider],
+      ['client', checkClient],
+      ['redirect URI', checkCallback],
+    ],
+  };
 }
 
-async function checkGit(scratch: string): Outcome {
-  const found = await runGit(scratch, ['version']).catch(() => {
+async function checkGit(): Outcome {
+  const found = await runGit('/', ['version']).catch(() => {
     throw new LarderError('NOT_FOUND', 'git cannot be run', { hint: 'install it, and put it on PATH' });
   });
   if (compareVersions(/\d+\.\d+/.exec(found)?.[0] ?? '0', OLDEST_GIT) >= 0) return found;
