@@ -32,4 +32,5 @@ await build({
   loader: { '.html': 'copy', '.svg': 'copy' },
 });
 
+for (const language of ['sh', 'ps1']) cpSync(`src/connect/${language}`, `dist/${language}`, { recursive: true });
 for (const path of ['README.md', 'CHANGELOG.md', 'docs']) cpSync(path, `dist/ui/manual/${path}`, { recursive: true });

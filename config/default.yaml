@@ -92,6 +92,8 @@ access:
   #   ca: corp-ca.pem
   links:
     lifetime: 15m                  # of download links, for clients that need a token
+  jobTokens:
+    lifetime: 6h                   # of the token that setup.sh gets for a CI job's OIDC token; it only reads
 
 freshness:                         # how long an answer is served without asking its registry again
   discovery: 1h

@@ -244,6 +244,7 @@ export const schema = z.strictObject({
     issuers: z.array(issuer),
     login: login.nullable(),
     links: z.strictObject({ lifetime: duration }),
+    jobTokens: z.strictObject({ lifetime: duration }),
   }),
   freshness: z.strictObject({
     discovery: duration,

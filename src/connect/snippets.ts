@@ -1,4 +1,5 @@
 import { CLIS } from '../address/address.ts';
+import { wordForSh } from './quote.ts';
 
 /** How clients reach the mirror. */
 export interface Connection {
@@ -20,14 +21,25 @@ export interface Connection {
   readonly forwarded?: readonly string[];
   /** Whether clients have to trust the certificate at `/ca.pem`. */
   readonly hasOwnAuthority: boolean;
+  /** The SHA-256 of the file `/ca.pem`, in hexadecimal. */
+  readonly authoritySha256?: string | undefined;
+  /** Other hostnames that the company's DNS leads to the mirror. */
+  readonly mirrorNames?: readonly string[];
+}
+
+/** Returns the `host` blocks, and a `credentials` block for each registry that needs one. */
+export function hostBlocks(connection: Connection): string {
+  const logins = hostLogins(connection);
+  const withToken = connection.registries.filter((hostname) => connection.needsToken && !logins.includes(hostname));
+  return hostBlocksOnly(connection) + withToken.map(credentials).join('');
 }
 
 /**
  * Returns a `host` block for each registry, which sends the CLI here for its providers and modules. A block replaces
  * service discovery, so it repeats the registry's other services.
  */
-export function hostBlocks(connection: Connection): string {
-  const { url, registries, otherServices, needsToken } = connection;
+export function hostBlocksOnly(connection: Connection): string {
+  const { url, registries, otherServices } = connection;
   const logins = hostLogins(connection);
   const blocks = registries.map((hostname) => {
     const base = `${url}/registry/${hostname}/v1`;
@@ -36,17 +48,19 @@ export function hostBlocks(connection: Connection): string {
     const services = { 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...others, ...login };
     const warning = `# If ${hostname} also serves a cloud block or a remote backend, add those services.
 # The page "Connect" lists them when the registry can be asked.\n`;
-    return `${others ? '' : warning}host "${hostname}" {\n  services = ${toHcl(services, '  ')}\n}\n`;
+    return `${others ? '' : warning}host ${toHcl(hostname)} {\n  services = ${toHcl(services, '  ')}\n}\n`;
   });
-  const withToken = registries.filter((hostname) => needsToken && !logins.includes(hostname));
-  return [...blocks, ...withToken.map(credentials)].join('');
+  return blocks.join('');
 }
 
-/** Returns the registries for which people sign in at the mirror. The others need a token of their own. */
-export function hostLogins({ registries, otherServices, needsToken, hasLogin, forwarded }: Connection): string[] {
-  const hasOwnToken = (hostname: string): boolean =>
-    Boolean(forwarded?.includes(hostname) || otherServices[hostname]?.['tfe.v2']);
-  return registries.filter((hostname) => needsToken && hasLogin && !hasOwnToken(hostname));
+/** Returns the registries under whose name the CLIs may keep a token of the mirror. The others need their own. */
+export function tokenRegistries({ registries, otherServices, forwarded }: Connection): string[] {
+  return registries.filter((hostname) => !forwarded?.includes(hostname) && !otherServices[hostname]?.['tfe.v2']);
+}
+
+/** Returns the registries for which people sign in at the mirror. */
+export function hostLogins(connection: Connection): string[] {
+  return connection.needsToken && connection.hasLogin ? tokenRegistries(connection) : [];
 }
 
 /** Returns the service for `tofu login` and `terraform login`. */
@@ -98,62 +112,94 @@ function installationFrom({ registries }: Connection, method: string, setting: s
 }
 
 function credentials(hostname: string): string {
-  return `credentials "${hostname}" {\n  token = "YOUR TOKEN"\n}\n`;
+  return `credentials ${toHcl(hostname)} {\n  token = "YOUR TOKEN"\n}\n`;
 }
 
 /** Returns a `~/.gitconfig` for modules whose source is a git repository. */
-export function gitConfig({ url, gitHosts, needsToken, hasOwnAuthority }: Connection): string {
-  const hosts = gitHosts.map(
-    (host) => `[url "${url}/git/${host}/"]
-  insteadOf = https://${host}/
-  insteadOf = ssh://git@${host}/
-  insteadOf = git@${host}:
-[url "https://${host}/"]
-  pushInsteadOf = https://${host}/
-[url "ssh://git@${host}/"]
-  pushInsteadOf = ssh://git@${host}/
-[url "git@${host}:"]
-  pushInsteadOf = git@${host}:\n`,
-  );
+export function gitConfig(connection: Connection): string {
   const options = [
-    ...(needsToken ? ['extraHeader = Authorization: Bearer YOUR TOKEN'] : []),
-    ...(hasOwnAuthority ? ['sslCAInfo = /path/to/larder-ca.pem'] : []),
+    ...(connection.needsToken ? ['  extraHeader = Authorization: Bearer YOUR TOKEN\n'] : []),
+    ...(connection.hasOwnAuthority ? ['  sslCAInfo = /path/to/larder-ca.pem\n'] : []),
   ];
-  return hosts.join('') + (options.length > 0 ? `[http "${url}/"]\n  ${options.join('\n  ')}\n` : '');
+  return gitRewrites(connection) + (options.length > 0 ? `${gitSection(connection)}\n${options.join('')}` : '');
+}
+
+/** Returns the settings that lead git's fetches to the mirror, and leave its pushes with the hosts. */
+export function gitRewrites({ url, gitHosts }: Connection): string {
+  const sections = gitHosts.flatMap((host) => {
+    const spellings = [`https://${host}/`, `ssh://git@${host}/`, `git@${host}:`].map(toGit);
+    return [
+      `[url ${toGit(`${url}/git/${host}/`)}]\n`,
+      ...spellings.map((spelling) => `  insteadOf = ${spelling}\n`),
+      ...spellings.map((spelling) => `[url ${spelling}]\n  pushInsteadOf = ${spelling}\n`),
+    ];
+  });
+  return sections.join('');
+}
+
+/** Returns the header of the section with git's settings for requests to the mirror. */
+export function gitSection({ url }: Connection): string {
+  return `[http ${toGit(`${url}/`)}]`;
+}
+
+function toGit(text: string): string {
+  return `"${text.replace(/["\\]/g, '\\$&')}"`;
+}
+
+/** Returns the variables that the set-up scripts set for Terragrunt and the version managers. None has a token. */
+export function variables(connection: Connection): Record<string, string> {
+  return { ...terragruntVariables(connection), ...tenvVariables(connection) };
+}
+
+function terragruntVariables({ url }: Connection): Record<string, string> {
+  return { TG_TF_DEFAULT_REGISTRY_HOST: new URL(url).host };
+}
+
+/** tfenv reads the first of these, too. */
+function tenvVariables({ url }: Connection): Record<string, string> {
+  return {
+    TFENV_REMOTE: url,
+    TFENV_HASHICORP_PGP_KEY: `${url}/terraform/key.asc`,
+    TOFUENV_LIST_MODE: 'mirror',
+    TOFUENV_INSTALL_MODE: 'mirror',
+    TOFUENV_LIST_URL: `${url}/tofu/api.json`,
+    TOFUENV_URL_TEMPLATE: `${url}/tofu/v{{ .Version }}/{{ .Artifact }}`,
+    TOFUENV_OPENTOFU_PGP_KEY: `${url}/tofu/key.asc`,
+  };
+}
+
+function exportAll(values: Record<string, string>): string {
+  const lines = Object.entries(values).map(([name, value]) => `export ${name}=${wordForSh(value)}\n`);
+  return lines.join('');
 }
 
 /** Returns the variables for Terragrunt's `tfr:///` sources, which ignore the CLI configuration. */
-export function terragrunt({ url }: Connection): string {
-  return `export TG_TF_DEFAULT_REGISTRY_HOST=${new URL(url).host}\n`;
+export function terragrunt(connection: Connection): string {
+  return exportAll(terragruntVariables(connection));
 }
 
-/**
- * Returns the blocks for the mirror's own name, under which Terragrunt looks for a token: with the port in some places
- * and without it in others. `TG_TF_REGISTRY_TOKEN` is no alternative, because it goes to any host.
- */
-export function terragruntCredentials({ url }: Connection): string {
+/** Returns the names under which Terragrunt looks for the mirror's token: with the port in some places, without it in others. */
+export function mirrorHosts({ url }: Connection): string[] {
   const { host, hostname } = new URL(url);
-  return Array.from(new Set([host, hostname]), credentials).join('');
+  return [...new Set([host, hostname])];
+}
+
+/** Returns the blocks for the mirror's own name. `TG_TF_REGISTRY_TOKEN` is no alternative, because it goes to any host. */
+export function terragruntCredentials(connection: Connection): string {
+  return mirrorHosts(connection).map(credentials).join('');
 }
 
 /** Returns the commands for tfenv. The token is in a file, because tfenv prints its URL. */
 export function tfenv({ url, needsToken }: Connection): string {
   const login = `export TFENV_NETRC_PATH=~/.larder-netrc
-(umask 077; echo 'machine ${new URL(url).hostname} login token password YOUR TOKEN' > "$TFENV_NETRC_PATH")\n`;
-  return `export TFENV_REMOTE=${url}\n${needsToken ? login : ''}`;
+(umask 077; echo ${wordForSh(`machine ${new URL(url).hostname} login token password YOUR TOKEN`)} > "$TFENV_NETRC_PATH")\n`;
+  return exportAll({ TFENV_REMOTE: url }) + (needsToken ? login : '');
 }
 
 /** Returns the variables with which tenv installs the CLIs from here. */
-export function tenv({ url, needsToken }: Connection): string {
-  const login = (tool: string) =>
-    needsToken ? `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="YOUR TOKEN"\n` : '';
-  return `export TFENV_REMOTE=${url}
-export TFENV_HASHICORP_PGP_KEY=${url}/terraform/key.asc
-${login('TFENV')}export TOFUENV_LIST_MODE=mirror TOFUENV_INSTALL_MODE=mirror
-export TOFUENV_LIST_URL=${url}/tofu/api.json
-export TOFUENV_URL_TEMPLATE='${url}/tofu/v{{ .Version }}/{{ .Artifact }}'
-export TOFUENV_OPENTOFU_PGP_KEY=${url}/tofu/key.asc
-${login('TOFUENV')}`;
+export function tenv(connection: Connection): string {
+  const login = (tool: string): string => `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="YOUR TOKEN"\n`;
+  return exportAll(tenvVariables(connection)) + (connection.needsToken ? login('TFENV') + login('TOFUENV') : '');
 }
 
 /** Returns what a configuration needs to use a version. For a CLI it is the command that downloads it. */

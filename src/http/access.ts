@@ -33,6 +33,11 @@ export class Access {
     next();
   };
 
+  /** Returns a token for the length of a CI job in exchange for its OIDC token. @throws UNAUTHENTICATED, STORAGE */
+  exchange(idToken: string | undefined): Promise<{ token: string; expiresAt: Date }> {
+    return this.clients.exchange(idToken);
+  }
+
   /** Returns the URL of the mirror, without a slash at the end. */
   origin(req: Request): string {
     return this.config.publicUrl ?? `https://${req.headers.host}`;

@@ -1,12 +1,14 @@
+import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import express, { Router } from 'express';
+import express, { type Request, Router } from 'express';
 import type { Config } from '../config.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { unlessLate } from '../storage/guard.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
+import { setup } from './setup.ts';
 
 /** Nothing inline, and nothing from elsewhere. */
 const HEADERS = {
@@ -30,7 +32,10 @@ export function application(
   discover: (hostname: string) => Promise<Services>,
 ): Router {
   const router = Router();
-  router.get('/connect.json', async (req, res) => {
+  const hasOwnAuthority = config.tls.mode === 'selfsigned';
+  const readAuthority = async (): Promise<string> =>
+    hasOwnAuthority ? readFile(resolve(config.data, 'tls/ca.pem'), 'utf8') : '';
+  const describe = async (req: Request): Promise<Connection> => {
     const connection = connectionTo(access.origin(req), config);
     const findOthers = async (hostname: string): Promise<Services['others']> => {
       const services = unlessLate(DISCOVERY_PATIENCE_MS, discover(hostname));
@@ -40,16 +45,21 @@ export function application(
       hostname,
       connection.otherServices[hostname] ?? (await findOthers(hostname)),
     ]);
-    res.json({ ...connection, version, otherServices: Object.fromEntries(await Promise.all(others)) });
-  });
+    const otherServices = Object.fromEntries(await Promise.all(others));
+    const authoritySha256 = hasOwnAuthority ? hash('sha256', await readAuthority()) : undefined;
+    return { ...connection, version, otherServices, authoritySha256 };
+  };
+  router.get('/connect.json', async (req, res) => res.json(await describe(req)));
+  router.use(setup(access, describe, readAuthority));
   for (const cli of ['terraform', 'tofu'] as const) {
     router.get(`/renovate/${cli}.json`, (req, res) => {
       res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
     });
   }
-  if (config.tls.mode === 'selfsigned') {
-    const file = resolve(config.data, 'tls/ca.pem');
-    router.get('/ca.pem', async (_req, res) => res.type('application/x-pem-file').send(await readFile(file)));
+  if (hasOwnAuthority) {
+    router.get('/ca.pem', async (_req, res) =>
+      res.type('application/x-pem-file').send(Buffer.from(await readAuthority())),
+    );
   }
   const { 'releases.hashicorp.com': terraform, 'get.opentofu.org': tofu } = config.clis;
   if (terraform) router.use('/terraform/key.asc', express.static(terraform.key));
@@ -59,7 +69,7 @@ export function application(
 }
 
 /** Describes the mirror for its clients, as far as the settings tell. */
-export function connectionTo(url: string, { access, git, tls, upstreams }: Config): Connection {
+export function connectionTo(url: string, { access, git, tls, upstreams, warm }: Config): Connection {
   return {
     url,
     registries: Object.keys(upstreams.hosts),
@@ -69,5 +79,6 @@ export function connectionTo(url: string, { access, git, tls, upstreams }: Confi
     hasLogin: access.login !== null,
     forwarded: Object.keys(upstreams.hosts).filter((host) => upstreams.hosts[host]?.credentials.forward),
     hasOwnAuthority: tls.mode === 'selfsigned',
+    mirrorNames: warm.mirrorNames,
   };
 }

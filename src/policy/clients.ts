@@ -5,6 +5,7 @@ import type { Files } from '../storage/files.ts';
 import { type Client, createClient, EVERYTHING } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';
+import { isJobToken } from './job-tokens.ts';
 
 export const ADMIN_TOKEN_FILE = 'state/admin-token';
 
@@ -44,6 +45,7 @@ export class Clients {
     if (known || token === undefined) return known ?? this.anonymous;
     const id = hash('sha256', token);
     try {
+      if (isJobToken(token)) return await this.issuers.verifyJobToken(id, token);
       return token.startsWith(TOKEN_PREFIX) ? await this.issued.get(id) : await this.issuers.verify(id, token);
     } catch (refusal) {
       if (!(refusal instanceof LarderError)) throw refusal;
@@ -58,6 +60,16 @@ export class Clients {
     const known = this.find(id) ?? this.issuers.find(id);
     if (known || token.startsWith(TOKEN_PREFIX) || this.issuers.claims(token)) return known;
     return { ...this.anonymous, id, token };
+  }
+
+  /** Returns a token for the length of a CI job in exchange for its OIDC token. @throws UNAUTHENTICATED, TOKEN_REFUSED */
+  async exchange(idToken: string | undefined): Promise<{ token: string; expiresAt: Date }> {
+    if (!idToken || !this.issuers.claims(idToken)) {
+      const hint = 'send a token of one of access.issuers; any other token is used as it is';
+      throw new LarderError('UNAUTHENTICATED', 'only the OIDC token of a CI job can be exchanged', { hint });
+    }
+    const expiresAt = new Date(Date.now() + this.config.jobTokens.lifetime);
+    return { token: await this.issuers.exchange(idToken, expiresAt), expiresAt };
   }
 
   /** Finds the owner of a token that all replicas know. Returns undefined when it is unknown, expired or revoked. */

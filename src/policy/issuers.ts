@@ -7,6 +7,7 @@ import type { UpstreamClient } from '../upstream/client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
 import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';
+import { JobTokens } from './job-tokens.ts';
 
 /** Only asymmetric ones. With any other, whoever knows the key could sign. */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
@@ -20,8 +21,10 @@ interface Issuer extends IssuerConfig {
 export class Issuers {
   private readonly all: readonly Issuer[];
   private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
+  private readonly jobTokens: JobTokens;
 
   constructor(configs: readonly IssuerConfig[], client: UpstreamClient, files: Files, logger: Logger) {
+    this.jobTokens = new JobTokens(files);
     const forget = (): void => this.verified.clear(); // their key may be gone
     this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, files, logger, forget) }));
   }
@@ -29,6 +32,8 @@ export class Issuers {
   /** @throws STORAGE */
   async start(): Promise<void> {
     await Promise.all(this.all.map(({ keys }) => keys.start()));
+    // The store may be down when the first job needs the key. After a failure, that job reads it.
+    if (this.all.length > 0) await this.jobTokens.readKey().catch(() => {});
   }
 
   /** Returns whether a token says that it is from one of these issuers. */
@@ -43,12 +48,33 @@ export class Issuers {
 
   /** Returns the owner of a token. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE */
   async verify(id: string, token: string): Promise<Client> {
-    // Several clusters of Kubernetes may have one name.
-    const client = await Promise.any(this.issuersOf(token).map((issuer) => verifyWith(issuer, id, token))).catch(
-      ({ errors: all }: AggregateError) => Promise.reject(chooseReason(all)),
-    );
+    const client = await this.verifyAt(new Date(), id, token);
     this.verified.set(id, client);
     return client;
+  }
+
+  /** Returns a job token for an OIDC token that counts now. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
+  async exchange(idToken: string, expiresAt: Date): Promise<string> {
+    await this.verifyAt(new Date(), '', idToken);
+    return this.jobTokens.issue(idToken, expiresAt);
+  }
+
+  /** Returns the owner of a job token, who may only read. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
+  async verifyJobToken(id: string, token: string): Promise<Client> {
+    const gone = (): LarderError => new LarderError('TOKEN_REFUSED', "the job's issuer is not in access.issuers");
+    if (this.all.length === 0) throw gone();
+    const { idToken, exchangedAt, expiresAt } = await this.jobTokens.open(token);
+    if (!this.claims(idToken)) throw gone();
+    const client = { ...(await this.verifyAt(exchangedAt, id, idToken)), isAdmin: false, expiresAt };
+    this.verified.set(id, client);
+    return client;
+  }
+
+  private verifyAt(date: Date, id: string, token: string): Promise<Client> {
+    // Several clusters of Kubernetes may have one name.
+    return Promise.any(this.issuersOf(token).map((issuer) => verifyWith(issuer, id, token, date))).catch(
+      ({ errors: all }: AggregateError) => Promise.reject(chooseReason(all)),
+    );
   }
 
   /** Returns why a token that is not from these issuers does not count, if it is an OIDC token at all. */
@@ -74,8 +100,13 @@ export class Issuers {
   }
 }
 
-async function verifyWith({ issuer, audience, rules, keys }: Issuer, id: string, token: string): Promise<Client> {
-  const checks = { issuer, audience, algorithms: ALGORITHMS, requiredClaims: ['exp'] };
+async function verifyWith(
+  { issuer, audience, rules, keys }: Issuer,
+  id: string,
+  token: string,
+  currentDate: Date,
+): Promise<Client> {
+  const checks = { currentDate, issuer, audience, algorithms: ALGORITHMS, requiredClaims: ['exp'] };
   const { payload } = await jwtVerify(token, keys.find, { ...checks, clockTolerance: CLOCK_TOLERANCE_S }).catch(
     (cause) => {
       if (cause instanceof LarderError) throw cause;

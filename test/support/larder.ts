@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type IncomingMessage, request as requestInPlain } from 'node:http';
 import { type Agent, request } from 'node:https';
 import { join } from 'node:path';
@@ -49,7 +49,7 @@ export class Larder {
   /** The directory of the store. */
   readonly data = join(temporaryDirectory(), 'data');
   private readonly ca = join(inject('identity'), 'ca.pem');
-  private readonly trust = createSecureContext({ ca: readFileSync(this.ca) });
+  private trust = createSecureContext({ ca: readFileSync(this.ca) });
   private readonly configFile = join(this.data, '../config.yaml');
   private readonly env: Record<string, string | undefined>;
   private readonly main: string;
@@ -97,6 +97,8 @@ export class Larder {
     while (!(await this.get('/healthz').catch(() => undefined))) {
       if (started.child.exitCode !== null || Date.now() > deadline) throw new Error(`no start:\n${this.output()}`);
       await delay(50);
+      const own = join(this.data, 'tls/ca.pem'); // with tls.mode: selfsigned
+      if (existsSync(own)) this.trust = createSecureContext({ ca: [readFileSync(own), readFileSync(this.ca)] });
     }
   }
 

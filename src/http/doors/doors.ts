@@ -18,6 +18,7 @@ import { networkMirror } from './network-mirror.ts';
 import { ociRegistry } from './oci-registry.ts';
 import { providerRegistry } from './provider-registry.ts';
 import { registryApis, registryAtRoot } from './registry-apis.ts';
+import { setupCheck } from './setup-check.ts';
 
 interface DoorParts {
   readonly mirrors: Mirrors;
@@ -56,7 +57,7 @@ export function doors(parts: DoorParts): Router {
   return Router()
     .use((req, _res, next) => handleVia(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
-    .use(access.identify, all)
+    .use(access.identify, setupCheck(parts.policy, access), all)
     .use(registryAtRoot(upstreams, defaultRegistry), all);
 }
 

@@ -1,0 +1,126 @@
+# The check
+
+$Remedy = 'Run the set-up, and open a new window after it.'
+function Get-Consequence { if ($NeedsToken -or $Token) { ', and sends it your token for the mirror' } }
+
+function Find-HclFiles($folder) {
+  foreach ($item in Get-ChildItem -LiteralPath $folder -ErrorAction SilentlyContinue) {
+    if ($item.Name -match '^\.|^node_modules$' -or $item.LinkType) { continue }
+    if ($item.PSIsContainer) { Find-HclFiles $item.FullName } elseif ($item.Name -match '\.hcl(\.json)?$') { $item }
+  }
+}
+
+# Names what makes Terragrunt ask a registry itself. It then sends the token that the CLIs have for that registry.
+function Test-TerragruntBypasses([switch]$OnlyProblems) {
+  $file = 'network_mirror', 'filesystem_mirror' | ForEach-Object { Find-CliFile terragrunt $_ } | Select-Object -First 1
+  $text = "with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$(Get-Consequence). Remove that block: host blocks bring the providers, too."
+  if ($file -and "$env:TG_PROVIDER_CACHE$env:TERRAGRUNT_PROVIDER_CACHE" -match '^[1t]') { Add-Problem "TG_PROVIDER_CACHE is set: $text" }
+  elseif ($file -and -not $OnlyProblems -and (Find-Program terragrunt)) { Write-Line "warning: do not set TG_PROVIDER_CACHE: $text" }
+
+  $here = (Get-Location -PSProvider FileSystem).ProviderPath
+  if ($here -eq $HOME -or $here -eq [IO.Path]::GetPathRoot($here) -or $here -like "$env:SystemRoot\*") { return } # too large to search, and no project
+  foreach ($line in Find-HclFiles $here | Select-String '^[^#]*"tfr://([^/"]+)/') {
+    $name = $line.Matches[0].Groups[1].Value
+    if ($Registries -notcontains $name -or $MirrorAliases -contains $name) { continue }
+    Add-Problem "$($line.Path):$($line.LineNumber): for tfr://$name/, Terragrunt asks that registry itself$(Get-Consequence). Write tfr:/// instead."
+  }
+}
+
+function Test-Terragrunt {
+  if (-not (Find-Program terragrunt)) { return }
+  $root = "https://$env:TG_TF_DEFAULT_REGISTRY_HOST/.well-known/terraform.json"
+  if ($MirrorHosts + $MirrorAliases -notcontains $env:TG_TF_DEFAULT_REGISTRY_HOST) {
+    Add-Problem "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$(Get-Consequence). $Remedy"
+  } elseif ($Url -match '://.*/' -and -not (Invoke-Mirror $root).Text.Contains("$Url/registry/")) {
+    Write-Line "warning: tfr:/// sources fail until an operator leads $root to the mirror"
+  }
+  if ($env:TG_TF_REGISTRY_TOKEN) { Write-Line 'warning: Terragrunt sends TG_TF_REGISTRY_TOKEN to any registry that a source names' }
+}
+
+# Runs a client in the scratch directory, and returns its output.
+function Invoke-Client($name, $arguments) {
+  $wanted = @{ TF_DATA_DIR = Join-Path $Scratch 'data'; CHECKPOINT_DISABLE = '1'; GIT_TERMINAL_PROMPT = '0'; TF_LOG = $null; TF_LOG_PATH = $null }
+  $before = @{}
+  foreach ($key in $wanted.Keys) { $before[$key] = [Environment]::GetEnvironmentVariable($key); Set-Item "env:$key" $wanted[$key] }
+  Push-Location -LiteralPath $Scratch
+  try { Invoke-Program $name $arguments } finally {
+    Pop-Location
+    foreach ($key in $before.Keys) { Set-Item "env:$key" $before[$key] }
+  }
+}
+
+# The mirror answers a request for $CheckNamespace/nNUMBER with a version that nobody else has: 1.MARK.NUMBER, or
+# 0.MARK.NUMBER when it does not accept the token.
+function Test-Answer($output, $number, $request, $registry, $hint) {
+  $variable = 'TF_TOKEN_' + "$registry".Replace('-', '__').Replace('.', '_')
+  if ($output -match "1\.$CheckMark\.$number(?!\d)") {
+    $Confirmed.Add($request)
+    Write-Line "ok: $request reached the mirror"
+  } elseif ($output -notmatch "0\.$CheckMark\.$number(?!\d)") {
+    Add-Problem "$request did not reach the mirror. $hint`n$(Format-Indented $output)"
+  } elseif ($registry -and $TokenRegistries -notcontains $registry) {
+    Write-Line "warning: $request reached the mirror without a token that counts. $registry needs its own: log in there."
+  } elseif ([Environment]::GetEnvironmentVariable($variable)) {
+    Add-Problem "$request reached the mirror without a token that counts. $variable is set, and overrides all files."
+  } else {
+    Add-Problem "$request reached the mirror without a token that counts. Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/" })."
+  }
+}
+
+function Test-Cli($cli) {
+  $before = $Problems.Count
+  # A client whose files lead elsewhere is not run: it would send the token there.
+  foreach ($registry in $Registries) {
+    $file = Find-CliFile $cli "host$(Format-ForHcl $registry)"
+    if ($file -and (Read-WithoutComments $file).Contains((Format-ForHcl "$Url/registry/$registry/v1/modules/"))) { continue }
+    if (Get-CliOverride) {
+      $variable = if ($env:TF_CLI_CONFIG_FILE) { 'TF_CLI_CONFIG_FILE' } else { 'TERRAFORM_CONFIG' }
+      Add-Problem "$cli reads only $(Get-CliOverride), because $variable is set, and that file does not lead $registry to the mirror. Unset the variable, or use -Job."
+    } elseif ($file) {
+      Add-Problem "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
+    } else {
+      Add-Problem "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
+    }
+  }
+  if ($Problems.Count -ne $before) { return }
+
+  $file = Find-CliFile $cli provider_installation
+  $main = Join-Path $Scratch 'main.tf'
+  $number = 0
+  foreach ($registry in $Registries) {
+    $number += 1
+    $source = "$registry/$CheckNamespace/n$number"
+    if ($registry.Contains('.')) { # the CLIs take no module from a hostname without a dot
+      Write-Text $main "module `"n$number`" {`n  source = $(Format-ForHcl "$source/any")`n}`n"
+      Test-Answer (Invoke-Client $cli 'init', '-no-color', '-input=false') $number "$cli's request for modules of $registry" $registry
+    }
+    Write-Text $main "terraform {`n  required_providers {`n    n$number = { source = $(Format-ForHcl $source) }`n  }`n}`n"
+    $output = Invoke-Client $cli 'init', '-no-color', '-input=false'
+    Test-Answer $output $number "$cli's request for providers of $registry" $registry $(if ($file) { "The provider_installation block in $file goes first." })
+  }
+  if ($output -match '(?s)problems with the CLI configuration.{0,400}') { Add-Problem "$cli ignores a part of its configuration:`n$(Format-Indented $Matches[0])" }
+}
+
+function Test-Git($name) {
+  foreach ($spelling in "https://$name/", "ssh://git@$name/", "git@${name}:") {
+    if ((Invoke-Client git 'ls-remote', '--get-url', "$spelling$CheckNamespace/n1") -ceq "$Url/git/$name/$CheckNamespace/n1") { continue }
+    Add-Problem "git does not lead $spelling to the mirror. If an insteadOf of yours goes first, remove it, or use -Direct $name. $Remedy"
+    return
+  }
+  $hint = if ($env:GIT_SSL_CAINFO) { 'GIT_SSL_CAINFO is set, and overrides the CA of the set-up.' }
+  Test-Answer (Invoke-Client git 'ls-remote', "https://$name/$CheckNamespace/n1") 1 "git's request for $name" '' $hint
+}
+
+function Test-Setup {
+  $Confirmed = New-Object 'Collections.Generic.List[string]'
+  Test-TerragruntBypasses
+  Test-Terragrunt
+  $clis = @('tofu', 'terraform' | Where-Object { Find-Program $_ })
+  foreach ($cli in $clis) { Test-Cli $cli }
+  foreach ($name in $GitHosts) { if ((Find-Program git) -and $Direct -notcontains $name) { Test-Git $name } }
+
+  if ($Problems.Count) { throw "the check has found problems: $($Problems.Count)" }
+  if ($clis) { Write-Line "The mirror at $Url has confirmed $($Confirmed.Count) requests." }
+  elseif ($Check) { throw 'not checked: neither tofu nor terraform is installed' }
+  else { Write-Line 'not checked: neither tofu nor terraform is installed' }
+}

@@ -1,0 +1,24 @@
+/** Returns a string for a POSIX shell in which no character has a meaning. */
+export function quoteForSh(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+/** Does the same, but leaves a plain word or URL as it is, for commands that people read. */
+export function wordForSh(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : quoteForSh(text);
+}
+
+/**
+ * Returns an expression for PowerShell, in ASCII. PowerShell ends a string at a typographic quotation mark too, and
+ * Windows PowerShell may decode a download so that any other character becomes one.
+ */
+export function quoteForPowerShell(text: string): string {
+  const quoted = `'${text.replaceAll("'", "''")}'`;
+  const ascii = quoted.replace(/[^\n -~]/g, (character) => `' + [char]${character.charCodeAt(0)} + '`);
+  return ascii === quoted ? quoted : `(${ascii})`;
+}
+
+/** Does the same, but leaves a plain URL as it is. */
+export function wordForPowerShell(text: string): string {
+  return /^https?:[\w:./-]+$/.test(text) ? text : quoteForPowerShell(text);
+}

@@ -1,0 +1,147 @@
+# The check
+
+# Names what makes Terragrunt ask a registry itself. It then sends the token that the CLIs have for that registry.
+check_terragrunt_bypasses() {
+  consequence=${NEEDS_TOKEN:-$token}
+  consequence=${consequence:+, and sends it your token for the mirror}
+  file=$(find_cli_file terragrunt network_mirror)
+  file=${file:-$(find_cli_file terragrunt filesystem_mirror)}
+  text="with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$consequence. Remove that block: host blocks bring the providers, too."
+  case ${file:+found}:${TG_PROVIDER_CACHE:-${TERRAGRUNT_PROVIDER_CACHE:-0}} in
+    :*) ;;
+    *:0 | *:[Ff]*) if has terragrunt; then say "warning: do not set TG_PROVIDER_CACHE: $text"; fi ;;
+    *) problem "TG_PROVIDER_CACHE is set: $text" ;;
+  esac
+
+  case $PWD in / | "$HOME") return 0 ;; esac # too large to search, and no project
+  if ! has find; then say 'not checked: the sources of Terragrunt units, because find is not installed'; return; fi
+  for line in $(find . -name '.?*' -prune -o -name node_modules -prune -o -type f \( -name '*.hcl' -o -name '*.hcl.json' \) \
+    -exec grep -n '^[^#]*"tfr://[^/]' /dev/null {} + 2>/dev/null || :); do
+    host=${line#*\"tfr://}
+    host=$(printf '%s' "${host%%/*}" | tr '[:upper:]' '[:lower:]')
+    if ! is_listed "$REGISTRIES" "$host" || is_listed "$MIRROR_ALIASES" "$host"; then continue; fi
+    problem "$(printf '%s' "$line" | cut -d: -f1,2): for tfr://$host/, Terragrunt asks that registry itself$consequence. Write tfr:/// instead."
+  done
+}
+
+check_terragrunt() {
+  has terragrunt || return 0
+  if ! is_listed "$MIRROR_HOSTS$NEWLINE$MIRROR_ALIASES" "${TG_TF_DEFAULT_REGISTRY_HOST:-none}"; then
+    problem "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$consequence. $remedy"
+  elif contains "${URL#*://}" /; then
+    root=https://$TG_TF_DEFAULT_REGISTRY_HOST/.well-known/terraform.json
+    contains "$(request -f "$root" 2>/dev/null || :)" "$URL/registry/" ||
+      say "warning: tfr:/// sources fail until an operator leads $root to the mirror"
+  fi
+  if [ -n "${TG_TF_REGISTRY_TOKEN:-}" ]; then say 'warning: Terragrunt sends TG_TF_REGISTRY_TOKEN to any registry that a source names'; fi
+}
+
+# Runs a client in the scratch directory, and sets $output.
+run_client() {
+  if has timeout; then set -- timeout 90 "$@"; fi
+  output=$(cd "$scratch/check" && unset TF_LOG TF_LOG_PATH &&
+    TF_DATA_DIR=$scratch/check/data CHECKPOINT_DISABLE=1 GIT_TERMINAL_PROMPT=0 "$@" 2>&1 </dev/null) || :
+}
+
+# The mirror answers a request for $CHECK_NAMESPACE/nNUMBER with a version that nobody else has: 1.MARK.NUMBER, or
+# 0.MARK.NUMBER when it does not accept the token. Arguments: the number, the client's request in words, the host, a hint.
+judge() {
+  if printf '%s\n' "$output" | grep -Eq "1\.$CHECK_MARK\.$1([^0-9]|\$)"; then
+    confirmed=$((confirmed + 1))
+    say "ok: $2 reached the mirror"
+  elif ! printf '%s\n' "$output" | grep -Eq "0\.$CHECK_MARK\.$1([^0-9]|\$)"; then
+    problem "$2 did not reach the mirror. $4$NEWLINE$(indent "$output" | tail -n 12)"
+  elif is_listed "$REGISTRIES" "$3" && ! is_listed "$TOKEN_REGISTRIES" "$3"; then
+    say "warning: $2 reached the mirror without a token that counts. $3 needs its own: log in there."
+  else
+    problem "$2 reached the mirror without a token that counts. $(explain_missing_token "$3")"
+  fi
+}
+
+explain_missing_token() {
+  variable=TF_TOKEN_$(printf '%s' "$1" | sed 's/-/__/g; s/\./_/g')
+  if [ -n "$1" ] && contains "$NEWLINE$(env)" "$NEWLINE$variable="; then
+    printf '%s' "$variable is set, and overrides all files."
+  else
+    printf '%s' "Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/${1:+, or run \"$cli login $1\"}}."
+  fi
+}
+
+check_cli() {
+  cli=$1
+  before=$problems
+  # A client whose files lead elsewhere is not run: it would send the token there.
+  for registry in $REGISTRIES; do
+    file=$(find_cli_file "$cli" "host$(quote_for_hcl "$registry")")
+    if [ -n "$file" ] && contains "$(print_without_comments "$file")" "$(quote_for_hcl "$URL/registry/$registry/v1/modules/")"; then continue; fi
+    if [ -n "${TF_CLI_CONFIG_FILE:-${TERRAFORM_CONFIG:-}}" ]; then
+      variable=${TF_CLI_CONFIG_FILE:+TF_CLI_CONFIG_FILE}
+      problem "$cli reads only ${TF_CLI_CONFIG_FILE:-$TERRAFORM_CONFIG}, because ${variable:-TERRAFORM_CONFIG} is set, and that file does not lead $registry to the mirror. Unset the variable, or use --job."
+    elif [ -n "$file" ]; then
+      problem "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
+    else
+      problem "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
+    fi
+  done
+  [ "$problems" = "$before" ] || return 0
+
+  file=$(find_cli_file "$cli" provider_installation)
+  for kind in modules providers; do
+    number=0
+    for registry in $REGISTRIES; do
+      number=$((number + 1))
+      source=$registry/$CHECK_NAMESPACE/n$number
+      if [ $kind = modules ]; then
+        printf 'module "n%s" {\n  source = %s\n}\n' $number "$(quote_for_hcl "$source/any")"
+      else
+        printf 'terraform {\n  required_providers {\n    n%s = { source = %s }\n  }\n}\n' $number "$(quote_for_hcl "$source")"
+      fi >"$scratch/check/main.tf"
+      # The CLIs take no module from a hostname without a dot.
+      if [ $kind = modules ] && ! contains "$registry" .; then continue; fi
+      run_client "$cli" init -no-color -input=false
+      hint=
+      if [ $kind = providers ] && [ -n "$file" ]; then hint="The provider_installation block in $file goes first."; fi
+      judge $number "$cli's request for $kind of $registry" "$registry" "$hint"
+    done
+  done
+  if contains "$output" 'problems with the CLI configuration'; then
+    problem "$cli ignores a part of its configuration:$NEWLINE$(indent "$output" | sed -n 1,8p)"
+  fi
+}
+
+check_git() {
+  for host in $GIT_HOSTS; do
+    if is_listed "$direct" "$host"; then continue; fi
+    before=$problems
+    for spelling in "https://$host/" "ssh://git@$host/" "git@$host:"; do
+      run_client git ls-remote --get-url "$spelling$CHECK_NAMESPACE/n1"
+      if [ "$output" = "$URL/git/$host/$CHECK_NAMESPACE/n1" ]; then continue; fi
+      # Only the files are named, because a URL in git's configuration may have a password.
+      run_client git config --show-origin --get-regexp '^url\..*\.insteadof$'
+      files=$(printf '%s\n' "$output" | grep -F " $spelling" | cut -f1 | grep -Fv "$directory/gitconfig" | sort -u || :)
+      problem "git does not lead $spelling to the mirror. ${files:+An insteadOf in ${files#file:} goes first. Remove it, or use --direct $host. }${files:+$NEWLINE}$remedy"
+      break
+    done
+    [ "$problems" = "$before" ] || continue
+    run_client git ls-remote "https://$host/$CHECK_NAMESPACE/n1"
+    judge 1 "git's request for $host" '' "${GIT_SSL_CAINFO:+GIT_SSL_CAINFO is set, and overrides the CA of the set-up.}"
+  done
+}
+
+check() {
+  mkdir "$scratch/check"
+  confirmed=0
+  remedy="Run the set-up, and open a new shell after it."
+  check_terragrunt_bypasses
+  check_terragrunt
+  if [ -n "$AUTHORITY" ] && [ "$system" != darwin ] && [ "${SSL_CERT_FILE:-}" != "$directory/ca-bundle.pem" ]; then
+    say "note: SSL_CERT_FILE does not name $directory/ca-bundle.pem, so the system has to trust the mirror's CA"
+  fi
+  for program in tofu terraform; do if has $program; then check_cli $program; fi; done
+  if has git; then check_git; fi
+
+  [ "$problems" = 0 ] || fail "the check has found problems: $problems"
+  if has tofu || has terraform; then say "The mirror at $URL has confirmed $confirmed requests."; return; fi
+  say 'not checked: neither tofu nor terraform is installed'
+  [ "$action" != check ] || exit 1
+}

@@ -1,0 +1,62 @@
+# The text of each file
+
+print_cli_configuration() {
+  printf '# Written by setup.sh of Larder, which replaces this file when it runs again.\n%s' "$HOST_BLOCKS"
+  [ -n "$token" ] || return 0
+  for host in $TOKEN_REGISTRIES $MIRROR_HOSTS; do
+    printf 'credentials %s {\n  token = %s\n}\n' "$(quote_for_hcl "$host")" "$(quote_for_hcl "$token")"
+  done
+}
+
+# TF_CLI_CONFIG_FILE turns off all other files, so the file for a job begins with what they have.
+print_job_configuration() {
+  seen=$directory/larder.tfrc
+  if [ "${TF_CLI_CONFIG_FILE:-}" = "$seen" ] && [ -f "$directory/before.tfrc" ]; then cat "$directory/before.tfrc"; fi
+  for file in $(list_cli_files terraform) $(list_cli_files tofu); do
+    is_listed "$seen" "$file" || print_as_hcl "$file"
+    seen=$seen$NEWLINE$file
+  done
+}
+
+print_git_configuration() {
+  [ -n "$GIT_HOSTS" ] || return 0
+  # The longest prefix counts, and the first of equal ones.
+  for prefix in $direct; do
+    host=${prefix%%/*}
+    path=${prefix#"$host"}/
+    for spelling in "https://$host$path" "ssh://git@$host$path" "git@$host:${path#/}"; do
+      printf '[url %s]\n  insteadOf = %s\n' "$(quote_for_git "$spelling")" "$(quote_for_git "$spelling")"
+    done
+  done
+  printf '%s%s\n' "$GIT_REWRITES" "$GIT_SECTION"
+  if [ -n "$token" ]; then printf '  extraHeader = %s\n' "$(quote_for_git "Authorization: Bearer $token")"; fi
+  if [ -n "$AUTHORITY" ]; then printf '  sslCAInfo = %s\n' "$(quote_for_git "$directory/ca-bundle.pem")"; fi
+}
+
+# Prints NAME=VALUE for each variable. None has the token.
+list_variables() {
+  printf '%s\n' "LARDER_SETUP=$directory" "$VARIABLES"
+  # On macOS, the variable would replace the keychain.
+  if [ -n "$AUTHORITY" ] && [ "$system" != darwin ]; then printf '%s\n' "SSL_CERT_FILE=$directory/ca-bundle.pem"; fi
+  if [ -n "$token" ]; then printf '%s\n' "TFENV_NETRC_PATH=$directory/netrc"; fi
+  [ -n "$is_job" ] || return 0
+  printf '%s\n' "TF_CLI_CONFIG_FILE=$directory/larder.tfrc"
+  [ -n "$GIT_HOSTS" ] || return 0
+  index=${GIT_CONFIG_COUNT:-0}
+  case $index in *[!0-9]*) fail 'GIT_CONFIG_COUNT is no number' ;; esac
+  printf '%s\n' "GIT_CONFIG_KEY_$index=include.path" "GIT_CONFIG_VALUE_$index=$directory/gitconfig" "GIT_CONFIG_COUNT=$((index + 1))"
+}
+
+print_exports() {
+  for variable in $variables; do printf 'export %s=%s\n' "${variable%%=*}" "$(quote_for_sh "${variable#*=}")"; done
+  # shellcheck disable=SC2016 # for the shell that reads the file
+  if [ -n "$install" ]; then printf 'export PATH=%s:"$PATH"\n' "$(quote_for_sh "$directory/bin")"; fi
+  [ -n "$token" ] || return 0
+  cat <<EXPORTS
+# tenv takes a password from variables only. A shell that traces its commands would print it.
+if command -v tenv >/dev/null 2>&1 && [ "\${-#*x}" = "\$-" ]; then
+  TFENV_REMOTE_PASSWORD=\$(cat $(quote_for_sh "$directory/token"))
+  export TFENV_REMOTE_USER=token TFENV_REMOTE_PASSWORD TOFUENV_REMOTE_USER=token TOFUENV_REMOTE_PASSWORD="\$TFENV_REMOTE_PASSWORD"
+fi
+EXPORTS
+}

@@ -1,0 +1,141 @@
+#!/bin/sh
+{ # The shell reads up to the closing brace before it runs anything, so a download that breaks off does nothing.
+
+usage() {
+  cat <<'USAGE'
+Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Larder mirror.
+
+  curl -fsS https://MIRROR/setup.sh | sh -s -- [OPTIONS]
+
+  --dry-run         say what would be written, and write nothing
+  --check           only check that the clients reach the mirror, and name what overrides the set-up
+  --no-check        do not check
+  --undo            remove all that this script has written
+  --direct PREFIX   let git reach these repositories itself, such as github.com/acme; may be repeated
+  --job DIRECTORY   write only into this directory; DIRECTORY/env then has the variables
+  --github          the same for a job of GitHub Actions, whose later steps get the variables
+  --install CLI     for a job: install tofu or terraform, such as tofu@1.11.5; the newest release without a version
+
+  LARDER_TOKEN      the token for the mirror
+  LARDER_ID_TOKEN   the OIDC token of a CI job, which is exchanged for a token that lasts for the job
+USAGE
+}
+
+set -efu
+set +x # a trace would show the token
+
+# The mirror fills these in. Lists have one item on each line.
+URL='@URL@'
+NEEDS_TOKEN='@NEEDS_TOKEN@'
+HAS_LOGIN='@HAS_LOGIN@'
+AUTHORITY='@AUTHORITY@'                   # the certificate of the mirror's own CA, if it has one
+REGISTRIES='@REGISTRIES@'
+TOKEN_REGISTRIES='@TOKEN_REGISTRIES@'     # those without a token of their own
+UNKNOWN_REGISTRIES='@UNKNOWN_REGISTRIES@' # those whose other services are not known
+MIRROR_HOSTS='@MIRROR_HOSTS@'             # the mirror's hostname, with its port and without
+MIRROR_ALIASES='@MIRROR_ALIASES@'         # other hostnames that DNS leads to the mirror
+HOST_BLOCKS='@HOST_BLOCKS@'
+GIT_HOSTS='@GIT_HOSTS@'
+GIT_REWRITES='@GIT_REWRITES@'
+GIT_SECTION='@GIT_SECTION@'               # the header of git's settings for the mirror
+VARIABLES='@VARIABLES@'                   # NAME=VALUE
+CHECK_NAMESPACE='@CHECK_NAMESPACE@'
+CHECK_MARK='@CHECK_MARK@'
+
+NEWLINE='
+'
+IFS=$NEWLINE
+BEGIN='# Larder: added by setup.sh, removed by setup.sh --undo'
+END='# Larder: end'
+
+. ./text.sh
+. ./token.sh
+. ./clients.sh
+. ./files.sh
+. ./changes.sh
+. ./job.sh
+. ./check.sh
+
+# The options, and what they ask for
+
+action=setup is_dry='' is_job='' is_github='' skips_check='' install='' direct='' token='' terminal='' problems=0
+HOME=${HOME:-/nonexistent}
+directory=$HOME/.larder-setup
+while [ $# -gt 0 ]; do
+  case $1 in --job | --install | --direct) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
+  case $1 in
+    --check | --undo) [ "$action" = setup ] || fail 'use either --check or --undo'; action=${1#--} ;;
+    --dry-run) is_dry=yes ;;
+    --no-check) skips_check=yes ;;
+    --direct) direct=$direct${direct:+$NEWLINE}${2%/}; shift ;;
+    --job) is_job=yes directory=${2%/}; shift ;;
+    --github) is_job=yes is_github=yes directory=${RUNNER_TEMP:?is not set: --github is for GitHub Actions}/larder ;;
+    --install) install=$2; shift ;;
+    -h | --help) usage; exit ;;
+    *) fail "unknown option ${1%%=*}; see --help" ;;
+  esac
+  shift
+done
+case $is_job:${install%%@*} in *: | yes:tofu | yes:terraform) ;; *) fail '--install takes tofu or terraform, and needs --job' ;; esac
+case $action:$is_job in
+  undo:yes) fail 'a job needs no --undo: remove its directory' ;;
+  check:) directory=${LARDER_SETUP:-$directory} ;;
+  setup:) [ -d "$HOME" ] || fail "the home directory $HOME does not exist; use --job DIRECTORY" ;;
+esac
+case $directory in *"$NEWLINE"*) fail 'the directory has a newline in its name' ;; /*) ;; *) directory=$PWD/$directory ;; esac
+env_file=$(quote_for_sh "$directory/env")
+system=$(uname -s | tr '[:upper:]' '[:lower:]')
+case $system in mingw* | msys* | cygwin*) fail "on Windows, run this in PowerShell: irm $URL/setup.ps1 | iex" ;; esac
+umask 077
+
+if [ "$action" = undo ]; then
+  undo
+  [ "$problems" = 0 ]
+  exit
+fi
+
+for prefix in $direct; do
+  is_listed "$GIT_HOSTS" "${prefix%%/*}" || fail "--direct $prefix does not begin with a git host of this mirror, such as github.com/acme"
+done
+if [ "$(cat "$directory/url" 2>/dev/null || :)" = "$URL" ]; then
+  direct=$({ cat "$directory/direct" 2>/dev/null || :; printf '%s\n' "$direct"; } | sed '/^$/d' | sort -u)
+fi
+
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"; [ -z "$terminal" ] || stty "$terminal" </dev/tty' EXIT
+trap 'exit 130' HUP INT TERM
+if [ -n "$AUTHORITY" ]; then
+  system_bundle=$(find_system_bundle)
+  printf '%s\n' "$AUTHORITY" >"$scratch/ca.pem"
+  { [ -z "$system_bundle" ] || cat "$system_bundle"; printf '\n%s\n' "$AUTHORITY"; } >"$scratch/ca-bundle.pem"
+fi
+
+if [ "$action" = check ]; then
+  check
+  exit
+fi
+
+find_token
+if [ -n "$token" ] && [ -z "$skips_check" ]; then
+  check_terragrunt_bypasses 2>"$scratch/bypasses"
+  if [ "$problems" != 0 ]; then
+    cat "$scratch/bypasses" >&2
+    fail 'nothing was changed, because the token would leave the mirror. Mend this, or use --no-check.'
+  fi
+fi
+variables=$(list_variables)
+if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
+for registry in $UNKNOWN_REGISTRIES; do
+  say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
+done
+[ -z "$is_dry" ] || exit 0
+
+if [ -z "$skips_check" ]; then
+  # shellcheck source=/dev/null
+  . "$directory/env"
+  check
+fi
+[ -n "$is_job" ] || say "Open a new shell, or run: . $env_file${NEWLINE}To take it all back: sh $(quote_for_sh "$directory/setup.sh") --undo"
+[ "$problems" = 0 ]
+exit
+}

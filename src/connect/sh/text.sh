@@ -1,0 +1,38 @@
+# Messages, quoting and requests
+
+say() { printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' >&2; }
+fail() { say "error: $*"; exit 1; }
+problem() { say "problem: $*"; problems=$((problems + 1)); }
+has() { command -v "$1" >/dev/null 2>&1; }
+contains() { case $1 in *"$2"*) return 0 ;; esac; return 1; }
+is_listed() { contains "$NEWLINE$1$NEWLINE" "$NEWLINE$2$NEWLINE"; }
+indent() { printf '%s\n' "$1" | sed '/^[[:space:]]*$/d; s/^/    /'; }
+
+quote_for_sh() { printf "'%s'" "$(printf '%s\n' "$1" | sed "s/'/'\\\\''/g")"; }
+quote_for_git() { printf '"%s"' "$(printf '%s\n' "$1" | sed 's/[\\"]/\\&/g')"; }
+quote_for_hcl() { quote_for_git "$1" | sed 's/\$/\\u0024/g'; }
+
+# Sets $content to a file's text, with the newlines at its end.
+read_file() {
+  content=$(cat "$1" && echo .) || fail "cannot read $1"
+  content=${content%.}
+}
+
+# Runs curl with the mirror's CA, and with $token. The token goes through a pipe, so no process list shows it.
+request() {
+  if [ -n "$AUTHORITY" ]; then set -- --cacert "$scratch/ca-bundle.pem" "$@"; fi
+  { [ -z "$token" ] || printf 'header = "Authorization: Bearer %s"\n' "$token"; } |
+    curl -q -sS --globoff --proto =https,http --connect-timeout 15 --max-time 60 --config - "$@"
+}
+
+# Sets $status and $answer. The first argument is a path of the mirror, the others are for curl.
+ask() {
+  asked=$URL$1
+  shift
+  status=$(request -o "$scratch/answer" -w '%{http_code}' "$@" "$asked") || fail "cannot reach $asked"
+  answer=$(cat "$scratch/answer")
+}
+
+# Prints a string of the JSON object in $answer, or the first item of a list.
+field() { printf '%s\n' "$answer" | sed -nE 's/.*"'"$1"'": *\[? *"(([^"\\]|\\.)*)".*/\1/p'; }
+reason() { printf '%s %s' "$status" "$(field errors)"; }

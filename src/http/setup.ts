@@ -1,0 +1,38 @@
+import { type Request, Router } from 'express';
+import { fillTemplate, type Language, readTemplate } from '../connect/scripts.ts';
+import type { Connection } from '../connect/snippets.ts';
+import { LarderError } from '../errors.ts';
+import { type Access, clientOf, tokenIn } from './access.ts';
+
+/** The scripts quote every value. Still, what a client has written into `Host` gets no further unless it is a hostname. */
+const URL_FOR_SCRIPTS = /^https?:\/\/(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+\])(?::\d{1,5})?(?:\/\P{Cc}*)?$/iu;
+
+/**
+ * Serves the scripts that connect a client, to everybody, and gives CI jobs a token for their OIDC token.
+ * @param authority returns the certificate of the mirror's own CA, or nothing
+ */
+export function setup(
+  access: Access,
+  describe: (req: Request) => Promise<Connection>,
+  authority: () => Promise<string>,
+): Router {
+  const router = Router();
+  for (const language of ['sh', 'ps1'] satisfies Language[]) {
+    router.get(`/setup.${language}`, async (req, res) => {
+      const url = access.origin(req);
+      if (!URL_FOR_SCRIPTS.test(url) || !URL.canParse(url) || req.headers.host?.includes('/')) {
+        const hint = 'check the address, or let an operator set publicUrl';
+        throw new LarderError('INVALID_REQUEST', "the mirror's address has no plain hostname", { hint });
+      }
+      const script = fillTemplate(await readTemplate(language), language, await describe(req), await authority());
+      // Without publicUrl the script depends on the request's Host, so no cache may give it to another client.
+      res.set({ 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' }).type('text/plain').send(script);
+    });
+  }
+  router.post('/setup/token', access.identify, async (req, res) => {
+    const { refusal } = clientOf(res);
+    if (refusal) throw refusal;
+    res.set('Cache-Control', 'no-store').json(await access.exchange(tokenIn(req)));
+  });
+  return router;
+}
