@@ -1,4 +1,5 @@
 import './upgrade/metrics.ts';
+import { existsSync } from 'node:fs';
 import { access as checkAccess, constants, mkdir } from 'node:fs/promises';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
@@ -30,7 +31,7 @@ import { usageRoutes } from './http/admin/usage.ts';
 import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
-import { readCertificate } from './http/certificates.ts';
+import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
 import { ClientAddresses } from './http/client-address.ts';
 import { doctorProbe } from './http/doctor-probe.ts';
 import { doors } from './http/doors/doors.ts';
@@ -50,27 +51,29 @@ import type { Dependencies } from './operations/doctor/doctor.ts';
 import { Failures } from './operations/failures.ts';
 import { listInventory } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
-import { Retention, removeOld } from './operations/retention.ts';
+import { PINS_FILE, Retention, removeOld } from './operations/retention.ts';
 import { Schedules } from './operations/schedules.ts';
-import { Seal, type SealState } from './operations/seal.ts';
+import { SEAL_FILE, Seal } from './operations/seal.ts';
 import { readStatus } from './operations/status.ts';
 import { Traffic } from './operations/traffic.ts';
 import { Usage } from './operations/usage.ts';
 import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
-import { type Block, Blocks } from './policy/blocks.ts';
+import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
 import { OPERATOR } from './policy/client.ts';
 import { addAdminToken, Clients } from './policy/clients.ts';
-import { IssuedTokens } from './policy/issued-tokens.ts';
+import { IssuedTokens, TOKENS_FILE } from './policy/issued-tokens.ts';
 import { Issuers } from './policy/issuers.ts';
 import { Policy } from './policy/policy.ts';
-import { readRules } from './policy/rules.ts';
+import { hasCooldowns, readRules } from './policy/rules.ts';
 import { SignIn } from './policy/sign-in.ts';
-import { Tickets } from './policy/tickets.ts';
+import { TICKET_KEY_FILE, TICKET_KEYS_FILE, Tickets } from './policy/tickets.ts';
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
-import { State } from './storage/state.ts';
+import type { StateFile } from './storage/state.ts';
+import { StateStore } from './storage/state-store.ts';
+import { witnessOf } from './storage/witness.ts';
 import { upgradeRoutes } from './upgrade/api.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
 import { upgradePaths } from './upgrade/paths.ts';
@@ -104,6 +107,8 @@ const CLEAN_EVERY_MS = 3_600_000;
 
 export interface App {
   readonly server: Server;
+  readonly store: StateStore;
+  readonly background: Background;
   readonly jobs: Jobs;
   readonly schedules: Schedules;
   /** The token in the store, when the configuration has none for operators. */
@@ -144,7 +149,9 @@ export async function createBase(config: Config, version: string, logger: Logger
   const redis = config.redis.url
     ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
     : undefined;
-  const sealState = new State<SealState>(files, 'state/seal.json', { sealed: false });
+  const store = new StateStore(files, witnessOf(config, logger), logger);
+  for (const file of listStateFiles(config)) store.follow(file);
+  const sealState = store.follow(SEAL_FILE);
   const seal = new Seal(sealState, config.sealed);
   const { isSealed } = seal;
 
@@ -168,6 +175,7 @@ export async function createBase(config: Config, version: string, logger: Logger
     local,
     files,
     redis,
+    store,
     sealState,
     seal,
     isSealed,
@@ -186,13 +194,21 @@ export async function createBase(config: Config, version: string, logger: Logger
   };
 }
 
+/** Lists the files that `doctor` checks, also without a server. */
+function listStateFiles({ tls }: Config): StateFile<unknown>[] {
+  return [
+    ...[SEAL_FILE, BLOCKS_FILE, PINS_FILE, TOKENS_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
+  ];
+}
+
 /** Creates every part, from the storage up to the server. */
 export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
   const base = await createBase(config, version, logger);
   const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, signIn } = base;
-  const { background, client: upstreamClient } = base;
-  await mkdir(scratch, { recursive: true });
-  await checkAccess(scratch, constants.W_OK);
+  const { background, store, client: upstreamClient } = base;
+  await store.prove();
+  await prepareScratch(scratch, join(config.data, 'state'), logger);
   const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
   await upgradeStore({ files, local, data: config.data, scratch, redis }, version, progress);
   const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
@@ -202,12 +218,16 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const timing = { deadlineMs, patienceMs: Math.min(SLOW_MS, deadlineMs), absentMs, keepMs };
   const metadata = new MetadataCache(documents, timing);
 
-  const pins = new State<readonly string[]>(files, 'state/pins.json', []);
-  const blocks = new State<readonly Block[]>(files, 'state/blocks.json', []);
-  await Promise.all([sealState.read(), pins.read(), blocks.read()]);
+  const pins = store.follow(PINS_FILE);
+  const blocks = store.follow(BLOCKS_FILE);
+  await store.start(background);
+  // Nothing can be served without these two. Without the others, only what needs them is refused.
+  for (const state of [sealState, blocks]) if (!state.isKnown) await state.read();
   const policy = new Policy(readRules(config), new Blocks(config, blocks));
   const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
-  await catalog.start();
+  await catalog.start(background);
+  const firstSeen = new FirstSeenRecords(catalog, store);
+  if (hasCooldowns(config)) firstSeen.start(background);
   const retention = new Retention(catalog, config.limits.disk, pins, isSealed);
   const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
   info.set({ version }, 1);
@@ -242,7 +262,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     artifacts,
     catalog,
     files,
-    firstSeen: new FirstSeenRecords(catalog, logger),
+    firstSeen,
     hashZip: (file) => workers.run('hashZip', file),
     git: {
       hosts: config.git,
@@ -272,13 +292,13 @@ export async function createApp(config: Config, version: string, logger: Logger)
     parts,
     Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
   );
-  privatePackages.start();
+  privatePackages.start(background);
   const adminToken = await addAdminToken(config.access, files);
-  const issued = new IssuedTokens(files);
+  const issued = new IssuedTokens(store);
   const issuers = new Issuers(config.access.issuers, upstreamClient, files, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(), clients.start()]);
-  const tickets = new Tickets(config.access.links.lifetime, clients, files);
+  const tickets = new Tickets(config.access.links.lifetime, clients, store);
   await tickets.start();
   const access = new Access(config, clients, tickets);
 
@@ -297,15 +317,16 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const traffic = new Traffic(files, logger);
   const usage = new Usage(files, logger);
   const failures = new Failures(files, logger);
+  for (const counts of [traffic, usage, failures]) counts.start(background);
   const browser = new Browser(mirrors, policy, upstreams, (only) => listInventory(catalog, pins.value, only));
 
   const app = express().disable('x-powered-by').disable('etag');
   const addresses = new ClientAddresses(config.trustedProxies);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
-  app.locals.answers = new AnswerCache(clients, policy, app.locals.audit);
-  const { router: healthRoutes, leave } = health(files, config, isSealed, logger);
+  app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);
+  const { router: healthRoutes, leave } = health(store, config, isSealed, background);
   app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
-  const getStatus = () => readStatus(catalog, traffic, base);
+  const getStatus = () => readStatus(catalog, traffic, base, background);
   const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
   const adminRoutes = [
     ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
@@ -337,7 +358,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
   app.use(errorHandler(logger, failures));
 
-  const { server, close: closeServer } = await createServer(config, files, local, logger, app);
+  const { server, close: closeServer } = await createServer(config, store, local, background, app);
   const close = async () => {
     schedules.close();
     await leave();
@@ -350,7 +371,18 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await documents.close();
     await base.close();
   };
-  return { server, jobs, schedules, adminToken, close };
+  return { server, store, background, jobs, schedules, adminToken, close };
+}
+
+/** @param state the data directory's `state/`. With it, the mirror starts on a full disk, and serves what it has. */
+async function prepareScratch(scratch: string, state: string, logger: Logger): Promise<void> {
+  try {
+    await mkdir(scratch, { recursive: true });
+    await checkAccess(scratch, constants.W_OK);
+  } catch (error) {
+    if (!existsSync(state)) throw error;
+    logger.error('the data directory cannot be written, so nothing new is stored', { error });
+  }
 }
 
 function upstreamDeadline({ limits }: Config): number {

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { generate } from 'selfsigned';
 import { beforeEach, expect, test, vi } from 'vitest';
+import { Background } from '../src/background.ts';
 import { followCertificate, readCertificate } from '../src/http/certificates.ts';
-import { createLogger } from '../src/logger.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
 import { authorities } from '../src/upstream/trust.ts';
 import { atEnd, temporaryDirectory } from './support/resources.ts';
@@ -31,9 +31,10 @@ test('new connections get a renewed certificate once its key is there, too', asy
   const server = createServer(await readCertificate(files)).listen(0, '127.0.0.1');
   atEnd(() => server.close());
   await once(server, 'listening');
-  const logger = createLogger({ level: 'error', format: 'text' });
-  const warn = vi.spyOn(logger, 'warn');
-  followCertificate(server, files, logger);
+  const background = new Background(console);
+  const every = vi.spyOn(background, 'every').mockImplementation(() => {});
+  followCertificate(server, files, background);
+  const look = every.mock.calls[0][2];
   const shown = async () => {
     const { port } = server.address() as AddressInfo;
     const socket = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
@@ -43,11 +44,10 @@ test('new connections get a renewed certificate once its key is there, too', asy
     return certificate;
   };
   writeFileSync(files.cert, renewed.cert);
-  vi.advanceTimersByTime(10_000);
-  await vi.waitUntil(() => warn.mock.calls.length > 0, 15_000);
+  await expect(look()).rejects.toThrow('is not the key');
   expect(await shown()).toBe(old.cert.trim());
   writeFileSync(files.key, renewed.key);
-  vi.advanceTimersByTime(10_000);
+  await look();
   await expect.poll(shown).toBe(renewed.cert.trim());
 });
 

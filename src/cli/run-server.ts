@@ -16,7 +16,9 @@ export async function runServer(file: string | undefined, version: string): Prom
   const config = loadConfig(file, process.env, (message) => warnings.push(message));
   const logger = createLogger(config.log);
   for (const message of warnings) logger.warn(message);
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // a log file on a full disk
   const app = await createApp(config, version, logger);
+  await app.store.allowWitness();
   let isStopping = false;
   const stop = () => {
     if (isStopping) process.exit(1); // whoever asks twice does not want to wait for downloads
@@ -31,7 +33,7 @@ export async function runServer(file: string | undefined, version: string): Prom
     const hint = 'set listen.port or PORT to another port';
     throw new LarderError('INVALID_REQUEST', `cannot listen on ${host}:${port}: ${code}`, { hint });
   });
-  app.jobs.takeOver();
+  app.jobs.takeOver(app.background);
   app.schedules.start(config.warm.schedules);
   console.log(welcome(config, (app.server.address() as AddressInfo).port, app.adminToken));
 }

@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Response } from 'express';
 import { LRUCache } from 'lru-cache';
 import type { Subject } from '../address/pattern.ts';
+import type { Background } from '../background.ts';
 import type { Validity } from '../cache/validity.ts';
 import { countAnswers, doorOf, outcomeOf } from '../metrics.ts';
 import type { Client } from '../policy/client.ts';
@@ -48,8 +49,9 @@ export class AnswerCache {
     private readonly clients: Clients,
     private readonly policy: Policy,
     private readonly audit: Audit,
+    background: Background,
   ) {
-    setInterval(() => this.count(), COUNT_EVERY_MS).unref();
+    background.every('counting answers', COUNT_EVERY_MS, () => this.count());
   }
 
   /** Keeps the answer to a request that has opened a provider or a module. */

@@ -4,10 +4,12 @@ import type { Server } from 'node:https';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { createSecureContext } from 'node:tls';
+import type { Background } from '../background.ts';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
+import { type StateFile, textAcceptedBy } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { decodeText } from '../text.ts';
 
 interface Certificate {
@@ -16,25 +18,39 @@ interface Certificate {
   readonly key: string;
 }
 
-const AUTHORITY = 'state/authority.pem';
+/** The key and the certificate of the authority that all replicas use, one after the other. */
+export const AUTHORITY_FILE: StateFile<string | undefined> = {
+  path: 'state/authority.pem',
+  schema: textAcceptedBy((pair) => {
+    const { cert, key } = splitAuthority(pair);
+    if (!new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) throw new Error('its key does not fit');
+  }),
+  initial: undefined,
+  isKey: true,
+};
+
 const DAY_MS = 24 * 3_600_000;
 const LOOK_AGAIN_MS = 10_000;
 
 /**
  * Reads the configured certificate, or creates one.
- * @param files holds the certificate authority of all replicas
+ * @param store holds the certificate authority of all replicas
  * @param local gets a copy of its certificate, for people
  */
 export async function certificateFor(
   { tls, publicUrl, upstreams }: Config,
-  files: Files,
+  store: StateStore,
   local: Files,
 ): Promise<Certificate> {
   if (tls.mode === 'files') return readCertificate(tls);
   // Internal DNS may lead the names of registries here.
   const names = [...Object.keys(upstreams.hosts).map((host) => `https://${host}`), ...(publicUrl ? [publicUrl] : [])];
-  const authority = await readAuthority(files);
-  await local.writeText('tls/ca.pem', authority.cert);
+  const authority = splitAuthority(await store.follow(AUTHORITY_FILE).readOrCreate(createAuthority));
+  try {
+    if ((await local.readText('tls/ca.pem')) !== authority.cert) await local.writeText('tls/ca.pem', authority.cert);
+  } catch (error) {
+    store.logger.warn('tls/ca.pem cannot be written', { error }); // a full disk can still serve
+  }
   return createCertificate(
     authority,
     names.map((url) => new URL(url).hostname),
@@ -66,7 +82,7 @@ export async function readCertificate(files: Certificate): Promise<Certificate> 
 }
 
 /** Uses renewed certificate files for new connections. Keeps the old ones while key and certificate do not match. */
-export function followCertificate(server: Server, files: Certificate, logger: Logger): void {
+export function followCertificate(server: Server, files: Certificate, background: Background): void {
   let current = '';
   const look = async () => {
     const pair = await readCertificate(files);
@@ -74,9 +90,7 @@ export function followCertificate(server: Server, files: Certificate, logger: Lo
     server.setSecureContext(pair);
     current = pair.cert + pair.key;
   };
-  setInterval(() => {
-    look().catch((error) => logger.warn('the new certificate cannot be used; the old one stays', { error }));
-  }, LOOK_AGAIN_MS).unref();
+  background.every('looking for a renewed certificate', LOOK_AGAIN_MS, look);
 }
 
 /** Creates a certificate for this start. Clients that trust the authority trust the mirror under every name. */
@@ -101,9 +115,7 @@ async function createCertificate(ca: Certificate, names: readonly string[]): Pro
   return { cert: leaf.cert, key: leaf.private };
 }
 
-/** Reads the certificate authority, which the first replica creates. */
-async function readAuthority(files: Files): Promise<Certificate> {
-  const pair = (await files.readText(AUTHORITY)) ?? (await files.createText(AUTHORITY, await createAuthority()));
+function splitAuthority(pair: string): Certificate {
   const [key = '', cert = ''] = pair.split(/(?=-----BEGIN CERTIFICATE)/);
   return { cert, key };
 }

@@ -3,10 +3,11 @@ import { createServer as createHttpsServer, Server as HttpsServer } from 'node:h
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Express } from 'express';
+import type { Background } from '../background.ts';
 import type { Config } from '../config.ts';
-import type { Logger } from '../logger.ts';
 import { countRequest } from '../metrics.ts';
 import type { Files } from '../storage/files.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { certificateFor, followCertificate } from './certificates.ts';
 
 /** How long an operator may take to upload an archive. */
@@ -18,10 +19,15 @@ const MAX_PIPELINED = 100;
 
 /**
  * Creates the server, with TLS as configured. Returns it with a function that finishes requests under way and closes it.
- * @param files the store of all replicas
  * @param local the data directory
  */
-export async function createServer(config: Config, files: Files, local: Files, logger: Logger, app: Express) {
+export async function createServer(
+  config: Config,
+  store: StateStore,
+  local: Files,
+  background: Background,
+  app: Express,
+) {
   let underWay = 0;
   const onClose = () => void underWay--;
   const waiting = new WeakMap<Socket, Set<unknown>>();
@@ -52,8 +58,8 @@ export async function createServer(config: Config, files: Files, local: Files, l
   const server =
     tls.mode === 'off'
       ? createHttpServer(classes, listener)
-      : createHttpsServer({ ...classes, ...(await certificateFor(config, files, local)) }, listener);
-  if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, logger);
+      : createHttpsServer({ ...classes, ...(await certificateFor(config, store, local)) }, listener);
+  if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, background);
   server.keepAliveTimeout = config.listen.keepAlive;
   server.requestTimeout = UPLOAD_MS;
 

@@ -1,54 +1,193 @@
+import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
+import * as z from 'zod';
 import type { Version } from '../address/version.ts';
-import type { Logger } from '../logger.ts';
+import type { Background } from '../background.ts';
+import { explain, LarderError } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
+import type { Files } from '../storage/files.ts';
+import { parseStored } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 
 /** When a registry first listed each version, in milliseconds since the epoch. Those of the first list have 0. */
 export type FirstSeen = Record<Version, number>;
 
-/** The dates for cooldowns. They are not part of the cached list, which a process without a cooldown may have written. */
+const RECORD = '/first-seen.json';
+const COPIES = 'state/first-seen';
+const COPY_EVERY_MS = 3_600_000;
+const LOOK_AGAIN_MS = 2_000;
+
+const datesSchema = z.record(z.string(), z.number().nonnegative());
+
+/** What the store knows about an address. */
+interface Reading {
+  /** Undefined when the address has never been listed; `lost` when only a damaged file says that it has. */
+  readonly dates: FirstSeen | 'lost' | undefined;
+  /** What became of the record. One that is not good is never overwritten. */
+  readonly record: 'good' | 'absent' | 'bad' | 'unreachable';
+}
+
+/**
+ * The dates for cooldowns. They are not part of the cached list, which a process without a cooldown may have written.
+ * The record lies beside the versions of its address, where earlier releases read it. A copy in `state/` stands in while
+ * it is missing or bad, so a backup of `state/` keeps all cooldowns.
+ */
 export class FirstSeenRecords {
   /** What the store does not have yet. Without it, the next list would count as the first, and have no cooldown. */
   private readonly unwritten = new LRUCache<string, FirstSeen>({ max: 10_000 });
+  private readonly lastGood = new LRUCache<string, { text: string; dates: FirstSeen }>({
+    maxSize: 8 * 1024 * 1024,
+    sizeCalculation: ({ text }) => text.length,
+  });
+  /** The records of which a problem is reported. */
+  private readonly troubled = new Set<string>();
 
   constructor(
     private readonly catalog: Catalog,
-    private readonly logger: Logger,
+    private readonly store: StateStore,
   ) {}
+
+  /** Copies the records that earlier releases write, and notices when a bad one is mended. */
+  start(background: Background): void {
+    background.every('copying first-seen dates to state/', COPY_EVERY_MS, (signal) => this.copyAll(signal), 0);
+    background.every('looking at bad first-seen dates', LOOK_AGAIN_MS, () =>
+      Promise.allSettled(Array.from(this.troubled, (record) => this.read(record))),
+    );
+  }
 
   /** Returns the dates of all listed versions, and stores the new ones. @throws STORAGE when they cannot be read */
   async note(directory: string, listed: readonly ListedVersion[]): Promise<FirstSeen> {
-    const record = `${directory.toLowerCase()}/first-seen.json`; // most registries accept any spelling of a module
+    const record = directory.toLowerCase() + RECORD; // most registries accept any spelling of a module
     const earlier = this.unwritten.get(record); // the read may miss a write that ends meanwhile
-    const stored = await this.read(record);
+    const reading = await this.read(record);
+    const { dates: stored } = reading;
+    if (stored === 'lost') return Object.fromEntries(listed.map(({ version }) => [version, Date.now()]));
     const unwritten = this.unwritten.get(record) ?? earlier;
     const seen = { ...unwritten, ...stored };
     const added = listed.filter(({ version }) => seen[version] === undefined);
-    if (added.length === 0 && !unwritten) return seen;
+    const isFromCopy = stored !== undefined && reading.record === 'absent';
+    if (added.length === 0 && !unwritten && !isFromCopy) return seen;
     for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
-    await this.write(record, { ...seen });
+    await this.write(record, { ...seen }, reading.record);
     return seen;
   }
 
-  private async write(record: string, seen: FirstSeen): Promise<void> {
-    this.unwritten.set(record, seen);
+  private async write(record: string, dates: FirstSeen, found: Reading['record']): Promise<void> {
+    this.unwritten.set(record, dates);
+    if (found === 'unreachable') return;
+    const text = JSON.stringify(dates);
     try {
-      await this.catalog.writeText(record, JSON.stringify(seen));
-      if (this.unwritten.get(record) === seen) this.unwritten.delete(record);
+      if (found !== 'bad') await this.catalog.writeText(record, text);
+      this.remember(record, text, dates);
+      await this.store.files.writeText(copyOf(record), text);
+      if (this.unwritten.get(record) === dates) this.unwritten.delete(record);
+      await this.store.leaveWitness();
     } catch (error) {
-      this.logger.warn('a record could not be written', { record, error });
+      this.store.logger.warn('a record could not be written', { record, error });
     }
   }
 
-  private async read(record: string): Promise<FirstSeen | undefined> {
-    const text = await this.catalog.readText(record);
+  /** @throws STORAGE when the dates are unreachable or unreadable, and no earlier ones are known */
+  private async read(record: string): Promise<Reading> {
+    const copy = copyOf(record);
+    const inRecord = await this.readFile(record, record, () => this.catalog.readText(record));
+    if (inRecord.found === 'good') {
+      if (this.troubled.delete(record)) this.store.report(copy, undefined);
+      return { dates: inRecord.dates, record: 'good' };
+    }
+    const known = this.lastGood.get(record)?.dates;
+    const inCopy =
+      inRecord.found === 'unreachable'
+        ? inRecord
+        : await this.readFile(record, copy, () => this.store.files.readText(copy));
+    const isBad = inRecord.found === 'bad' || inCopy.found === 'bad';
+    if (!isBad && inCopy.found !== 'unreachable') this.troubled.delete(record);
+    if (inCopy.found === 'absent' && inRecord.found === 'absent') return { dates: undefined, record: 'absent' };
+    const found = inCopy.found === 'unreachable' ? inCopy.found : inRecord.found;
+    if (known || inCopy.dates) return { dates: { ...inCopy.dates, ...known }, record: found };
+    const error = inRecord.error ?? inCopy.error;
+    if (error) throw error;
+    return { dates: 'lost', record: 'bad' };
+  }
+
+  /** Reads a record or its copy, and reports what is wrong with it. `error` says why it cannot be read. */
+  private async readFile(
+    record: string,
+    path: string,
+    readText: () => Promise<string | undefined>,
+  ): Promise<{ found: Reading['record']; dates?: FirstSeen; error?: unknown }> {
+    let text: string | undefined;
     try {
-      return text === undefined ? undefined : { ...JSON.parse(text) };
+      text = await readText();
+      if (text === undefined) await this.store.prove();
+    } catch (cause) {
+      const error = await this.store.explainFailure(path, cause);
+      this.troubled.add(record);
+      return { found: this.store.failure ? 'unreachable' : 'bad', error };
+    }
+    try {
+      const known = this.lastGood.get(record);
+      const dates = text === undefined ? undefined : text === known?.text ? known.dates : parseDates(path, text);
+      this.store.report(path, undefined);
+      if (text === undefined || !dates) return { found: 'absent' };
+      if (path === record) this.remember(record, text, dates);
+      return { found: 'good', dates };
     } catch (error) {
-      const message = 'a record is damaged, so all versions count as new; remove it to count them as old';
-      this.logger.warn(message, { record, error });
-      return {};
+      this.store.report(path, { condition: 'damaged', message: explain(error) });
+      this.troubled.add(record);
+      return { found: 'bad' };
     }
   }
+
+  private remember(record: string, text: string, dates: FirstSeen): void {
+    if (this.lastGood.get(record)?.text !== text) this.lastGood.set(record, { text, dates });
+    this.store.noteContent();
+  }
+
+  /** Copies each record that is newer than its copy. */
+  private async copyAll(signal: AbortSignal): Promise<void> {
+    const { files } = this.store;
+    const copiedAt = new Map<string, number>();
+    for await (const { path, modifiedAt } of files.walk(COPIES)) copiedAt.set(path, modifiedAt);
+    if (copiedAt.size > 0) this.store.noteContent();
+    for (const directory of [...(await this.catalog.survey()).directories.keys()]) {
+      signal.throwIfAborted();
+      const record = directory + RECORD;
+      const entry = (await this.catalog.recall(directory)).get(RECORD.slice(1));
+      if (!entry || entry.modifiedAt <= (copiedAt.get(copyOf(record)) ?? 0)) continue;
+      const { dates } = await this.readFile(record, record, () => this.catalog.readText(record));
+      if (dates) await files.writeText(copyOf(record), JSON.stringify(dates));
+    }
+  }
+}
+
+/** Reads all records and copies. Returns how many there are. @throws STORAGE, which names those that are not good */
+export async function checkFirstSeen(files: Files): Promise<number> {
+  const paths: string[] = [];
+  for (const root of ['providers', 'modules', COPIES]) {
+    for await (const { path } of files.walk(root)) if (root === COPIES || path.endsWith(RECORD)) paths.push(path);
+  }
+  const limit = bulkhead(16, Number.POSITIVE_INFINITY);
+  const check = async (path: string): Promise<void> => {
+    const text = await files.readText(path).catch(({ message }) => {
+      throw new LarderError('STORAGE', `${path} is unreadable: ${message}`);
+    });
+    if (text !== undefined) parseDates(path, text);
+  };
+  const checks = await Promise.allSettled(paths.map((path) => limit.execute(() => check(path))));
+  const failures = checks.flatMap((check) => (check.status === 'rejected' ? explain(check.reason) : []));
+  if (failures.length === 0) return paths.length;
+  const more = failures.length > 3 ? [`${failures.length - 3} more files are not good`] : [];
+  throw new LarderError('STORAGE', [...failures.slice(0, 3), ...more].join('. '));
+}
+
+function parseDates(path: string, text: string): FirstSeen {
+  const hint =
+    'restore it, or remove it: the dates then come from its copy, and without a copy all versions count as old';
+  return parseStored(path, datesSchema, text, hint);
+}
+
+function copyOf(record: string): string {
+  return `${COPIES}/${record.slice(0, -RECORD.length)}.json`;
 }

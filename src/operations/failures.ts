@@ -1,3 +1,4 @@
+import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
@@ -32,6 +33,11 @@ export class Failures {
   constructor(files: Files, logger: Logger) {
     this.failed = new Tally(files, 'state/counts-v1/failed.json', logger, LIMITS);
     this.refused = new Tally(files, 'state/counts-v1/refused.json', logger, LIMITS);
+  }
+
+  start(background: Background): void {
+    this.failed.start(background);
+    this.refused.start(background);
   }
 
   /** Ignores what is part of the protocols: clients ask for what may not exist, and first ask without their token. */

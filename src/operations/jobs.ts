@@ -1,9 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
+import type { Background } from '../background.ts';
 import type { Problem } from '../configuration/configuration.ts';
-import { ignoreNotFound, LarderError } from '../errors.ts';
+import { explain, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { parseDisposable } from '../storage/disposable.ts';
 import type { Files } from '../storage/files.ts';
+import { parseStored } from '../storage/state.ts';
 import type { Coverage, Needs } from './plan.ts';
 
 /** How far a job is. One that warms has a coverage once it is planned. */
@@ -48,6 +52,19 @@ const ABANDONED_AFTER_MS = 10_000;
 /** Older ones are removed. */
 const KEPT_JOBS = 50;
 
+/** Loose, so that the fields of other releases stay. */
+const jobSchema = z.looseObject({
+  id: z.string(),
+  operation: z.enum(['warm', 'verify']),
+  state: z.enum(['running', 'done', 'cancelled']),
+  startedAt: z.string(),
+  updatedAt: z.string(),
+  items: z.array(z.looseObject({ item: z.string(), state: z.string() })),
+  problems: z.array(z.looseObject({ message: z.string() })),
+});
+/** The operation checks the rest. */
+const needsSchema = z.looseObject({});
+
 /**
  * Operations that take long. Jobs are files in the store. Each is run by the process that starts it, and by a replica
  * when that has ended.
@@ -57,7 +74,6 @@ export class Jobs {
   private readonly own = new Map<string, Job | undefined>();
   /** Aborts when this process is about to end. */
   readonly stopping = new AbortController();
-  private looking: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly files: Files,
@@ -66,8 +82,8 @@ export class Jobs {
   ) {}
 
   /** Goes on with the jobs of processes that have ended, from now on. */
-  takeOver(): void {
-    this.looking = setInterval(() => void this.runAbandoned(), LOOK_EVERY_MS).unref();
+  takeOver(background: Background): void {
+    background.every('looking for abandoned jobs', LOOK_EVERY_MS, () => this.runAbandoned());
   }
 
   /** Starts a job and returns its ID. */
@@ -76,24 +92,23 @@ export class Jobs {
     const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // sorted by time
     await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify(needs));
     await this.run({ id, operation, heal, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
-    await this.removeOld();
+    await this.removeOld().catch((error) => this.logger.warn('old jobs cannot be removed', { error }));
     return id;
   }
 
-  /** @throws NOT_FOUND */
+  /** A job whose file is damaged counts as cancelled, and has that as its problem. @throws NOT_FOUND */
   async get(id: string): Promise<Job> {
     const own = this.own.get(id);
     if (own) return own;
     const text = /^[\w-]+$/.test(id) ? await this.files.readText(`${JOBS}/${id}.json`) : undefined;
     if (text === undefined) throw new LarderError('NOT_FOUND', `there is no job ${JSON.stringify(id.slice(0, 100))}`);
-    const job: Job = JSON.parse(text);
+    const job = parseJob(id, text);
     return job.state === 'running' && !(await this.isWanted(id)) ? { ...job, state: 'cancelled' } : job;
   }
 
   /** Lists the newest first. */
   async list(): Promise<Job[]> {
-    const names = (await this.files.list(JOBS)).sort().reverse();
-    const jobs = await Promise.all(names.map((name) => this.get(name.replace('.json', '')).catch(ignoreNotFound)));
+    const jobs = await Promise.all((await this.listIds()).map((id) => this.get(id).catch(ignoreNotFound)));
     return jobs.filter((job) => job !== undefined); // an old one may have been removed meanwhile
   }
 
@@ -112,7 +127,6 @@ export class Jobs {
 
   /** Leaves the jobs to other replicas, or to the next start. */
   close(): void {
-    clearInterval(this.looking);
     this.stopping.abort();
   }
 
@@ -124,7 +138,7 @@ export class Jobs {
 
   /** Begins the jobs that nobody works on any more. */
   private async runAbandoned(): Promise<void> {
-    for (const id of await this.files.list(RUNNING).catch(() => [])) {
+    for (const id of await this.files.list(RUNNING)) {
       const job = await this.get(id).catch(() => undefined);
       if (job && Date.now() - Date.parse(job.updatedAt) > ABANDONED_AFTER_MS) void this.begin(id);
     }
@@ -149,11 +163,14 @@ export class Jobs {
   private async work(id: string): Promise<void> {
     const job = await this.get(id).catch(ignoreNotFound);
     if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // it has ended or been removed
-    const needs = JSON.parse((await this.files.readText(`${NEEDS}/${id}.json`)) ?? '{}');
+    const needs = parseDisposable(needsSchema, await this.files.readText(`${NEEDS}/${id}.json`));
     this.own.set(id, job);
     const cancelling = new AbortController();
     const signal = AbortSignal.any([this.stopping.signal, cancelling.signal]);
-    const working = this.operations[job.operation](needs, job, signal)
+    const running = needs
+      ? this.operations[job.operation](needs, job, signal)
+      : Promise.reject(new Error(`${NEEDS}/${id}.json is missing or damaged; start the job again`));
+    const working = running
       .catch((error: Error) => {
         job.problems = [...job.problems, { file: id, message: error.message }];
       })
@@ -184,12 +201,32 @@ export class Jobs {
     return this.files.writeText(`${JOBS}/${job.id}.json`, JSON.stringify(job));
   }
 
+  /** Lists the newest first. */
+  private async listIds(): Promise<string[]> {
+    return (await this.files.list(JOBS))
+      .map((name) => name.replace('.json', ''))
+      .sort()
+      .reverse();
+  }
+
   private async removeOld(): Promise<void> {
-    for (const { id, state } of (await this.list()).slice(KEPT_JOBS)) {
-      if (state === 'running') continue;
+    for (const id of (await this.listIds()).slice(KEPT_JOBS)) {
+      if (await this.isWanted(id)) continue;
       await this.files.remove(`${JOBS}/${id}.json`);
       await this.files.remove(`${NEEDS}/${id}.json`);
     }
+  }
+}
+
+function parseJob(id: string, text: string): Job {
+  const path = `${JOBS}/${id}.json`;
+  try {
+    return parseStored(path, jobSchema, text, 'start the job again') as unknown as Job;
+  } catch (error) {
+    const never = new Date(0).toISOString();
+    const problems = [{ file: id, message: explain(error) }];
+    const times = { startedAt: never, updatedAt: never };
+    return { id, operation: 'warm', name: 'a damaged job', state: 'cancelled', ...times, items: [], problems };
   }
 }
 

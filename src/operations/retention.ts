@@ -1,13 +1,20 @@
+import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import { evictions } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
-import type { State } from '../storage/state.ts';
+import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import { listStoredFiles, removeStored } from './stored-files.ts';
 
 /** At most this much of the limit is freed on top of what is needed, for records and the next file. */
 const SPARE = 0.05;
+
+export const PINS_FILE: StateFile<readonly string[]> = {
+  path: 'state/pins.json',
+  schema: z.array(textAcceptedBy((text) => parsePatterns([text]))),
+  initial: [],
+};
 
 /** Keeps the store below its limit. */
 export class Retention {
@@ -22,7 +29,7 @@ export class Retention {
 
   /**
    * Moves a local file into the store when there is room for it, one after the other. Removes what was not used for the
-   * longest time, but nothing that is pinned, and nothing while the mirror is sealed.
+   * longest time, but nothing that is pinned, and nothing while the mirror is sealed or its pins cannot be read.
    * @throws STORAGE
    */
   readonly add = (localFile: string, path: string, bytes: number): Promise<void> => {
@@ -42,7 +49,7 @@ export class Retention {
     if (bytes <= replaced) return;
     let free = limit - (await catalog.survey()).bytes + replaced;
     if (free >= bytes) return;
-    const isPinned = parsePatterns(this.pins.value);
+    const isPinned = parsePatterns(await this.pins.read());
     const stored = this.isSealed() ? [] : await listStoredFiles(catalog);
     const removable = stored.filter((file) => file.path !== path && !file.contents.some(isPinned));
     if (removable.reduce((sum, { size }) => sum + size, free) < bytes) {

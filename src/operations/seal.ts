@@ -1,12 +1,19 @@
+import * as z from 'zod';
 import { LarderError } from '../errors.ts';
-import type { State } from '../storage/state.ts';
+import type { State, StateFile } from '../storage/state.ts';
 
 export interface SealState {
   readonly sealed: boolean;
   /** The client that changed it last. */
-  readonly by?: string;
-  readonly changedAt?: string;
+  readonly by?: string | undefined;
+  readonly changedAt?: string | undefined;
 }
+
+export const SEAL_FILE: StateFile<SealState> = {
+  path: 'state/seal.json',
+  schema: z.object({ sealed: z.boolean(), by: z.string().optional(), changedAt: z.string().optional() }),
+  initial: { sealed: false },
+};
 
 /** Whether upstreams may be asked. The setting `sealed` wins over what operators have stored. */
 export class Seal {
@@ -15,7 +22,8 @@ export class Seal {
     private readonly configured: boolean,
   ) {}
 
-  readonly isSealed = (): boolean => this.configured || this.state.value.sealed;
+  /** Also true while the stored seal has never been read. */
+  readonly isSealed = (): boolean => this.configured || !this.state.isKnown || this.state.value.sealed;
 
   describe(): SealState & { configured: boolean } {
     return { ...this.state.value, sealed: this.isSealed(), configured: this.configured };

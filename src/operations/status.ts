@@ -1,3 +1,5 @@
+import type { Background } from '../background.ts';
+import { explain, hasCode } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Dependencies } from './doctor/doctor.ts';
 import { packagesOf } from './stored-files.ts';
@@ -5,18 +7,41 @@ import type { Traffic } from './traffic.ts';
 
 export type Status = Awaited<ReturnType<typeof readStatus>>;
 
-/** Says what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are in bytes. */
+/**
+ * Says what is wrong, what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are
+ * in bytes. It also answers while the store fails: a warning then says which figures are missing.
+ */
 export async function readStatus(
   catalog: Catalog,
   traffic: Traffic,
-  { config: { upstreams, limits }, client: { troubles }, redis, sealState, isSealed }: Dependencies,
+  { config: { upstreams, limits }, client, redis, store, isSealed }: Dependencies,
+  background: Background,
 ) {
+  const unknown: string[] = [];
+  const fromStore = async <T>(figures: string, read: () => Promise<T>, none: T): Promise<T> => {
+    let reason = 'the store is unreachable';
+    try {
+      if (!store.failure) return await read();
+    } catch (error) {
+      if (!hasCode(error, 'STORAGE')) throw error;
+      reason = explain(error);
+    }
+    unknown.push(`the figures of ${figures} are not known: ${reason}`);
+    return none;
+  };
+  const nothing = { providers: 0, modules: 0, repositories: 0, files: 0, bytes: 0 };
+  const stored = await fromStore('what is stored', () => countStored(catalog), nothing);
+  const minutes = await fromStore('traffic', () => traffic.list(), []);
+  const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
   return {
     sealed: isSealed(),
-    warnings: [redis?.guard.failure, sealState.failure].filter((warning) => warning !== undefined),
-    registries: Object.keys(upstreams.hosts).map((hostname) => ({ hostname, lastTrouble: troubles.get(hostname) })),
-    stored: { ...(await countStored(catalog)), limit: limits.disk },
-    traffic: await traffic.list(),
+    warnings: [...ofRedis, ...store.warnings(), ...background.failures(), ...unknown],
+    registries: Object.keys(upstreams.hosts).map((hostname) => ({
+      hostname,
+      lastTrouble: client.troubles.get(hostname),
+    })),
+    stored: { ...stored, limit: limits.disk },
+    traffic: minutes,
   };
 }
 

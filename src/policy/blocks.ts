@@ -1,7 +1,8 @@
+import * as z from 'zod';
 import { Pattern, type Subject } from '../address/pattern.ts';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
-import type { State } from '../storage/state.ts';
+import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import { type Proposal, proposeAllRegistries } from './other-registries.ts';
 import { checkBlock } from './rules.ts';
 
@@ -11,10 +12,24 @@ export interface Block {
   readonly reason: string;
   readonly source: 'settings' | 'api';
   /** The name of the operator. */
-  readonly by?: string;
+  readonly by?: string | undefined;
   /** In ISO 8601. */
-  readonly at?: string;
+  readonly at?: string | undefined;
 }
+
+export const BLOCKS_FILE: StateFile<readonly Block[]> = {
+  path: 'state/blocks.json',
+  schema: z.array(
+    z.object({
+      pattern: textAcceptedBy((text) => new Pattern(text)),
+      reason: z.string(),
+      source: z.enum(['settings', 'api']).default('api'),
+      by: z.string().optional(),
+      at: z.string().optional(),
+    }),
+  ),
+  initial: [],
+};
 
 /** What no client may have: the blocks of the settings, and those that operators have added to the store. */
 export class Blocks {

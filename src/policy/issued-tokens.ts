@@ -1,7 +1,9 @@
 import { hash, randomBytes } from 'node:crypto';
+import * as z from 'zod';
+import { Pattern } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
-import type { Files } from '../storage/files.ts';
-import { State } from '../storage/state.ts';
+import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
 import { narrowGrant } from './own-tokens.ts';
 
@@ -44,8 +46,31 @@ interface Entry extends IssuedToken {
   /** Of the secret, in hexadecimal. */
   readonly sha256: string;
   /** While the secret is an authorization code: what its client has to prove, and how long its token will last. */
-  readonly code?: { readonly proof: string; readonly lifetimeMs: number };
+  readonly code?: { readonly proof: string; readonly lifetimeMs: number } | undefined;
 }
+
+/** Strict, because an entry with a misspelled `addresses` or `code` would have more rights. */
+const entrySchema = z.strictObject({
+  id: z.string(),
+  sha256: z.string().regex(/^[\da-f]{64}$/, 'expected a SHA-256 in hexadecimal'),
+  name: z.string(),
+  roles: z.array(z.enum(['read', 'admin'])),
+  addresses: z.array(textAcceptedBy((text) => new Pattern(text))).optional(),
+  person: z.string().optional(),
+  isSession: z.literal(true).optional(),
+  owner: z.string().optional(),
+  label: z.string().optional(),
+  by: z.string().optional(),
+  createdAt: z.string(),
+  expiresAt: z.string().refine((text) => Number.isFinite(Date.parse(text)), 'expected a time in ISO 8601'),
+  code: z.strictObject({ proof: z.string(), lifetimeMs: z.number() }).optional(),
+});
+
+export const TOKENS_FILE: StateFile<readonly Entry[]> = {
+  path: 'state/tokens.json',
+  schema: z.array(entrySchema),
+  initial: [],
+};
 
 /** The tokens that the mirror has issued to people and programs. The store has only their hashes. */
 export class IssuedTokens {
@@ -55,8 +80,8 @@ export class IssuedTokens {
   private reading: Promise<unknown> = Promise.resolve();
   private nextReading: Promise<unknown> | undefined;
 
-  constructor(files: Files) {
-    this.state = new State<readonly Entry[]>(files, 'state/tokens.json', []);
+  constructor(store: StateStore) {
+    this.state = store.follow(TOKENS_FILE);
   }
 
   /** Lists the tokens that have not expired, the newest first. @throws STORAGE */
@@ -67,6 +92,7 @@ export class IssuedTokens {
 
   /** Finds the owner of a token in memory. @param sha256 of the token */
   find(sha256: string): Client | undefined {
+    if (!this.state.isKnown) return undefined; // `confirm` says why
     const { value } = this.state;
     if (value !== this.indexed) {
       const tokens = value.filter(({ code }) => !code);
@@ -154,7 +180,7 @@ export class IssuedTokens {
   /** Replaces an authorization code by a token, once among all replicas. @throws TOKEN_REFUSED, STORAGE */
   async redeemCode(code: string, proof: string): Promise<IssuedToken & { token: string }> {
     const sha256 = hash('sha256', code);
-    const findCode = (entries: readonly Entry[]): Entry & Required<Pick<Entry, 'code'>> => {
+    const findCode = (entries: readonly Entry[]): Entry & { code: NonNullable<Entry['code']> } => {
       const found = entries.find((entry) => entry.sha256 === sha256 && isValid(entry));
       if (found?.code?.proof === proof) return { ...found, code: found.code };
       const message = 'the code has expired, has been used, or is for another client';

@@ -103,6 +103,11 @@ export function isOnRegistry(pattern: Pattern, config: Config): boolean {
   return registriesOf(config).some((host) => pattern.matchesHost(host));
 }
 
+/** Whether the settings hold back any new version. */
+export function hasCooldowns({ cooldown }: Config): boolean {
+  return Boolean(cooldown.default) || cooldown.patterns.some(({ age }) => age);
+}
+
 /** Refuses a block that could never apply. @throws INVALID_ADDRESS */
 export function checkBlock(text: string, config: Config): void {
   const pattern = new Pattern(text);

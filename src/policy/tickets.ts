@@ -1,20 +1,35 @@
 import { randomBytes } from 'node:crypto';
 import { EncryptJWT, jwtDecrypt } from 'jose';
 import { LRUCache } from 'lru-cache';
+import * as z from 'zod';
 import { LarderError } from '../errors.ts';
-import type { Files } from '../storage/files.ts';
-import { State } from '../storage/state.ts';
+import type { State, StateFile } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { type Client, EVERYTHING } from './client.ts';
 import type { Clients } from './clients.ts';
-
-const KEY_FILE = 'state/ticket-key';
 
 interface Key {
   /** In base64url. */
   readonly secret: string;
   /** When the last ticket of a replaced key expires, in milliseconds since the epoch. */
-  readonly until?: number;
+  readonly until?: number | undefined;
 }
+
+const secretSchema = z.string().regex(/^[\w+/-]{43}=?\s*$/, 'expected a key of 32 bytes in base64url');
+
+export const TICKET_KEY_FILE: StateFile<string | undefined> = {
+  path: 'state/ticket-key',
+  schema: secretSchema,
+  initial: undefined,
+  isKey: true,
+};
+
+export const TICKET_KEYS_FILE: StateFile<readonly Key[]> = {
+  path: 'state/ticket-keys.json',
+  // Strict, because a key with a misspelled `until` would count for ever.
+  schema: z.array(z.strictObject({ secret: secretSchema, until: z.number().optional() })).min(1),
+  initial: [],
+};
 
 /**
  * The CLIs send no token when they download files, so they get links with a ticket. A ticket says who the client is. It
@@ -32,11 +47,11 @@ export class Tickets {
   constructor(
     private readonly lifetimeMs: number,
     private readonly clients: Clients,
-    private readonly files: Files,
+    private readonly store: StateStore,
   ) {
     this.reuseMs = Math.ceil(lifetimeMs / 4);
     this.issued = new LRUCache({ max: 10_000, ttl: this.reuseMs });
-    this.rotated = new State<readonly Key[]>(files, 'state/ticket-keys.json', []);
+    this.rotated = store.follow(TICKET_KEYS_FILE);
   }
 
   /** Reads the keys now, because the store may be down when the first client needs a link. After a failure, that one does. */
@@ -107,9 +122,8 @@ export class Tickets {
 
   /** All replicas use one key, which the first of them creates. */
   private readFirstKey(): Promise<string> {
-    const read = async (): Promise<string> =>
-      (await this.files.readText(KEY_FILE)) ?? this.files.createText(KEY_FILE, createSecret()); // the disk may be full
-    this.firstKey ??= Promise.all([read(), this.rotated.read()]).then(
+    const first = this.store.follow(TICKET_KEY_FILE);
+    this.firstKey ??= Promise.all([first.readOrCreate(createSecret), this.rotated.read()]).then(
       ([secret]) => secret,
       (error) => {
         this.firstKey = undefined;

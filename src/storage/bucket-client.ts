@@ -18,14 +18,16 @@ const HINTS: Record<string, string> = {
   AuthorizationHeaderMalformed: 'check s3.region or AWS_REGION',
   NoSuchBucket: 'create the bucket, or correct s3.bucket',
   PermanentRedirect: 'check s3.region or AWS_REGION',
+  'status 404': 'this is no answer of S3; check s3.endpoint, and the gateway or proxy before the bucket',
 };
 
 /** Creates the client. What the settings leave out, the SDK finds by itself. */
-export function createBucketClient(settings: Config['s3']): S3 {
+export function createBucketClient(settings: Config['s3'], maxAttempts: number): S3 {
   const { endpoint, pathStyle } = settings;
   const region = settings.region ?? (endpoint && findRegion());
   const credentials = credentialsOf(settings);
-  const client = new S3({
+  return new S3({
+    maxAttempts,
     ...(endpoint && { endpoint }),
     ...(region && { region }),
     ...(credentials && { credentials }),
@@ -40,15 +42,6 @@ export function createBucketClient(settings: Config['s3']): S3 {
       httpsAgent: POOL,
     },
   });
-  // S3 answers 409 when two writes of one key meet, and asks for another attempt. The SDK makes none by itself.
-  client.middlewareStack.add(
-    (next) => (request) =>
-      next(request).catch((error) => {
-        throw statusOf(error) === 409 ? Object.assign(error, { $retryable: {} }) : error;
-      }),
-    { step: 'finalizeRequest', priority: 'low' },
-  );
-  return client;
 }
 
 /** Returns the HTTP status of an error; undefined when the bucket did not answer. */

@@ -9,14 +9,14 @@ import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import type { Config } from '../config.ts';
 import type { LarderError } from '../errors.ts';
+import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { bucketError, createBucketClient, statusOf } from './bucket-client.ts';
-import type { ByteRange, Chunks, FileInfo, Files, OpenFile } from './files.ts';
+import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
 import { within } from './guard.ts';
 import { updateText } from './lock.ts';
 import { bucketRequests } from './metrics.ts';
 
-/** How long the bucket may be silent, before an answer and within it. */
-const SILENCE_MS = 2_000;
+/** For reading an archive. */
 const MAX_ATTEMPTS = 3;
 /** For a call with all its attempts: clients wait no longer than 10 s. */
 const CALL_MS = 7_000;
@@ -25,11 +25,11 @@ const TRANSFER_MS = 1_800_000;
 const PROBE_EVERY_MS = 500;
 const LINK_SECONDS = 300;
 
-type Call<T> = (options: { requestTimeout: number; abortSignal: AbortSignal }) => Promise<T>;
-
 /** Files in an S3 bucket. While it is down, every method fails at once. */
 export class BucketFiles implements Files {
   private readonly s3: S3;
+  /** For uploads and copies. It tries each part again by itself. */
+  private readonly transfers: S3;
   /** Resolves to why the bucket is down, if it is. */
   private outage: Promise<LarderError | undefined> | undefined;
 
@@ -37,11 +37,17 @@ export class BucketFiles implements Files {
     private readonly bucket: string,
     private readonly settings: Config['s3'],
   ) {
-    this.s3 = createBucketClient(settings);
+    this.s3 = createBucketClient(settings, 1);
+    this.transfers = createBucketClient(settings, 3);
   }
 
   async size(path: string): Promise<number | undefined> {
-    return (await this.ask('read', (options) => this.s3.headObject(this.at(path), options)))?.ContentLength;
+    const head: Call<number | undefined> = (options) =>
+      this.s3.headObject(this.at(path), options).then(
+        ({ ContentLength }) => ContentLength,
+        (error) => (statusOf(error) === 404 ? undefined : Promise.reject(error)), // it has no body that could say more
+      );
+    return this.ask('read', head);
   }
 
   async open(path: string): Promise<OpenFile | undefined> {
@@ -58,11 +64,18 @@ export class BucketFiles implements Files {
     return signing.catch(() => undefined); // without credentials, `open` serves a local copy or tells the reason
   }
 
-  readText(path: string): Promise<string | undefined> {
-    return this.ask('read', async (options) => {
-      const { Body } = await this.s3.getObject(this.at(path), options);
-      return text(readBody(Body as Readable));
-    });
+  async readText(path: string): Promise<string | undefined> {
+    return (await this.readTagged(path, undefined))?.text;
+  }
+
+  readTagged(path: string, known: TaggedText | undefined): Promise<TaggedText | undefined> {
+    return this.ask('read', (options) => this.getText(path, known, options));
+  }
+
+  async listTags(directory: string): Promise<Map<string, string>> {
+    const tags = new Map<string, string>();
+    for await (const { path, tag = '' } of this.walk(directory, '/')) tags.set(path, normalizeTag(tag));
+    return tags;
   }
 
   async writeText(path: string, text: string): Promise<void> {
@@ -77,7 +90,7 @@ export class BucketFiles implements Files {
   async add(localFile: string, path: string): Promise<void> {
     const send: Call<unknown> = ({ abortSignal }) => {
       const params = { ...this.at(path), Body: createReadStream(localFile) };
-      const upload = new Upload({ client: this.s3, queueSize: 2, params });
+      const upload = new Upload({ client: this.transfers, queueSize: 2, params });
       abortSignal.addEventListener('abort', () => void upload.abort());
       return upload.done().finally(() => params.Body.destroy());
     };
@@ -96,27 +109,26 @@ export class BucketFiles implements Files {
     const root = this.keyOf('/');
     let next: string | undefined;
     do {
-      // A full page may take longer than other answers.
-      const page = await this.ask('read', ({ abortSignal }) =>
-        this.s3.listObjectsV2({ ...where, ContinuationToken: next }, { abortSignal }),
+      const page = await this.ask('read', (options) =>
+        this.s3.listObjectsV2({ ...where, ContinuationToken: next }, options),
       );
-      for (const { Key = '', Size = 0, LastModified, ETag } of page?.Contents ?? []) {
+      for (const { Key = '', Size = 0, LastModified, ETag } of page.Contents ?? []) {
         if (Key.endsWith('/')) continue; // a folder that a console has made
         yield { path: Key.slice(root.length), size: Size, modifiedAt: LastModified?.getTime() ?? 0, tag: ETag };
       }
-      next = page?.NextContinuationToken;
+      next = page.NextContinuationToken;
     } while (next);
   }
 
   async move(path: string, newPath: string): Promise<void> {
     const source = `${this.bucket}/${this.keyOf(path)}`.split('/').map(encodeURIComponent).join('/');
-    const copy: Call<object> = ({ abortSignal }) =>
-      this.s3.copyObject({ ...this.at(newPath), CopySource: source }, { abortSignal });
+    const copy: Call<object | undefined> = (options) =>
+      this.transfers.copyObject({ ...this.at(newPath), CopySource: source }, options).catch(unlessAbsent);
     if (await this.ask('write', copy, TRANSFER_MS)) await this.remove(path);
   }
 
   async remove(path: string): Promise<void> {
-    await this.ask('write', (options) => this.s3.deleteObject(this.at(path), options));
+    await this.ask('write', (options) => this.s3.deleteObject(this.at(path), options).catch(unlessAbsent));
   }
 
   /** Goes on with another request when the connection ends or stalls. */
@@ -151,19 +163,34 @@ export class BucketFiles implements Files {
     path: string,
     part?: Pick<GetObjectCommandInput, 'Range' | 'IfMatch'>,
   ): Promise<Opened | undefined> {
-    const answer = await this.ask('read', (options) => this.s3.getObject({ ...this.at(path), ...part }, options));
+    const answer = await this.ask('read', (options) =>
+      this.s3.getObject({ ...this.at(path), ...part }, options).catch(unlessAbsent),
+    );
     if (!answer) return undefined;
     const body = answer.Body as Readable;
     body.on('error', () => {}); // whoever reads it gets the error, too
     return { body, size: answer.ContentLength ?? 0, tag: answer.ETag };
   }
 
+  private async getText(
+    path: string,
+    known: TaggedText | undefined,
+    options: Parameters<Call<unknown>>[0],
+  ): Promise<TaggedText | undefined> {
+    try {
+      const { Body, ETag } = await this.s3.getObject({ ...this.at(path), IfNoneMatch: known?.tag }, options);
+      return { text: await text(readBody(Body as Readable)), tag: ETag && normalizeTag(ETag) };
+    } catch (error) {
+      return known && statusOf(error) === 304 ? known : unlessAbsent(error);
+    }
+  }
+
   /** Makes a call unless the bucket is down, and counts it. @throws STORAGE */
-  private async ask<T>(operation: 'read' | 'write', call: Call<T>, ms = CALL_MS): Promise<T | undefined> {
+  private async ask<T>(operation: 'read' | 'write', call: Call<T>, ms = CALL_MS): Promise<T> {
     try {
       const outage = await this.outage;
       if (outage) throw outage;
-      const answer = await callWithin(ms, call);
+      const answer = await callWithRetries(call, ms, ms === TRANSFER_MS);
       bucketRequests.inc({ operation, outcome: 'ok' });
       return answer;
     } catch (cause) {
@@ -177,8 +204,8 @@ export class BucketFiles implements Files {
 
   /** Ends the outage as soon as the bucket answers. */
   private async probe(): Promise<undefined> {
-    const head: Call<unknown> = (options) => this.s3.headObject(this.at('state/probe'), options);
-    while (await callWithin(SILENCE_MS, head).then(() => false, isUnavailable)) {
+    const get: Call<unknown> = (options) => this.getText('state/probe', undefined, options);
+    while (await callWithRetries(get, SILENCE_MS).then(() => false, isUnavailable)) {
       await delay(PROBE_EVERY_MS, undefined, { ref: false });
     }
     this.outage = undefined;
@@ -201,18 +228,14 @@ interface Opened {
   readonly tag: string | undefined;
 }
 
-/** Resolves to undefined when there is no such file, or when a condition does not hold. */
-async function callWithin<T>(ms: number, call: Call<T>): Promise<T | undefined> {
-  const stop = new AbortController();
-  try {
-    // The timeout of the SDK ends with the headers.
-    const answer = call({ requestTimeout: SILENCE_MS, abortSignal: stop.signal });
-    return await within(ms, answer, () => new Error(`no answer within ${ms / 1_000} s`));
-  } catch (error) {
-    if (['NoSuchKey', 'NotFound', 'PreconditionFailed'].includes((error as Error).name)) return undefined;
-    stop.abort();
-    throw error;
-  }
+/** Rethrows an error unless the bucket itself says that there is no such file. */
+function unlessAbsent(error: unknown): undefined {
+  if (!isAbsent(error)) throw error;
+}
+
+/** Some servers leave out the quotes in listings, and a proxy that compresses marks a tag as weak. */
+function normalizeTag(tag: string): string {
+  return `"${tag.replace(/^W\/|"/g, '')}"`;
 }
 
 /** Throws when the bucket stalls. The time that the reader takes does not count. */
@@ -228,9 +251,4 @@ async function* readBody(body: Readable): Chunks {
   } finally {
     body.destroy();
   }
-}
-
-function isUnavailable(error: unknown): boolean {
-  const status = statusOf(error);
-  return status === undefined || status >= 500;
 }

@@ -1,11 +1,16 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import type { Background } from '../background.ts';
 import { parseDisposable } from './disposable.ts';
-import type { Files } from './files.ts';
+import { type Files, readChanged, type TaggedText } from './files.ts';
 
 const FILE = 'catalog/changes.json';
+/** While this process has notices. With the reader's pause, they arrive within two seconds. */
 const EXCHANGE_EVERY_MS = 500;
+const READ_EVERY_MS = 1_000;
+/** How often it is checked whether an exchange is due. */
+const TICK_MS = 100;
 /** How long a process puts its notice back when another one has written over it. */
 const REPEAT_MS = 10_000;
 const KEEP_MS = 60_000;
@@ -26,7 +31,10 @@ export class Changes {
   private writtenAt = 0;
   private running: Promise<void> = Promise.resolve();
   private next: Promise<void> | undefined;
-  private isClosed = false;
+  private file: TaggedText | undefined;
+  private exchangedAt = Number.NEGATIVE_INFINITY;
+  /** Why the last exchange has failed. */
+  private failure: unknown;
 
   /** @param onGap is called when notices may have been missed */
   constructor(
@@ -36,11 +44,15 @@ export class Changes {
   ) {}
 
   /** Resolves when every later change will be reported. */
-  async start(): Promise<void> {
+  async start(background: Background): Promise<void> {
     await this.exchange();
-    // At random, so that two replicas do not keep writing at the same moment.
-    const pauseMs = EXCHANGE_EVERY_MS * (1 - Math.random() / 5);
-    setTimeout(() => this.isClosed || this.start(), pauseMs).unref();
+    background.every('exchanging changes with other processes', TICK_MS, async () => {
+      const isBusy = this.unsent.size > 0 || this.sent.size > 0;
+      // At random, so that two replicas do not keep writing at the same moment.
+      const pauseMs = isBusy ? EXCHANGE_EVERY_MS * (1 - Math.random() / 3) : READ_EVERY_MS;
+      if (performance.now() - this.exchangedAt >= pauseMs) await this.exchange();
+      if (this.failure) throw this.failure;
+    });
   }
 
   announce(directory: string): void {
@@ -53,7 +65,14 @@ export class Changes {
       this.next = undefined;
       this.running = this.receive()
         .then((notices) => this.send(notices))
-        .catch(() => {});
+        .then(
+          () => undefined,
+          (error) => error,
+        )
+        .then((failure) => {
+          this.failure = failure;
+          this.exchangedAt = performance.now();
+        });
       return this.running;
     });
     return this.next;
@@ -61,7 +80,6 @@ export class Changes {
 
   /** Resolves when the other processes had time to learn of this one's changes. */
   async close(): Promise<void> {
-    this.isClosed = true;
     if (this.unsent.size === 0 && this.sent.size === 0) return;
     await this.exchange();
     await delay(Math.max(0, this.writtenAt + EXCHANGE_EVERY_MS - Date.now()));
@@ -69,7 +87,8 @@ export class Changes {
   }
 
   private async receive(): Promise<Record<string, number>> {
-    const notices = parseDisposable(noticesSchema, await this.files.readText(FILE)) ?? {};
+    this.file = await readChanged(this.files, FILE, this.file);
+    const notices = parseDisposable(noticesSchema, this.file?.text) ?? {};
     const seen = this.seen ?? notices;
     for (const [key, time] of Object.entries(notices)) {
       if (seen[key] !== time && !key.startsWith(this.prefix)) this.onChange(key.slice(key.indexOf(' ') + 1));
@@ -94,8 +113,9 @@ export class Changes {
     try {
       await this.files.writeText(FILE, JSON.stringify(Object.fromEntries([...recent, ...this.sent])));
       this.writtenAt = Date.now();
-    } catch {
+    } catch (error) {
       for (const directory of directories) this.unsent.add(directory);
+      throw error;
     }
   }
 }

@@ -2,6 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
 import { isVersion, type Version } from '../address/version.ts';
+import type { Background } from '../background.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import { PackageIndex } from './catalog-packages.ts';
@@ -99,11 +100,9 @@ export class Catalog {
   }
 
   /** Begins to follow other processes, and to scan the store in the background. */
-  async start(): Promise<void> {
-    await this.changes.start();
-    const scan = (): void => void this.scan().catch(() => {}); // whoever needs it tries again, and gets the error
-    scan();
-    setInterval(scan, SCAN_EVERY_MS).unref();
+  async start(background: Background): Promise<void> {
+    await this.changes.start(background);
+    background.every('scanning the store', SCAN_EVERY_MS, () => this.scan(), 0);
   }
 
   async close(): Promise<void> {
@@ -117,7 +116,7 @@ export class Catalog {
 
   /** Throws while the store is down. `list` hides that where it has an old listing. */
   async requireStore(): Promise<void> {
-    await this.files.size('state/probe');
+    await this.files.readText('state/probe');
   }
 
   /** Also makes the next `survey` scan the store. */

@@ -4,6 +4,11 @@ export const storeUp = new Gauge({
   name: 'larder_store_up',
   help: '1 while the data directory or the bucket can be read.',
 });
+export const stateProblems = new Gauge({
+  name: 'larder_state_problems',
+  help: 'Files of seal, blocks, tokens, keys, pins and first-seen dates that are not good. condition: unreadable, damaged, or unreachable, which is 1 for the whole store.',
+  labelNames: ['condition'],
+});
 export const bucketRequests = new Counter({
   name: 'larder_bucket_requests_total',
   help: 'Calls to the bucket, each with its retries. operation: read or write. outcome: ok or error.',

@@ -1,77 +1,229 @@
+import * as z from 'zod';
 import { explain, LarderError } from '../errors.ts';
-import type { Files } from './files.ts';
+import { readChanged, type TaggedText } from './files.ts';
 import { updateText } from './lock.ts';
+import type { StateStore } from './state-store.ts';
 
-const READ_EVERY_MS = 1_000;
+/** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */
+const CONFIRM_EVERY_MS = 300_000;
+const DAMAGED_HINT = 'correct or restore the file, or remove it and set again what it held';
 
-/** A JSON value in the store that replicas share and that survives restarts. */
+/** Describes a file that replicas share. */
+export interface StateFile<T> {
+  /** Directly in `state/`, if the changes of other replicas have to arrive within two seconds. */
+  readonly path: string;
+  /** Has to refuse all that could be misread, such as a misspelled key that limits rights. */
+  readonly schema: z.ZodType<T>;
+  /** What holds while there is no such file. */
+  readonly initial: T;
+  /** Marks a key that the first start creates. It is plain text, not JSON. */
+  readonly isKey?: boolean;
+}
+
+/**
+ * A value in the store that replicas share and that survives restarts. While its file is unreachable, unreadable or
+ * damaged, the last good value stays. `StateStore.follow` creates it.
+ */
 export class State<T> {
-  /** At most a second old, once `read` has resolved. Change it with `update`. */
-  value: T;
-  /** Why the last periodic read has failed, so that `value` is older; undefined when it has not. */
-  failure: string | undefined;
-  /** What `value` was read from. It stays the same object while this does not change. */
-  private text: string | undefined;
+  /** The value stays the same object while the text does not change. Undefined text means that there is no file. */
+  private good: { readonly value: T; readonly text: string | undefined } | undefined;
+  /** What was read last, also if it is damaged. */
+  private seen: TaggedText | undefined;
+  private readAt = Number.NEGATIVE_INFINITY;
+  private failure: unknown;
   /** Numbers reads and writes, so that a slow read does not bring an older value back. */
   private begun = 0;
   private accepted = 0;
   private lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(
-    private readonly files: Files,
-    private readonly path: string,
-    private readonly initial: T,
-  ) {
-    this.value = initial;
-    const follow = async (): Promise<void> => {
-      this.failure = await this.read().then(() => undefined, explain);
-    };
-    setInterval(follow, READ_EVERY_MS).unref();
+    private readonly store: StateStore,
+    readonly file: StateFile<T>,
+  ) {}
+
+  /** The last good value; at most two seconds old while the store works. @throws STORAGE unless `isKnown` */
+  get value(): T {
+    if (this.good) return this.good.value;
+    throw this.failure ?? new LarderError('STORAGE', `${this.file.path} has not been read yet`);
+  }
+
+  /** Whether this process has ever read a good value. */
+  get isKnown(): boolean {
+    return this.good !== undefined;
+  }
+
+  /** Whether the last read or write has succeeded. */
+  get isGood(): boolean {
+    return this.isKnown && this.failure === undefined;
   }
 
   /** Returns a function that tells whether `value` is still the same. */
   watch(): () => boolean {
-    const { value } = this;
-    return () => this.value === value;
+    const { good } = this;
+    return () => this.good === good;
   }
 
   /** Returns the value that is stored now. @throws STORAGE */
   async read(): Promise<T> {
     const number = ++this.begun;
-    return this.accept(number, await this.files.readText(this.path));
+    let found: TaggedText | undefined;
+    try {
+      found = await this.load();
+    } catch (error) {
+      const failure = await this.store.explainFailure(this.file.path, error);
+      if (number > this.accepted) this.failure = failure;
+      throw failure;
+    }
+    return this.accept(number, found);
   }
 
   /**
-   * Changes the stored value and returns the new one. No update of any replica is lost.
+   * Reads the file unless a listing shows that it is unchanged. Never rejects.
+   * @param tags by path, of the files that are directly in `state/`; undefined when the store has no tags
+   */
+  async refresh(tags: ReadonlyMap<string, string> | undefined): Promise<void> {
+    const { path } = this.file;
+    const isInListing = path.lastIndexOf('/') === 'state'.length;
+    const looksUnchanged = tags !== undefined && (!isInListing || tags.get(path) === this.seen?.tag);
+    const isDue = this.seen !== undefined && performance.now() - this.readAt > CONFIRM_EVERY_MS;
+    if (!looksUnchanged || isDue || !this.isGood) await this.read().catch(() => {}); // it is reported
+  }
+
+  /**
+   * Changes the stored value and returns the new one. No update of any replica is lost, and a damaged file stays.
    * @param change is called once, with the value that is stored now
    * @throws STORAGE, and what `change` throws
    */
   update(change: (value: T) => T): Promise<T> {
-    const update = this.lastUpdate.then(async () => {
-      const text = await updateText(this.files, this.path, (text) => JSON.stringify(change(this.parse(text))));
-      return this.accept(++this.begun, text);
+    const { files } = this.store;
+    return this.write(async () => {
+      await this.read();
+      return updateText(files, this.file.path, (text) => {
+        if (text !== undefined || this.good?.text === undefined) return this.format(change(this.parse(text)));
+        throw new LarderError('STORAGE', `${this.file.path} vanished while it was changed`, { hint: 'try again' });
+      });
     });
-    this.lastUpdate = update.catch(() => {});
-    return update;
   }
 
-  private accept(number: number, text: string | undefined): T {
+  /** Stores a value in place of whatever is there, also of a damaged file. @throws STORAGE */
+  replace(value: T): Promise<T> {
+    return this.write(async () => {
+      const text = this.format(value);
+      await this.store.files.writeText(this.file.path, text);
+      return text;
+    });
+  }
+
+  /** Returns the stored value. If there is no file, the first replica that asks creates it. @throws STORAGE */
+  async readOrCreate(create: () => NonNullable<T> | Promise<NonNullable<T>>): Promise<NonNullable<T>> {
+    const { files } = this.store;
+    const value = await this.read();
+    if (this.good?.text !== undefined) return value as NonNullable<T>;
+    return (await this.write(async () =>
+      files.createText(this.file.path, this.format(await create())),
+    )) as NonNullable<T>;
+  }
+
+  /** Runs one write after the other. @param write returns the text that is stored afterwards */
+  private write(write: () => Promise<string>): Promise<T> {
+    const writing = this.lastUpdate.then(async () => {
+      await this.store.prove();
+      const text = await write();
+      const number = ++this.begun;
+      await this.store.prove(); // or the text may lie where a mount has been
+      const value = this.accept(number, { text });
+      await this.store.leaveWitness();
+      return value;
+    });
+    this.lastUpdate = writing.catch(() => {});
+    return writing;
+  }
+
+  /** Reads the file. Believes a change, and above all that the file is gone, only if the store proves itself. */
+  private async load(): Promise<TaggedText | undefined> {
+    const { files } = this.store;
+    const { path } = this.file;
+    const found = await readChanged(files, path, this.seen);
+    if (this.good && found?.text === this.good.text) return found;
+    const isProven = await this.store.prove();
+    if (found) return found;
+    if (!isProven && this.good) throw new LarderError('STORAGE', 'it is gone, and the store has no ID to prove itself');
+    return this.store.confirmAbsence(path);
+  }
+
+  private accept(number: number, found: TaggedText | undefined): T {
     if (number < this.accepted) return this.value;
-    if (text !== this.text) this.value = this.parse(text);
-    this.text = text;
+    const { path, isKey } = this.file;
+    const text = found?.text;
     this.accepted = number;
-    return this.value;
+    this.seen = found;
+    this.readAt = performance.now();
+    if (!this.good || text !== this.good.text) {
+      try {
+        const value = this.parse(text);
+        if (this.good && text === undefined) this.store.logger.warn(`${path} was removed, and what it held is gone`);
+        this.good = { value, text };
+      } catch (error) {
+        this.failure = error;
+        this.store.report(path, { condition: 'damaged', message: explain(error) });
+        throw error;
+      }
+    }
+    this.failure = undefined;
+    this.store.report(path, undefined);
+    if (text !== undefined && !isKey) this.store.noteContent();
+    return this.good.value;
+  }
+
+  /** Refuses a value that could not be read again. */
+  private format(value: T): string {
+    const text = this.file.isKey ? `${value}` : JSON.stringify(value);
+    const checked = this.file.schema.safeParse(this.file.isKey ? text : JSON.parse(text));
+    if (checked.success) return text;
+    throw new LarderError('INVALID_REQUEST', `${this.file.path} cannot hold this: ${describeIssue(checked.error)}`);
   }
 
   private parse(text: string | undefined): T {
-    try {
-      return text === undefined ? structuredClone(this.initial) : JSON.parse(text);
-    } catch (cause) {
-      throw new LarderError(
-        'STORAGE',
-        `${this.path} is damaged; correct the file, or remove it and set again what it held`,
-        { cause },
-      );
-    }
+    const { path, schema, initial, isKey } = this.file;
+    if (text === undefined) return structuredClone(initial);
+    return isKey ? check(path, schema, text, DAMAGED_HINT) : parseStored(path, schema, text);
   }
+}
+
+/** Reads JSON that cannot be made again. @throws STORAGE, which says where it is damaged */
+export function parseStored<T>(path: string, schema: z.ZodType<T>, text: string, hint = DAMAGED_HINT): T {
+  let json: unknown;
+  try {
+    json = JSON.parse(text.replace(/^\uFEFF/, ''));
+  } catch {
+    // Without the parser's message, which quotes the text and so perhaps a key.
+    throw damaged(path, text.trim() === '' ? 'it is empty' : 'it is not JSON', hint);
+  }
+  return check(path, schema, json, hint);
+}
+
+/** Returns the schema of a text that a function accepts without throwing. */
+export function textAcceptedBy(parse: (text: string) => unknown): z.ZodType<string> {
+  return z.string().superRefine((text, context) => {
+    try {
+      parse(text);
+    } catch (error) {
+      context.addIssue({ code: 'custom', message: (error as Error).message });
+    }
+  });
+}
+
+function check<T>(path: string, schema: z.ZodType<T>, value: unknown, hint: string): T {
+  const checked = schema.safeParse(value);
+  if (checked.success) return checked.data;
+  throw damaged(path, describeIssue(checked.error), hint);
+}
+
+function describeIssue({ issues: [issue] }: z.ZodError): string {
+  const place = z.core.toDotPath(issue?.path ?? []);
+  return `${place && `at ${place}, `}${issue?.message}`.slice(0, 300);
+}
+
+function damaged(path: string, reason: string, hint: string): LarderError {
+  return new LarderError('STORAGE', `${path} is damaged: ${reason}`, { hint });
 }

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from './files.ts';
 import { unlessLate } from './guard.ts';
@@ -18,7 +19,9 @@ export interface Counts<Key> {
 type Row<Key> = readonly [key: Key, count: number, lastAt: number];
 
 const NONE: Counts<never> = { since: 0, rows: [] };
-const fileSchema = z.object({ since: z.number(), rows: z.array(z.custom(Array.isArray)) });
+const isRow = (row: unknown): boolean =>
+  Array.isArray(row) && Array.isArray(row[0]) && Number.isFinite(row[1]) && Number.isFinite(row[2]);
+const fileSchema = z.object({ since: z.number(), rows: z.array(z.custom(isRow)) });
 
 interface TallyOptions {
   /** Beyond this, the rows that were counted longest ago are dropped. */
@@ -44,8 +47,11 @@ export class Tally<Key extends readonly (string | number)[]> {
     private readonly path: string,
     private readonly logger: Logger,
     private readonly options: TallyOptions,
-  ) {
-    setInterval(() => void this.flush(), WRITE_EVERY_MS).unref();
+  ) {}
+
+  /** Writes the counts from time to time. */
+  start(background: Background): void {
+    background.every(`writing ${this.path}`, WRITE_EVERY_MS, () => this.writeInTurn());
   }
 
   add(key: Key, count = 1): void {
@@ -62,26 +68,27 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   /** Writes what was counted. What cannot be written is kept for the next time. */
   async flush(): Promise<void> {
-    this.options.collect?.();
-    const written = Promise.resolve(this.writing).then(() => {
-      this.writing ??= this.write().finally(() => {
-        this.writing = undefined;
-      });
-      return this.writing;
+    await unlessLate(PATIENCE_MS, this.writeInTurn()).catch((error) => {
+      this.logger.warn('counts could not be written', { path: this.path, error });
     });
-    await unlessLate(PATIENCE_MS, written).catch(() => {});
+  }
+
+  /** @throws STORAGE */
+  private async writeInTurn(): Promise<void> {
+    this.options.collect?.();
+    await this.writing?.catch(() => {});
+    this.writing ??= this.write().finally(() => {
+      this.writing = undefined;
+    });
+    return this.writing;
   }
 
   private async write(): Promise<void> {
     this.batch = this.merge(this.batch, this.takePending());
     if (this.batch.rows.length === 0) return;
-    try {
-      await updateText(this.files, this.path, (text) => JSON.stringify(this.merge(this.parse(text), this.batch)));
-      this.batch = NONE;
-      this.emptySince = Date.now();
-    } catch (error) {
-      this.logger.warn('counts could not be written', { path: this.path, error });
-    }
+    await updateText(this.files, this.path, (text) => JSON.stringify(this.merge(this.parse(text), this.batch)));
+    this.batch = NONE;
+    this.emptySince = Date.now();
   }
 
   private takePending(): Counts<Key> {

@@ -1,6 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import * as z from 'zod';
+import type { Background } from '../background.ts';
 import { hasCode } from '../errors.ts';
 import type { Parts } from '../mirror/mirrored.ts';
+import { parseDisposable } from '../storage/disposable.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
 import { fetchTrees, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
 import type { ModuleSource } from '../upstream/module-source.ts';
@@ -11,6 +14,8 @@ const AGAIN_AFTER_MS = 3_600_000;
 /** How long a download waits for the check of its package. */
 const PATIENCE_MS = 20_000;
 const SAVE_EVERY = 50;
+
+const stateSchema = z.object({ withheld: z.array(z.unknown()), pending: z.array(z.string()) });
 
 /**
  * Removes packages that were made with git credentials which their registry may not use; 0.2 used them for every
@@ -39,11 +44,15 @@ export class PrivatePackages {
   }
 
   /** Checks all packages in the background, and again each hour those whose hosts could not be asked. */
-  start(): void {
-    const { logger } = this.parts;
-    this.checkAll()
-      .catch((error) => logger.warn('stored packages cannot be checked for private files', { error }))
-      .finally(() => setTimeout(() => this.start(), AGAIN_AFTER_MS).unref());
+  start(background: Background): void {
+    let first: Promise<void> | undefined = this.checkAll(); // at once, because `confirm` waits for its listing
+    first.catch(() => {});
+    const check = (): Promise<void> => {
+      const checking = first ?? this.checkAll();
+      first = undefined;
+      return checking;
+    };
+    background.every('checking stored packages for private files', AGAIN_AFTER_MS, check, 0);
   }
 
   /** Checks a package that a client is about to get, unless that has been done. */
@@ -71,7 +80,8 @@ export class PrivatePackages {
 
   private async list(): Promise<void> {
     const { files } = this.parts;
-    const { withheld = [], pending = [] } = JSON.parse((await files.readText(STATE)) ?? '{}');
+    // Without the file, or with a damaged one, all packages are checked.
+    const { withheld = [], pending = [] } = parseDisposable(stateSchema, await files.readText(STATE)) ?? {};
     if (JSON.stringify(withheld) === JSON.stringify(this.withheld)) {
       for (const path of pending) this.pending.set(path, undefined);
       return;

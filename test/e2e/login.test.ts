@@ -14,6 +14,7 @@ import { createPerson } from '../support/person.ts';
 import { startDeadEnd } from '../support/proxy.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { openStore } from '../support/state.ts';
 
 const test = testWith('chromium', 'tofu', 'terraform', 'gpg');
 
@@ -228,7 +229,7 @@ test('a created token works at once at every replica, expires with its links, an
 });
 
 test('a person has at most 20 sign-ins, and ends none of others with the same name', async () => {
-  const tokens = new IssuedTokens(new DiskFiles(temporaryDirectory(), temporaryDirectory()));
+  const tokens = new IssuedTokens(openStore(new DiskFiles(temporaryDirectory(), temporaryDirectory())));
   const ids = [];
   for (const person of ['other', ...Array(21).fill('busy')]) {
     const code = await tokens.createCode({ name: 'developer', roles: ['read'], person }, 'proof', 600_000);
@@ -238,7 +239,7 @@ test('a person has at most 20 sign-ins, and ends none of others with the same na
 });
 
 test('people manage only their own tokens, and only after a sign-in that ends soon', async () => {
-  const tokens = new IssuedTokens(new DiskFiles(temporaryDirectory(), temporaryDirectory()));
+  const tokens = new IssuedTokens(openStore(new DiskFiles(temporaryDirectory(), temporaryDirectory())));
   const signIn = async (person: string, kind = {}) => {
     const code = await tokens.createCode({ name: 'developer', roles: ['read'], person, ...kind }, 'proof', 600_000);
     return hash('sha256', (await tokens.redeemCode(code, 'proof')).token);

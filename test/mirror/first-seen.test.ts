@@ -1,19 +1,20 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/logger.ts';
 import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { temporaryDirectory } from '../support/resources.ts';
+import { openStore } from '../support/state.ts';
 
 const DIRECTORY = 'providers/registry.example.test/acme/widget';
 
 function setUp() {
   const data = temporaryDirectory();
   const scratch = join(data, 'partial');
-  const catalog = new Catalog(new DiskFiles(data, scratch), 5_000);
-  const records = new FirstSeenRecords(catalog, createLogger({ level: 'error', format: 'json' }));
+  const files = new DiskFiles(data, scratch);
+  const catalog = new Catalog(files, 5_000);
+  const records = new FirstSeenRecords(catalog, openStore(files));
   const note = (...versions) =>
     records.note(
       DIRECTORY,

@@ -2,12 +2,13 @@ import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, vi } from 'vitest';
+import * as z from 'zod';
 import { createLogger } from '../../src/logger.ts';
 import { CachedBucket } from '../../src/storage/cached-bucket.ts';
 import { computeSha256, type Files } from '../../src/storage/files.ts';
-import { State } from '../../src/storage/state.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { type Fault, S3_DEFAULTS, s3Error, startS3, unreachable } from '../support/s3.ts';
+import { openStore } from '../support/state.ts';
 
 const test = testWith('minio');
 
@@ -52,7 +53,8 @@ test('a conflict is tried again, and no write needs a condition', async () => {
     else next();
   });
   expect(await bucket.createText('conflict', '1')).toBe('1');
-  expect(await new State(bucket, 'conflict', 0).update((count) => count + 1)).toBe(2);
+  const state = openStore(bucket).follow({ path: 'conflict', schema: z.number(), initial: 0 });
+  expect(await state.update((count) => count + 1)).toBe(2);
 });
 
 test("an error has the bucket's own reason, and a refusal is not absence", async () => {

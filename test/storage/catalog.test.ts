@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
+import { Background } from '../../src/background.ts';
 import { listInventory } from '../../src/operations/inventory.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -17,7 +18,9 @@ function createFiles(): DiskFiles {
 
 async function startCatalog(files: DiskFiles, maxAgeMs = HOUR_MS, maxFiles?: number): Promise<Catalog> {
   const catalog = new Catalog(files, maxAgeMs, undefined, maxFiles);
-  await catalog.start();
+  const background = new Background(console);
+  atEnd(() => background.close());
+  await catalog.start(background);
   await catalog.survey();
   atEnd(() => catalog.close());
   return catalog;

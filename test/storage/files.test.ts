@@ -1,10 +1,11 @@
 import { existsSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
+import * as z from 'zod';
 import { type ByteRange, DiskFiles, type Files, type OpenFile } from '../../src/storage/files.ts';
-import { State } from '../../src/storage/state.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
+import { openStore } from '../support/state.ts';
 
 const test = testWith('minio');
 
@@ -61,7 +62,7 @@ describe.each<[string, Files]>([
   });
 
   test('lose no update of a state, of one replica or of several', async () => {
-    const open = (): State<number[]> => new State<number[]>(files, 'state/list.json', []);
+    const open = () => openStore(files).follow({ path: 'state/list.json', schema: z.array(z.number()), initial: [] });
     const replicas = [open(), open(), open()];
     const numbers = Array.from({ length: 21 }, (_, number) => number);
     const refused = replicas[0]?.update(() => expect.fail('refused'));
@@ -75,12 +76,19 @@ describe.each<[string, Files]>([
 
 test('the lock of a process that died expires', async () => {
   const root = temporaryDirectory();
+  const count = { path: 'count', schema: z.number(), initial: 0 };
   const dying = Object.assign(new DiskFiles(root, scratch), { remove: async () => {} });
-  await new State(dying, 'count', 0).update((count) => count + 1);
+  await openStore(dying)
+    .follow(count)
+    .update((count) => count + 1);
   const [lock = ''] = await dying.list('state/locks');
   const earlier = new Date(Date.now() - 21_000);
   utimesSync(join(root, 'state/locks', lock), earlier, earlier);
-  expect(await new State(new DiskFiles(root, scratch), 'count', 0).update((count) => count + 1)).toBe(2);
+  expect(
+    await openStore(new DiskFiles(root, scratch))
+      .follow(count)
+      .update((count) => count + 1),
+  ).toBe(2);
   expect(await dying.list('state/locks')).toEqual([]);
 });
 

@@ -9,13 +9,16 @@ import { Pattern } from '../../address/pattern.ts';
 import { compareVersions } from '../../address/version.ts';
 import type { Config } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
+import { checkFirstSeen } from '../../mirror/first-seen.ts';
 import type { Upstreams } from '../../mirror/upstreams.ts';
 import { fetchKeys, type IssuerConfig } from '../../policy/issuer-keys.ts';
+import { hasCooldowns } from '../../policy/rules.ts';
 import type { SignIn } from '../../policy/sign-in.ts';
 import type { Files } from '../../storage/files.ts';
 import { within } from '../../storage/guard.ts';
 import type { Redis } from '../../storage/redis.ts';
 import type { State } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import { cliReleases, filesUrl } from '../../upstream/cli-releases.ts';
 import type { UpstreamClient } from '../../upstream/client.ts';
 import type { Connections } from '../../upstream/connections.ts';
@@ -41,6 +44,7 @@ export interface Dependencies {
   readonly client: UpstreamClient;
   readonly upstreams: Upstreams;
   readonly signIn: SignIn | null;
+  readonly store: StateStore;
   readonly sealState: State<SealState>;
   readonly isSealed: () => boolean;
   /** Returns the server's certificate in PEM format, if it is in a file. */
@@ -73,7 +77,14 @@ export async function diagnose(
       ...(signIn ? [ofSignIn(signIn)] : []),
       single('git', 'program', checkGit),
       single('Redis', 'write', () => checkRedis(dependencies.redis)),
-      single(store, 'write', () => checkStore(dependencies)),
+      {
+        subject: store,
+        steps: [],
+        targets: [
+          ['state', () => checkState(dependencies)],
+          ['write', () => checkStore(dependencies)],
+        ] satisfies Step[],
+      },
       ...(audit ? [single('audit log', 'write', () => checkAuditLog(audit))] : []),
       single('certificate', 'names', () => checkCertificate(dependencies)),
       ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, client }) }),
@@ -89,9 +100,9 @@ function single(subject: string, ...step: Step): Examination {
 }
 
 /** Says why no upstream may be asked; undefined when they may. */
-async function explainSeal({ sealState, isSealed }: Dependencies): Promise<string | undefined> {
+async function explainSeal({ config, sealState }: Dependencies): Promise<string | undefined> {
   const state = await sealState.read().catch(() => undefined); // the check of the store reports an error
-  if (isSealed()) return 'the mirror is sealed';
+  if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
   return state ? undefined : 'the mirror may be sealed, and its store cannot say; mend that first';
 }
 
@@ -219,9 +230,17 @@ async function checkRedis(redis: Redis | undefined): Outcome {
   return 'a key was written';
 }
 
-async function checkStore({ config, files, sealState }: Dependencies): Outcome {
+async function checkState({ config, files, store }: Dependencies): Outcome {
+  await store.check();
+  const found = 'seal, blocks, tokens, keys and pins can be read';
+  return hasCooldowns(config)
+    ? `${found}, and so can ${await checkFirstSeen(files)} files with first-seen dates`
+    : found;
+}
+
+async function checkStore({ config, files, store }: Dependencies): Outcome {
+  await store.prove(); // nothing is written where a mount has been
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
-  await sealState.read(); // no server starts without it
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);
   try {

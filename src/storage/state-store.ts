@@ -1,0 +1,208 @@
+import { randomUUID } from 'node:crypto';
+import { posix } from 'node:path';
+import type { Background } from '../background.ts';
+import { explain, LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import { type Files, readChanged, type TaggedText } from './files.ts';
+import { unlessLate } from './guard.ts';
+import { stateProblems, storeUp } from './metrics.ts';
+import { State, type StateFile } from './state.ts';
+import type { Witness } from './witness.ts';
+
+/** Holds a random text that never changes. An empty directory, another store or a gateway cannot show it. */
+const ID_FILE = 'state/store-id';
+/** With the time of a listing and a read, a change arrives within two seconds. */
+const POLL_EVERY_MS = 1_300;
+/** A disk may be this slow while large archives are written. */
+const LONGEST_POLL_MS = 30_000;
+
+const CONDITIONS = ['unreachable', 'unreadable', 'damaged'] as const;
+
+export interface Problem {
+  readonly condition: (typeof CONDITIONS)[number];
+  /** Names the file, and says what to do. */
+  readonly message: string;
+}
+
+/**
+ * Follows the files that hold state, all with one listing, and knows what is wrong with them. It also tells the store
+ * from what may stand in its place, such as the empty directory below a mount that has vanished.
+ */
+export class StateStore {
+  /** Why the store is unreachable; undefined while it is not. */
+  failure: string | undefined;
+  private readonly states = new Map<string, State<unknown>>();
+  /** Of single files, by path. */
+  private readonly problems = new Map<string, Problem>();
+  private id: string | undefined;
+  private idFile: TaggedText | undefined;
+  private recalling: Promise<void> | undefined;
+  /** Whether an empty store in its place would allow what this one forbids. */
+  private hasContent = false;
+  private mayLeaveWitness = false;
+
+  constructor(
+    readonly files: Files,
+    readonly witness: Witness | undefined,
+    readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>,
+  ) {
+    this.count();
+  }
+
+  /** Returns the state in a file, the same one for each call. It is not known before its first `read`. */
+  follow<T>(file: StateFile<T>): State<T> {
+    const state = this.states.get(file.path) ?? new State<unknown>(this, file);
+    this.states.set(file.path, state);
+    return state as State<T>;
+  }
+
+  /** Gives a new store its ID, and begins to follow the files. Call `prove` before anything is written to the store. */
+  async start(background: Background): Promise<void> {
+    try {
+      this.id ??= (await this.files.createText(ID_FILE, randomUUID())).trim();
+    } catch (error) {
+      this.logger.warn(`${ID_FILE} cannot be written`, { error }); // a full store can still serve
+    }
+    await Promise.allSettled(Array.from(this.states.values(), (state) => state.read()));
+    background.every('following the state', POLL_EVERY_MS, () => this.pollInTime());
+  }
+
+  /**
+   * Checks that the store is the one that this process, or the last one on this machine, has used.
+   * @returns false when there is nothing to compare, because the store has never had an ID
+   * @throws STORAGE
+   */
+  async prove(): Promise<boolean> {
+    this.recalling ??= this.recall();
+    await this.recalling;
+    try {
+      const expected = this.id; // one that is created during the read proves nothing about it
+      this.idFile = await readChanged(this.files, ID_FILE, this.idFile);
+      const found = this.idFile?.text.trim();
+      this.id ??= found;
+      if (expected !== undefined && found !== expected) throw this.notTheStore(found);
+      this.setFailure(undefined);
+      return found !== undefined;
+    } catch (error) {
+      this.setFailure(error);
+      throw error;
+    }
+  }
+
+  /** Looks again for a file that a read has not found. Returns it if it is there after all. @throws STORAGE */
+  async confirmAbsence(path: string): Promise<TaggedText | undefined> {
+    if (!(await this.files.list(posix.dirname(path))).includes(posix.basename(path))) return undefined;
+    const found = await readChanged(this.files, path, undefined);
+    if (found) return found;
+    throw new LarderError('STORAGE', 'the store lists it, but answers that it does not exist');
+  }
+
+  /** Finds out whether a read has failed because of the store or of the file, and reports it. Returns what to throw. */
+  async explainFailure(path: string, cause: unknown): Promise<unknown> {
+    const isReachable = await this.prove().then(
+      () => true,
+      () => false,
+    );
+    if (!isReachable) return cause;
+    const { message, hint = 'check its owner and mode: the user who runs Larder has to read it' } =
+      cause as LarderError;
+    const error = new LarderError('STORAGE', `${path} is unreadable: ${message}`, { hint, cause });
+    this.report(path, { condition: 'unreadable', message: explain(error) });
+    return error;
+  }
+
+  /** Notes what is wrong with a file, or that nothing is. Logs each change once. */
+  report(path: string, problem: Problem | undefined): void {
+    if (this.problems.get(path)?.message === problem?.message) return;
+    if (problem) {
+      this.problems.set(path, problem);
+      this.logger.error(problem.message, { file: path, condition: problem.condition });
+    } else {
+      this.problems.delete(path);
+      this.logger.info(`${path} is good again`);
+    }
+    this.count();
+  }
+
+  /** Returns one sentence for each problem, from memory. */
+  warnings(): string[] {
+    const ofStore = `the store is unreachable, so seal, blocks, tokens and pins stay as they were last read: ${this.failure}`;
+    return [...(this.failure ? [ofStore] : []), ...Array.from(this.problems.values(), ({ message }) => message)];
+  }
+
+  /** Reads every file now. @throws STORAGE, which names all that are not good */
+  async check(): Promise<void> {
+    await this.prove();
+    const reads = await Promise.allSettled(Array.from(this.states.values(), (state) => state.read()));
+    const failures = reads.flatMap((read) => (read.status === 'rejected' ? explain(read.reason) : []));
+    if (failures.length > 0) throw new LarderError('STORAGE', [...new Set(failures)].join('. '));
+  }
+
+  /** Notes that the store holds something whose loss would open the mirror. */
+  noteContent(): void {
+    this.hasContent = true;
+  }
+
+  /** Lets this process leave a witness. Commands do not, because they may run as any user on any copy of a store. */
+  async allowWitness(): Promise<void> {
+    this.mayLeaveWitness = true;
+    await this.leaveWitness();
+  }
+
+  /** Makes sure that the next start expects this store, once it has something to lose. */
+  async leaveWitness(): Promise<void> {
+    if (this.mayLeaveWitness && this.hasContent && this.id !== undefined) await this.witness?.write(this.id);
+  }
+
+  private async recall(): Promise<void> {
+    const remembered = await this.witness?.read();
+    this.id ??= remembered;
+  }
+
+  /** Goes on waiting for a poll that hangs, because each further one would block another thread. */
+  private async pollInTime(): Promise<void> {
+    const polling = this.poll().then(() => true);
+    if (await unlessLate(LONGEST_POLL_MS, polling)) return;
+    this.setFailure(new LarderError('STORAGE', 'the store does not answer'));
+    await polling;
+  }
+
+  private async poll(): Promise<void> {
+    let tags: ReadonlyMap<string, string> | undefined;
+    try {
+      tags = await this.files.listTags?.('state');
+      if (!tags || this.failure || tags.get(ID_FILE) !== this.idFile?.tag) await this.prove();
+    } catch (error) {
+      this.setFailure(error);
+      return;
+    }
+    await Promise.all(Array.from(this.states.values(), (state) => state.refresh(tags)));
+    await this.leaveWitness();
+  }
+
+  private notTheStore(found: string | undefined): LarderError {
+    const reason = found === undefined ? `${ID_FILE} is missing` : `${ID_FILE} has another ID`;
+    const forget = this.witness ? `remove ${this.witness.name} if it exists, and ` : '';
+    return new LarderError('STORAGE', `this is not the store that Larder has used here: ${reason}`, {
+      hint: `bring back its mount or bucket, or restore state/. To go on without its seal, blocks and tokens, ${forget}start again`,
+    });
+  }
+
+  private setFailure(error: unknown): void {
+    const failure = error === undefined ? undefined : explain(error);
+    if (failure && !this.failure) this.logger.error('the store cannot be read', { condition: 'unreachable', error });
+    if (!failure && this.failure) this.logger.info('the store can be read again');
+    if (failure === this.failure) return;
+    this.failure = failure;
+    this.count();
+  }
+
+  private count(): void {
+    storeUp.set(Number(!this.failure));
+    const conditions = Array.from(this.problems.values(), ({ condition }) => condition);
+    if (this.failure) conditions.push('unreachable');
+    for (const condition of CONDITIONS) {
+      stateProblems.set({ condition }, conditions.filter((each) => each === condition).length);
+    }
+  }
+}

@@ -1,0 +1,58 @@
+import { hash } from 'node:crypto';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import type { Config } from '../config.ts';
+import type { Logger } from '../logger.ts';
+import { DiskFiles } from './files.ts';
+
+/**
+ * A file outside the store with the store's ID. Without it, a start could not tell the empty directory below a missing
+ * mount from a new store.
+ */
+export class Witness {
+  private readonly files: DiskFiles;
+  private writing: Promise<void> | undefined;
+
+  /** @param name how messages name the file; clients may see them, so it has no local path */
+  constructor(
+    directory: string,
+    private readonly file: string,
+    readonly name: string,
+    private readonly logger: Pick<Logger, 'info'>,
+  ) {
+    this.files = new DiskFiles(directory, directory);
+  }
+
+  /** Returns undefined when there is none, or no place for one, as in a service without a home directory. */
+  async read(): Promise<string | undefined> {
+    return (await this.files.readText(this.file).catch(() => undefined))?.trim();
+  }
+
+  /** Writes once for each process. Never rejects. */
+  write(id: string): Promise<void> {
+    const write = async (): Promise<void> => {
+      if ((await this.read()) !== id) await this.files.writeText(this.file, id);
+    };
+    this.writing ??= write().catch((error) => {
+      const message = `${this.name} cannot be written, so the next start would take an empty store for a new one`;
+      this.logger.info(message, { error });
+    });
+    return this.writing;
+  }
+}
+
+/** Returns the witness of a bucket, which is in the data directory, or that of a data directory, which is in the home. */
+export function witnessOf({ data, s3 }: Pick<Config, 'data' | 's3'>, logger: Logger): Witness | undefined {
+  const place = s3.bucket ? `${s3.endpoint} ${s3.bucket} ${s3.prefix}` : resolve(data);
+  const file = hash('sha256', place).slice(0, 16);
+  if (s3.bucket) return new Witness(join(data, 'stores'), file, `stores/${file} in the data directory`, logger);
+  const stateHome = process.env['XDG_STATE_HOME'];
+  if (stateHome)
+    return new Witness(join(stateHome, 'larder/stores'), file, `$XDG_STATE_HOME/larder/stores/${file}`, logger);
+  try {
+    const directory = '.local/state/larder/stores';
+    return new Witness(join(homedir(), directory), file, `~/${directory}/${file}`, logger);
+  } catch {
+    return undefined; // the user has no home directory
+  }
+}
