@@ -113,12 +113,14 @@ policy:
 
 limits:
   downloads: 16                    # at the same time from one host
+  refreshesPerSecond: 1            # for each registry: lists in use are asked for before they expire. 0 turns that off
   disk: null                       # such as 500GB, for what is stored: what was not used for longest goes first
   metadataDeadline: 8s             # for JSON answers, whatever an upstream does; 9s at most
 
 warm:
   client: null                     # terraform or opentofu, for warm and gaps; by default what the files tell, or else both
   platforms: null                  # such as [linux_amd64, darwin_arm64]; by default that of the machine that runs the command
+  follow: []                       # patterns: new releases of these are fetched, if clients use an earlier one
   mirrorNames: []                  # hostnames in sources that your DNS leads to this mirror, besides that of publicUrl
   concurrency: null                # downloads of all jobs together; by default half of limits.downloads, and never all
   schedules: []                    # { file, cron: "30 2 * * 1-5", platforms }: a warm list, lock file or configuration file

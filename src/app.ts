@@ -5,8 +5,10 @@ import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
 import express from 'express';
+import { Module, parseAddress } from './address/address.ts';
 import { Background } from './background.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
+import { HeadStarts } from './cache/head-starts.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import type { Config } from './config.ts';
 import { LarderError } from './errors.ts';
@@ -43,12 +45,15 @@ import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { Mirrors } from './mirror/mirror.ts';
-import type { Parts } from './mirror/mirrored.ts';
+import type { Mirrored, Parts } from './mirror/mirrored.ts';
+import { REFRESH_EVERY_MS, Refresher } from './mirror/refresher.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
+import { type ListUse, UsedLists } from './mirror/used-lists.ts';
 import { Browser } from './operations/browse.ts';
 import type { Dependencies } from './operations/doctor/doctor.ts';
 import { Failures } from './operations/failures.ts';
+import { Follower } from './operations/follow.ts';
 import { listInventory } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import { PINS_FILE, Retention, removeOld } from './operations/retention.ts';
@@ -102,7 +107,11 @@ const GIT_PATIENCE_MS = 10_000;
 const DISK_LISTING_MS = 5_000;
 const BUCKET_LISTING_MS = 600_000;
 
+/** The CLIs ask for all lists before the first release, and an `init` may have dozens. */
+const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
+
 const CHECK_HOSTS_EVERY_MS = 250;
+const SHARE_USED_LISTS_EVERY_MS = 10_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
 export interface App {
@@ -111,6 +120,8 @@ export interface App {
   readonly background: Background;
   readonly jobs: Jobs;
   readonly schedules: Schedules;
+  /** Begins to refresh lists and to follow releases. A command that runs without a server does not. */
+  refreshAhead(): void;
   /** The token in the store, when the configuration has none for operators. */
   readonly adminToken: { readonly token: string; readonly isNew: boolean } | undefined;
   /** Finishes requests under way, then releases everything. */
@@ -229,7 +240,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const firstSeen = new FirstSeenRecords(catalog, store);
   if (hasCooldowns(config)) firstSeen.start(background);
   const retention = new Retention(catalog, config.limits.disk, pins, isSealed);
-  const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add);
+  const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add, config.limits.downloads);
   info.set({ version }, 1);
   storedLimit.set(config.limits.disk ?? 0);
   const repositories = new Repositories(
@@ -254,6 +265,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     return (await cache.read(key, discovery, load, { hosts })).value;
   };
 
+  const usedLists = new UsedLists(documents);
   const parts: Parts = {
     client: upstreamClient,
     discover: discoverServices,
@@ -263,7 +275,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
     catalog,
     files,
     firstSeen,
-    hashZip: (file) => workers.run('hashZip', file),
+    usedLists,
+    nextReleases: new HeadStarts(NEXT_RELEASES),
+    hashZip: (descriptor) => workers.run('hashZip', descriptor),
     git: {
       hosts: config.git,
       repositories,
@@ -313,6 +327,25 @@ export async function createApp(config: Config, version: string, logger: Logger)
       verify(progress, { files, catalog, mirror: mirrors.forMaintenance(), signal }),
   });
   const schedules = new Schedules(files, jobs, isSealed, logger);
+
+  const open = ({ address }: ListUse): Mirrored => {
+    const parsed = parseAddress(address);
+    return parsed instanceof Module ? mirror.openModule(parsed) : mirror.openProvider(parsed);
+  };
+  const refresher = new Refresher({
+    usedLists,
+    documents,
+    open,
+    follower: new Follower(config.warm.follow, { open, jobs, documents, logger }),
+    freshMs: config.freshness.versions,
+    requestsPerSecond: config.limits.refreshesPerSecond,
+    isSealed,
+    logger,
+  });
+  const refreshAhead = (): void => {
+    background.every('sharing which lists are used', SHARE_USED_LISTS_EVERY_MS, () => usedLists.share(), 0);
+    background.every('refreshing lists', REFRESH_EVERY_MS, () => refresher.run());
+  };
 
   const traffic = new Traffic(files, logger);
   const usage = new Usage(files, logger);
@@ -368,10 +401,11 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await artifacts.close();
     await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
     await catalog.close();
+    await usedLists.share();
     await documents.close();
     await base.close();
   };
-  return { server, store, background, jobs, schedules, adminToken, close };
+  return { server, store, background, jobs, schedules, refreshAhead, adminToken, close };
 }
 
 /** @param state the data directory's `state/`. With it, the mirror starts on a full disk, and serves what it has. */

@@ -257,6 +257,7 @@ export const schema = z.strictObject({
   policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
   limits: z.strictObject({
     downloads: z.number().int().min(1),
+    refreshesPerSecond: z.number('write a number such as 1 or 0.2; 0 turns it off').min(0).max(100),
     disk: size.nullable(),
     metadataDeadline: duration.refine(
       (ms) => ms > 0 && ms <= 9_000,
@@ -266,6 +267,7 @@ export const schema = z.strictObject({
   warm: z.strictObject({
     client: z.enum(['terraform', 'opentofu']).nullable(),
     platforms: platforms.nullable(),
+    follow: z.array(z.string()),
     mirrorNames: z.array(hostname),
     concurrency: z.number().int().min(1).nullable(),
     schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),

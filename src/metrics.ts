@@ -45,6 +45,11 @@ export const downloads = new Counter({
   labelNames: ['code'],
 });
 for (const code of ['INTEGRITY', 'STORAGE', 'INTERNAL']) downloads.inc({ code }, 0); // or alerts miss the first one
+export const refreshedLists = new Counter({
+  name: 'larder_refreshed_lists_total',
+  help: 'Lists of versions that were asked for before they expired. code: OK, or that of the error.',
+  labelNames: ['code'],
+});
 export const runningDownloads = new Gauge({ name: 'larder_downloads_running', help: 'Downloads that have not ended.' });
 export const runningPackages = new Gauge({
   name: 'larder_packages_in_progress',

@@ -134,5 +134,5 @@ export function isPossible(text: string): boolean {
 export function newestOf(versions: Iterable<Version>, constraints: readonly string[]): Version | undefined {
   const all = constraints.flatMap(parseConstraints);
   const allowed = Array.from(versions).filter((version) => meetsAll(version, all));
-  return allowed.sort(compareVersions).at(-1);
+  return allowed.reduce<Version | undefined>((a, b) => (a && compareVersions(a, b) > 0 ? a : b), undefined);
 }

@@ -19,7 +19,7 @@ export interface Place {
 export interface Stored extends Entry {
   readonly path: string;
   readonly sha256: string;
-  /** False for a file that was copied in and has not been used yet. */
+  /** False while its hash is computed, and for a file that was copied in and has not been used yet. */
   readonly hasHash: boolean;
 }
 
@@ -28,6 +28,8 @@ export interface Stored extends Entry {
  * other is compared while this process first sends all of it. A damaged one counts as absent, so a download replaces it.
  */
 export class StoredArtifacts {
+  /** The SHA-256 of each download that is verified and has no hash file yet, by path. */
+  readonly justVerified = new Map<string, string>();
   /** By `keyOf`. */
   private readonly verdicts = new LRUCache<string, { sha256: string; isIntact: boolean }>({ max: 20_000 });
   private readonly comparing = new Map<string, Promise<boolean>>();
@@ -52,7 +54,8 @@ export class StoredArtifacts {
     const sha256 = entry?.size && (await recordedSha256());
     if (!entry || !sha256) return undefined;
     const stored = { ...entry, path, sha256, hasHash: hash !== undefined };
-    const isVouchedFor = hash !== undefined && hash.modifiedAt >= entry.modifiedAt;
+    const isVouchedFor =
+      (hash !== undefined && hash.modifiedAt >= entry.modifiedAt) || this.justVerified.get(path) === sha256;
     const isIntact = this.verdictOn(stored) ?? (isVouchedFor || (await this.compare(stored)));
     return isIntact ? stored : undefined;
   }

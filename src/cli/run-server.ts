@@ -35,6 +35,7 @@ export async function runServer(file: string | undefined, version: string): Prom
   });
   app.jobs.takeOver(app.background);
   app.schedules.start(config.warm.schedules);
+  app.refreshAhead();
   console.log(welcome(config, (app.server.address() as AddressInfo).port, app.adminToken));
 }
 

@@ -26,6 +26,7 @@ interface Entry {
   /** Of the request, because documents contain URLs with it. */
   readonly host: string | undefined;
   readonly isDownload: boolean;
+  readonly countUses: ((count: number) => void) | undefined;
   readonly door: string;
   readonly outcome: string;
   /** What the metrics do not have yet. */
@@ -59,13 +60,13 @@ export class AnswerCache {
     const { mirrored, hasLinks } = res.locals;
     const { id, hasTicket } = clientOf(res);
     if (!mirrored || hasTicket) return;
-    const { subject, validity, upstream } = mirrored;
+    const { subject, validity, upstream, countUses } = mirrored;
     const { originalUrl: url, headers } = res.req;
     const isDownload = kind === 'download';
     const isPersonal = hasLinks || isDownload || upstream.forwardsToken;
     validity.until(Date.now() + LONGEST_MS);
     const metrics = { door: doorOf(url), outcome: outcomeOf(res), answers: 0, bytes: 0 };
-    const entry = { rendered, subject, validity, host: headers.host, isDownload, ...metrics };
+    const entry = { rendered, subject, validity, host: headers.host, isDownload, countUses, ...metrics };
     this.entries.delete(url);
     this.entries.set(isPersonal ? `${id} ${url}` : url, entry);
   }
@@ -104,6 +105,7 @@ export class AnswerCache {
   private count(): void {
     for (const entry of this.uncounted) {
       countAnswers(entry.answers, entry.door, entry.outcome, entry.bytes);
+      entry.countUses?.(entry.answers);
       entry.answers = 0;
       entry.bytes = 0;
     }

@@ -10,10 +10,11 @@ const MAX_FILES = 100_000;
  * Computes the `h1:` hash of a zip as Go's `dirhash.HashZip` does: the SHA-256 of one line for each entry, directories
  * included, sorted by the entry's name. Returns an empty text when the file cannot be read as a zip. Reads all of it,
  * so it runs in a worker thread.
+ * @param file a path or a descriptor
  * @param directories false leaves them out, as the hash of the unpacked files does
  * @throws RangeError when its entries overlap, or are too many or too large
  */
-export async function hashZip(file: string, { directories = true } = {}): Promise<string> {
+export async function hashZip(file: string | number, { directories = true } = {}): Promise<string> {
   const names: string[] = []; // as latin1, which sorts like the bytes
   const digests = new Map<string, string>();
   let files = 0;

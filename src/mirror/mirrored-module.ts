@@ -106,7 +106,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
           if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
           throw error;
         }),
-      hash: async (_file, sha256) => sha256,
+      hash: (sha256) => sha256,
     });
   }
 

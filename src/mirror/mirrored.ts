@@ -3,6 +3,7 @@ import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
 import { isVersion, type Version } from '../address/version.ts';
 import type { Artifact, ArtifactCache } from '../cache/artifact-cache.ts';
+import type { HeadStarts } from '../cache/head-starts.ts';
 import type { Answer, HostState, MetadataCache } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
@@ -13,20 +14,24 @@ import type { Policy } from '../policy/policy.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import type { Files, OpenFile } from '../storage/files.ts';
-import { within } from '../storage/guard.ts';
+import { unlessLate, within } from '../storage/guard.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, discoveryUrl, type Services, serviceUrl } from '../upstream/discovery.ts';
 import { apiOf, filesOf } from '../upstream/health.ts';
 import type { Packer } from '../upstream/module-packer.ts';
+import type { Release } from '../upstream/provider-registry.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import type { FirstSeen, FirstSeenRecords } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
 import type { Repositories } from './repositories.ts';
+import type { UsedLists } from './used-lists.ts';
 
 /** How long one request waits for the store in all. The registry needs the rest of the client's time. */
 const STORE_PATIENCE_MS = 3_000;
+/** How long a request to a sealed mirror waits for downloads that are being moved into the store. */
+const SETTLE_MS = 6_000;
 
 /** What providers, modules and repositories are mirrored with. */
 export interface Parts {
@@ -39,8 +44,11 @@ export interface Parts {
   readonly catalog: Catalog;
   readonly files: Files;
   readonly firstSeen: FirstSeenRecords;
-  /** Computes the `h1:` hash of an archive. */
-  readonly hashZip: (file: string) => Promise<string>;
+  readonly usedLists: UsedLists;
+  /** The releases that clients will probably ask for next. */
+  readonly nextReleases: HeadStarts<Release>;
+  /** Computes the `h1:` hash of an open archive. */
+  readonly hashZip: (descriptor: number) => Promise<string>;
   readonly git: {
     readonly hosts: Config['git'];
     readonly repositories: Repositories;
@@ -68,6 +76,8 @@ export interface Download {
   open(): Promise<OpenFile>;
   /** Does the same without reading it, which counts as use as well. Resolves when it is stored. */
   store(): Promise<void>;
+  /** Asks the upstream for the file, in case the client comes for it within seconds. */
+  beginEarly?(): void;
   /** Returns a URL of the bucket for a stored file, with `s3.redirect`. */
   link?(): Promise<string | undefined>;
 }
@@ -92,6 +102,8 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   subject: Subject;
   /** Holds while everything that this object has returned is still true. */
   readonly validity = new Validity();
+  /** Set by `offer`. Counts further requests that get the same answer. */
+  countUses: ((count: number) => void) | undefined;
   /** An object serves one request, whose answers all have to come in time. */
   protected readonly startedAt = performance.now();
   /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
@@ -179,6 +191,12 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    */
   async offer(): Promise<Answer<Offer & News>> {
     const answer = await this.versions();
+    const { kind, address } = this.subject;
+    const { usedLists } = this.parts;
+    // Without a client there is no token for such a registry, so its lists cannot be refreshed ahead.
+    if (!this.upstream.forwardsToken && kind !== 'repository')
+      this.countUses = (count) => usedLists.note(kind, address, count);
+    this.countUses?.(1);
     const displacing = selectDisplacing(answer.value);
     if (displacing.length === 0) return answer;
     const fileHost = this.parts.client.health.of(await this.relateFileHost(answer.value.stored));
@@ -215,6 +233,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   /** The host of the registry's API. */
   get apiHost(): HostState {
     return this.parts.client.health.of(apiOf(this.upstream.hostname, this.kind));
+  }
+
+  /** Waits for what clients have received just before the seal, and what is still being moved into the store. */
+  async settle(): Promise<void> {
+    if (!this.parts.isSealed()) return;
+    // The package of a module may be in the directory of another one.
+    const prefix = this.kind === 'providers' ? this.directory : `modules/${this.address.hostname}`;
+    await unlessLate(SETTLE_MS, this.parts.artifacts.settle(`${prefix}/`));
   }
 
   /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
@@ -336,6 +362,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       sha256: stored?.sha256,
       open: () => artifacts.open(artifact),
       store: () => artifacts.store(artifact),
+      beginEarly: () => stored || this.parts.isSealed() || artifacts.beginEarly(artifact),
       link: () => artifacts.link(artifact),
     };
   }

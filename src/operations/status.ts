@@ -35,7 +35,7 @@ export async function readStatus(
   const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
   return {
     sealed: isSealed(),
-    warnings: [...ofRedis, ...store.warnings(), ...background.failures(), ...unknown],
+    warnings: [...ofRedis, ...store.warnings(), ...background.failures(), ...client.health.describe(), ...unknown],
     registries: Object.keys(upstreams.hosts).map((hostname) => ({
       hostname,
       lastTrouble: client.troubles.get(hostname),

@@ -74,6 +74,11 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
     checkCooldown,
   );
   each(['cooldown', 'allow'], allow, checkCooldown);
+  each(['warm', 'follow'], config.warm.follow, (text) => checkRegistryPath(withHost(text, config)));
+  if (config.warm.follow.length > 0 && config.limits.refreshesPerSecond === 0) {
+    const message = 'it finds new releases when lists are refreshed; set limits.refreshesPerSecond above 0';
+    problems.push({ path: ['warm', 'follow'], message });
+  }
   each(
     ['policy', 'block'],
     config.policy.block.map(({ pattern }) => pattern),

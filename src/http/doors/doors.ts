@@ -63,6 +63,7 @@ export function doors(parts: DoorParts): Router {
 
 async function open<M extends Mirrored>(res: Response, mirrored: M): Promise<M> {
   await mirrored.confirmAccess();
+  await mirrored.settle();
   res.locals.mirrored = mirrored;
   return mirrored;
 }

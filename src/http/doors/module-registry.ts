@@ -4,7 +4,7 @@ import { LarderError } from '../../errors.ts';
 import type { MirroredModule } from '../../mirror/mirrored-module.ts';
 import type { Access } from '../access.ts';
 import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
-import { sendArtifact, sendJson } from '../send.ts';
+import { beginEarly, sendArtifact, sendJson } from '../send.ts';
 
 /**
  * The module registry protocol. Clients download modules from the mirror, wherever their registry keeps them.
@@ -32,6 +32,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
     // Not all clients read a location in JSON.
     res.status(204).set('X-Terraform-Get', `${url}${subdir}${checksum}`).end();
+    if (!found.sha256) beginEarly(req, () => module.findVersion(version));
   });
 
   router.get<ModuleParams & { package: string }>('/:package/package.tar.gz', async (req, res) => {

@@ -11,7 +11,7 @@ import {
   type WithFile,
   type WithVersion,
 } from '../params.ts';
-import { sendArtifact, sendJson } from '../send.ts';
+import { beginEarly, sendArtifact, sendJson } from '../send.ts';
 
 /** With the platform when that has a SHA256SUMS of its own. */
 type ChecksumsParams = ProviderParams & WithVersion & { platform?: string };
@@ -57,6 +57,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
         packages: release.registryHashes,
       };
       sendJson(req, res, document, stale);
+      if (!stale) beginEarly(req, () => provider.findArchive(version, platform));
     },
   );
 

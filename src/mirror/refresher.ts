@@ -1,0 +1,137 @@
+import { LRUCache } from 'lru-cache';
+import type { Logger } from '../logger.ts';
+import { codeOf, refreshedLists } from '../metrics.ts';
+import type { Documents } from '../storage/documents.ts';
+import type { Mirrored } from './mirrored.ts';
+import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
+
+/** How often `Refresher.run` should be called. */
+export const REFRESH_EVERY_MS = 250;
+/** How many lists one run looks at for a registry, so that a start does not read all of them at once. */
+const MAX_LOOKS = 50;
+/** For followed lists, when `freshness.versions` is shorter. */
+const SHORTEST_PERIOD_MS = 1_000;
+
+/** The budget of a registry, which replicas share. */
+interface Turn {
+  /** When the next request may be sent, in milliseconds since the epoch. */
+  readonly nextAt: number;
+  /** The lists that were asked for last. Their answers may still be on the way. */
+  readonly addresses: readonly string[];
+}
+
+interface RefresherOptions {
+  readonly usedLists: UsedLists;
+  readonly documents: Pick<Documents, 'get' | 'set'>;
+  /** @throws a refusal of the policy */
+  readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'apiHost'>;
+  /** Learns of each renewal of the lists that it wants. */
+  readonly follower: { wants(address: string): boolean; follow(use: ListUse): void };
+  readonly freshMs: number;
+  /** For each registry. */
+  readonly requestsPerSecond: number;
+  readonly isSealed: () => boolean;
+  readonly logger: Pick<Logger, 'debug'>;
+}
+
+/** Asks registries for the lists that clients use before those expire, so that no client waits for a registry. */
+export class Refresher {
+  /** When to look at each list again, by address. Times are in milliseconds since the epoch. */
+  private readonly dueAt = new LRUCache<string, number>({ max: 20_000 });
+  private readonly nextTurnAt = new Map<string, number>();
+
+  constructor(private readonly options: RefresherOptions) {}
+
+  /** Sends the requests that are due and within the budgets. Does not wait for their answers. */
+  async run(): Promise<void> {
+    const { usedLists, follower, freshMs, requestsPerSecond, isSealed } = this.options;
+    if (requestsPerSecond === 0 || isSealed()) return;
+    const byRegistry = new Map<string, ListUse[]>();
+    for (const use of usedLists.list()) {
+      const isInUse = freshMs > 0 && Date.now() - use.lastAt < DAY_MS;
+      if (!isInUse && !follower.wants(use.address)) continue;
+      const [hostname = ''] = use.address.split('/', 1);
+      const uses = byRegistry.get(hostname) ?? [];
+      uses.push(use);
+      byRegistry.set(hostname, uses);
+    }
+    for (const [hostname, uses] of byRegistry) await this.runFor(hostname, uses);
+  }
+
+  private async runFor(hostname: string, uses: readonly ListUse[]): Promise<void> {
+    const { documents, requestsPerSecond } = this.options;
+    const gapMs = 1_000 / requestsPerSecond;
+    if (isAhead(this.nextTurnAt.get(hostname), gapMs)) return;
+    const { periodMs } = this;
+    // Lists that were fetched together expire together, so the last one needs time for its turn.
+    const leadMs = Math.min(periodMs / 2, periodMs / 5 + uses.length * gapMs);
+    const renewAfterMs = periodMs - leadMs;
+    const due = await this.findDue(uses, renewAfterMs, 1 + Math.floor(REFRESH_EVERY_MS / gapMs));
+    if (due.length === 0) return;
+
+    const key = `refresh ${hostname}`;
+    const turn = await documents.get<Turn>(key, 0);
+    const now = Date.now();
+    const turnAt = turn && turn.nextAt <= now + gapMs ? turn.nextAt : now;
+    const isRecent = now - turnAt < Math.min(renewAfterMs, 2_000);
+    let nextAt = Math.max(turnAt, now - REFRESH_EVERY_MS);
+    const chosen: ListUse[] = [];
+    for (const use of due) {
+      if (nextAt > now) break;
+      if (isRecent && turn?.addresses.includes(use.address)) continue;
+      if (!this.options.open(use).apiHost.mayRefresh()) break;
+      chosen.push(use);
+      nextAt += gapMs;
+    }
+    this.nextTurnAt.set(hostname, nextAt);
+    if (chosen.length === 0) return;
+    void documents.set(key, { nextAt, addresses: chosen.map(({ address }) => address) } satisfies Turn, DAY_MS);
+    for (const use of chosen) {
+      this.dueAt.set(use.address, now + renewAfterMs);
+      void this.refresh(use);
+    }
+  }
+
+  /** Returns the most used lists that no replica has fetched within `renewAfterMs`. */
+  private async findDue(uses: readonly ListUse[], renewAfterMs: number, limit: number): Promise<ListUse[]> {
+    const { open, follower } = this.options;
+    const candidates = uses.filter(({ address }) => !isAhead(this.dueAt.get(address), this.periodMs));
+    const due: ListUse[] = [];
+    for (const use of candidates.sort(mostUsedFirst).slice(0, MAX_LOOKS)) {
+      try {
+        const dueAt = (await open(use).findListedAt()) + renewAfterMs;
+        if (!isAhead(dueAt, renewAfterMs)) {
+          if (due.push(use) === limit) break;
+        } else {
+          this.dueAt.set(use.address, dueAt);
+          follower.follow(use); // a client or another replica has fetched it
+        }
+      } catch {
+        this.dueAt.set(use.address, Date.now() + renewAfterMs); // it is blocked, or no longer mirrored
+      }
+    }
+    return due;
+  }
+
+  private get periodMs(): number {
+    return Math.max(this.options.freshMs, SHORTEST_PERIOD_MS);
+  }
+
+  private async refresh(use: ListUse): Promise<void> {
+    const { open, follower, logger } = this.options;
+    try {
+      await open(use).refreshList();
+      refreshedLists.inc({ code: 'OK' });
+      follower.follow(use);
+    } catch (error) {
+      refreshedLists.inc({ code: codeOf(error) });
+      logger.debug('a list could not be refreshed', { address: use.address, error }); // its host's trouble is logged
+    }
+  }
+}
+
+/** Whether a time is yet to come. One that is further away than it can be was noted while a clock was wrong. */
+function isAhead(time: number | undefined, longestMs: number): boolean {
+  const leftMs = (time ?? 0) - Date.now();
+  return leftMs > 0 && leftMs <= longestMs;
+}

@@ -1,0 +1,65 @@
+import * as z from 'zod';
+import type { Documents } from '../storage/documents.ts';
+
+export const DAY_MS = 86_400_000;
+/** Long enough for holidays, during which `warm.follow` goes on. */
+const KEEP_MS = 30 * DAY_MS;
+const MAX_LISTS = 5_000;
+const KEY = 'used lists';
+
+const useSchema = z.object({
+  kind: z.enum(['provider', 'module']),
+  address: z.string(),
+  /** How often clients have asked for it. A request counts half after a day. */
+  count: z.number(),
+  /** In milliseconds since the epoch. */
+  lastAt: z.number(),
+});
+export type ListUse = z.infer<typeof useSchema>;
+
+/** Counts which lists of versions clients ask for. Replicas share the counts as they share the lists. */
+export class UsedLists {
+  /** By address. */
+  private readonly uses = new Map<string, ListUse>();
+  private readonly unshared = new Map<string, ListUse>();
+
+  constructor(private readonly documents: Pick<Documents, 'get' | 'set'>) {}
+
+  note(kind: ListUse['kind'], address: string, count: number): void {
+    const use = { kind, address, count, lastAt: Date.now() };
+    addUse(this.uses, use);
+    addUse(this.unshared, use);
+  }
+
+  list(): Iterable<ListUse> {
+    return this.uses.values();
+  }
+
+  /** Adds this replica's counts to those of all, and takes theirs. Replicas that do so at the same moment lose some. */
+  async share(): Promise<void> {
+    const { data: shared = [] } = z.array(useSchema).safeParse(await this.documents.get(KEY, 0));
+    const merged = new Map(shared.map((use) => [use.address, use]));
+    for (const use of this.unshared.values()) addUse(merged, use);
+    const kept = [...merged.values()].filter(({ lastAt }) => Date.now() - lastAt < KEEP_MS).sort(mostUsedFirst);
+    kept.splice(MAX_LISTS);
+    const hasNews = this.unshared.size > 0;
+    this.unshared.clear();
+    this.uses.clear();
+    for (const use of kept) this.uses.set(use.address, use);
+    if (hasNews) await this.documents.set(KEY, kept, KEEP_MS);
+  }
+}
+
+export function mostUsedFirst(a: ListUse, b: ListUse): number {
+  return countAt(b, a.lastAt) - a.count;
+}
+
+function countAt({ count, lastAt }: ListUse, time: number): number {
+  return count * 2 ** ((lastAt - time) / DAY_MS);
+}
+
+function addUse(uses: Map<string, ListUse>, use: ListUse): void {
+  const known = uses.get(use.address);
+  const lastAt = Math.max(use.lastAt, known?.lastAt ?? 0);
+  uses.set(use.address, { ...use, lastAt, count: countAt(use, lastAt) + (known ? countAt(known, lastAt) : 0) });
+}

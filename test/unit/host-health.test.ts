@@ -1,0 +1,141 @@
+import { expect, test, vi } from 'vitest';
+import { MetadataCache } from '../../src/cache/metadata-cache.ts';
+import { LarderError } from '../../src/errors.ts';
+import { inMemory } from '../../src/storage/documents.ts';
+import { HostHealth, SLOW_MS } from '../../src/upstream/health.ts';
+import { pass, sleep, timed, useFakeClock } from './clock.ts';
+
+useFakeClock();
+
+const unreachable = (details: object) => new LarderError('UPSTREAM_UNREACHABLE', 'no luck', details);
+const BEHAVIOURS = {
+  good: () => sleep(80),
+  slow: () => sleep(3_000),
+  endless: () => sleep(120_000),
+  silent: () => sleep(7_000).then(() => Promise.reject(unreachable({ cause: 'timeout' }))),
+  refusing: () => sleep(600).then(() => Promise.reject(unreachable({ cause: 'ECONNREFUSED' }))),
+  failing: () => sleep(600).then(() => Promise.reject(unreachable({}))),
+  busy: () => sleep(80).then(() => Promise.reject(unreachable({ retryAfter: 3_600 }))),
+};
+type Behaviour = keyof typeof BEHAVIOURS;
+const PATHS = Array.from({ length: 10 }, (_, index) => `/p${index}`);
+
+/** A cache in front of one host, which knows an expired answer for each path. */
+async function createMirror() {
+  const health = new HostHealth();
+  const logger = { info: vi.fn(), warn: vi.fn() };
+  const cache = new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: SLOW_MS, absentMs: 1, keepMs: 1e9 });
+  const host = { behaviour: 'good' as Behaviour, byPath: {} as Record<string, Behaviour>, asked: [] as string[] };
+  const send = (path: string, isDownload = false, cancelled?: AbortSignal) => {
+    const ask = (asked: string) => async () => {
+      host.asked.push(asked);
+      await BEHAVIOURS[host.byPath[asked] ?? host.behaviour]();
+      return Date.now();
+    };
+    const url = new URL(path, 'https://registry.test');
+    health.relate('api', url);
+    return health.watch({ url, registry: 'r', isDownload, cancelled, probe: ask(isDownload ? '/' : path) }, ask(path));
+  };
+  const hosts = health.of('api');
+  const read = (path: string) => cache.read(`list ${path}`, 0, () => send(path), { hosts });
+  const init = async () => {
+    for (const path of PATHS) await read(path);
+  };
+  setInterval(() => health.check(logger), 250);
+  await timed(init());
+  host.asked.length = 0;
+  return { host, hosts, logger, send, read, init };
+}
+
+test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
+  'ten known answers wait once for a host that is %s, and then not at all',
+  async (behaviour) => {
+    const { host, init, logger } = await createMirror();
+    host.behaviour = behaviour;
+    expect((await timed(init())).ms).toBeLessThanOrEqual(SLOW_MS + 100);
+    for (let round = 0; round < 30; round += 1) {
+      expect(await timed(init())).toEqual({ value: undefined, ms: 0 });
+      await pass(1_000);
+    }
+    expect(logger.warn).toHaveBeenCalledTimes(1);
+  },
+);
+
+test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
+  'without any client, a host that was %s is known to be back within 10 s',
+  async (behaviour) => {
+    for (const outageMs of [0, 2_100, 20_300, 61_000]) {
+      const { host, hosts, init } = await createMirror();
+      host.behaviour = behaviour;
+      await timed(init());
+      await pass(outageMs);
+      expect(hosts.findTrouble()).toBeDefined();
+      host.behaviour = 'good';
+      await pass(10_000);
+      expect(hosts.findTrouble()).toBeUndefined();
+    }
+  },
+);
+
+test.for<Behaviour>(['silent', 'refusing', 'failing', 'busy'])(
+  'a host that is %s gets a request every few seconds, however many clients ask',
+  async (behaviour) => {
+    const { host, init } = await createMirror();
+    host.behaviour = behaviour;
+    for (let round = 0; round < 300; round += 1) await timed(init()).then(() => pass(200));
+    expect(host.asked.length).toBeLessThan(45);
+  },
+);
+
+test('a slow host still has its answers refreshed', async () => {
+  const { host, init, read } = await createMirror();
+  host.behaviour = 'slow';
+  await timed(init());
+  await pass(20_000);
+  const askedAt = Date.now();
+  await timed(init());
+  await pass(3_100);
+  expect((await read('/p9')).value).toBeGreaterThan(askedAt);
+});
+
+test('what is not known fails at once while a host is down, with the reason', async () => {
+  const { host, read } = await createMirror();
+  host.behaviour = 'silent';
+  await timed(Promise.allSettled(['/a', '/b', '/c'].map(read)));
+  await pass(100);
+  expect(await timed(read('/d'))).toMatchObject({ ms: 0, error: { message: expect.stringContaining('no luck') } });
+  host.behaviour = 'good';
+  await pass(10_000);
+  expect((await timed(read('/d'))).error).toBeUndefined();
+});
+
+test.for<Behaviour>(['slow', 'silent', 'failing', 'busy'])(
+  'one path that is %s does not keep the others of its host from being asked',
+  async (behaviour) => {
+    const { host, hosts, read } = await createMirror();
+    host.byPath['/p0'] = behaviour;
+    await timed(read('/p0'));
+    await pass(20_000);
+    expect(hosts.findTrouble()).toBeUndefined();
+    expect((await timed(read('/p1'))).value?.stale).toBeUndefined();
+  },
+);
+
+test('a download that waits tells nothing about its host until a probe fails', async () => {
+  const { host, hosts, send } = await createMirror();
+  host.byPath['/archive'] = 'endless';
+  void send('/archive', true);
+  await pass(30_000);
+  expect([hosts.findTrouble(), host.asked]).toEqual([undefined, ['/archive', '/']]);
+  host.behaviour = 'silent';
+  void send('/archive', true);
+  await pass(13_000);
+  expect(hosts.findTrouble()?.kind).toBe('failing');
+});
+
+test('a download that its caller has dropped is no failure of the host', async () => {
+  const { host, hosts, send } = await createMirror();
+  host.behaviour = 'refusing';
+  await timed(send('/archive', true, AbortSignal.abort()));
+  expect(hosts.findTrouble()).toBeUndefined();
+});
