@@ -12,6 +12,8 @@ import { createTrust } from './trust.ts';
 import { openTunnel } from './tunnel.ts';
 import type { Certificates } from './upstream.ts';
 
+/** Node.js stops at 16 KiB, which the cookies and policies of a gateway can exceed. The CLIs read megabytes. */
+const MAX_HEADER_BYTES = 1024 * 1024;
 /** Shorter than the 5 s after which many servers close an idle connection. */
 const IDLE_MS = 4_000;
 
@@ -104,7 +106,7 @@ export class Connections {
           (error) => done(unreachable(url, error), null),
         );
     };
-    return new Pool(url.origin, { connect });
+    return new Pool(url.origin, { connect, maxHeaderSize: MAX_HEADER_BYTES });
   }
 
   private createAgent(url: URL): HttpAgent {

@@ -9,7 +9,7 @@ import { readTrees, type Tree, writeTrees } from './git/checkout.ts';
 import { fetchRevision } from './git/fetch.ts';
 import { type RemoteOptions, type Rights, settingsOf } from './git/remote.ts';
 import type { Workspace } from './module-packer.ts';
-import { type ModulePackage, type ModuleSource, parseLocation } from './module-source.ts';
+import { type ModulePackage, type ModuleSource, parseLocation, readLocationHeader } from './module-source.ts';
 import type { Layout } from './repack.ts';
 import { createCounter, findFormat } from './unpack.ts';
 import type { Upstream } from './upstream.ts';
@@ -18,7 +18,7 @@ import type { Upstream } from './upstream.ts';
 const PUBLIC_REGISTRIES = ['registry.terraform.io', 'registry.opentofu.org'];
 const ARCHIVE_NAME = /\.(?:zip|tar|gz|tgz|xz|txz|bz2|tbz2)$/;
 const MAX_PAGES = 10;
-const MAX_PAGE_LENGTH = 65_536;
+const MAX_PAGE_LENGTH = 1024 * 1024;
 const MEASURE_EVERY_MS = 500;
 
 interface FetchOptions extends Workspace {
@@ -146,7 +146,7 @@ async function readPage(url: URL, { client, upstream, signal }: FetchOptions): P
     if (html.length > MAX_PAGE_LENGTH) break;
   }
   const tag = html.match(/<meta\s[^<>]*>/gi)?.find((tag) => /\sname=["']?terraform-get\b/i.test(tag));
-  const text = headers['x-terraform-get'] ?? /\scontent=["']([^"']*)/i.exec(tag ?? '')?.[1]?.replaceAll('&amp;', '&');
+  const text = readLocationHeader(headers) ?? /\scontent=["']([^"']*)/i.exec(tag ?? '')?.[1]?.replaceAll('&amp;', '&');
   if (typeof text !== 'string') return undefined;
   const location = parseLocation(text, page);
   if ('source' in location) return location;

@@ -4,9 +4,9 @@ import { canonicalModuleVersion } from '../address/version.ts';
 import type { LarderError } from '../errors.ts';
 import { resolveUrl, type UpstreamClient } from './client.ts';
 import { anyCase, listOf } from './json.ts';
-import { type ModuleLocation, parseLocation } from './module-source.ts';
-import type { Upstream } from './upstream.ts';
-import type { ListedVersion, VersionList } from './version-list.ts';
+import { type ModuleLocation, parseLocation, readLocationHeader } from './module-source.ts';
+import { isOwnFile, type Upstream } from './upstream.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from './version-list.ts';
 
 /**
  * The module registry protocol, as a client of one registry.
@@ -37,19 +37,20 @@ export class ModuleRegistry {
    * Returns the location of a version, from JSON or else from a header. Resolves a relative one against the requested
    * URL, as clients do, even after a redirect.
    */
-  async location(module: Module, { published }: ListedVersion): Promise<ModuleLocation> {
-    const document = new URL(`${module.path}/${published}/download`, this.base);
+  location(module: Module, listed: ListedVersion): Promise<ModuleLocation> {
+    return inEitherSpelling(listed, (version) => this.locate(module, version));
+  }
+
+  private async locate(module: Module, version: string): Promise<ModuleLocation> {
+    const document = new URL(`${module.path}/${version}/download`, this.base);
     const { headers, json } = await this.client.call(this.upstream, document);
     const { location, use_registry_credentials: credentials } = json ?? {};
-    const text = location || headers['x-terraform-get'];
-    if (typeof text !== 'string') throw this.invalid(`a location for ${module.path} ${published}`);
+    const text = location || readLocationHeader(headers);
+    if (typeof text !== 'string') throw this.invalid(`a location for ${module.path} ${version}`);
     if (!location || typeof credentials !== 'boolean') return parseLocation(text, document);
     // With this property, the location is a plain URL of an archive.
     const url = resolveUrl(text, document);
-    const isOwn = [new URL(this.upstream.url ?? `https://${this.upstream.hostname}`).host, document.host].includes(
-      url.host,
-    );
-    return { ...parseLocation(url.href, document), needsToken: credentials && isOwn };
+    return { ...parseLocation(url.href, document), needsToken: credentials && isOwnFile(this.upstream, document, url) };
   }
 
   private invalid(what: string): LarderError {

@@ -1,3 +1,5 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { posix } from 'node:path';
 import { LarderError } from '../errors.ts';
 
 /** Where the files of a module are. Holds no credentials except what the query of an archive's URL may hold. */
@@ -37,15 +39,16 @@ export function parseLocation(text: string, base: URL): ModuleLocation {
   const refuse = (why: string, hint?: string) =>
     new LarderError('UPSTREAM_INVALID', `${base.host} gives a module location ${why}`, { hint });
 
-  if (!/^[!"$-~]+$/.test(text)) throw refuse('that is empty or has characters that cannot be in one');
-  if (ELSEWHERE.test(text)) return { elsewhere: text };
+  if (!/^[^\p{Cc}\p{Cs}]+$/u.test(text)) throw refuse('that is empty or has characters that cannot be in one');
+  if (ELSEWHERE.test(text)) return { elsewhere: text.replace(/[^ -~]+/g, encodeURI) }; // it goes into a header
 
   const isForced = text.startsWith('git::');
-  const [, written = '', query = ''] = /^(?:git::|https?::)?([^?]*)\??(.*)$/.exec(text) ?? [];
+  const [, written = '', query = ''] = /^(?:git::|https?::)?([^?#]*)\??([^#]*)/.exec(text) ?? [];
   const whole = written.replace(/^github\.com\/[^/]+\/[^/]+\/(?!\/)/, '$&/'); // what follows the repository is a directory
   const split = whole.indexOf('//', whole.indexOf('://') + 3);
   const address = split < 0 ? whole : whole.slice(0, split);
-  const subdir = split < 0 ? '' : whole.slice(split).replace(/^\/+|\/+$/g, '');
+  const directory = split < 0 ? '' : whole.slice(split).replace(/^\/+/, '');
+  const subdir = posix.normalize(directory).replace(/^\.\/?$|\/$/, '');
   if (subdir.split('/').includes('..')) throw refuse('whose directory is outside the package');
 
   const isRelative = !isForced && /^\.{0,2}\//.test(address);
@@ -73,6 +76,12 @@ export function parseLocation(text: string, base: URL): ModuleLocation {
     source: { archive: `${url.href}${kept && `?${kept}`}`, checksum, stripTop },
     subdir: stripTop ? subdir.slice(2) : subdir,
   };
+}
+
+/** Returns the header `X-Terraform-Get`. Its bytes arrive as Latin-1, but the clients read them as UTF-8. */
+export function readLocationHeader(headers: IncomingHttpHeaders): string | undefined {
+  const text = headers['x-terraform-get'];
+  return typeof text === 'string' ? Buffer.from(text, 'latin1').toString() : undefined;
 }
 
 /** Completes the short forms `github.com/ORG/REPOSITORY` and `git@HOST:PATH`. */

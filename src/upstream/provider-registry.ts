@@ -8,8 +8,8 @@ import { isHostDown } from './failures.ts';
 import { filesOf } from './health.ts';
 import { anyCase, listOf } from './json.ts';
 import { verifySignature } from './signature.ts';
-import type { Upstream } from './upstream.ts';
-import type { ListedVersion, VersionList } from './version-list.ts';
+import { isOwnFile, type Upstream } from './upstream.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from './version-list.ts';
 
 const checksumsSchema = z.object({
   /** The registry's own bytes, which are what the signature covers; empty when it publishes none. */
@@ -141,7 +141,8 @@ export class ProviderRegistry {
     const open = async (maxAgeMs: number) => {
       const document = await this.package(provider, listed, platform, maxAgeMs);
       this.noteFileHost(provider, document);
-      return this.client.open(this.upstream, resolveUrl(document.download_url, document.url), offset, signal);
+      const { url, needsToken } = this.archiveOf(document);
+      return this.client.open(this.upstream, url, offset, signal, needsToken);
     };
     return open(RECENT_MS).catch((error) => {
       if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return open(0);
@@ -151,8 +152,14 @@ export class ProviderRegistry {
 
   /** Returns the size of an archive in bytes, which its host knows. */
   async archiveSize(provider: Provider, listed: ListedVersion, platform: Platform): Promise<number> {
-    const { download_url, url } = await this.package(provider, listed, platform, RECENT_MS);
-    return this.client.getSize(this.upstream, resolveUrl(download_url, url));
+    const { url, needsToken } = this.archiveOf(await this.package(provider, listed, platform, RECENT_MS));
+    return this.client.getSize(this.upstream, url, needsToken);
+  }
+
+  /** Returns where an archive is, and whether it has to be requested with the registry's token. */
+  private archiveOf(document: PackageDocument): { url: URL; needsToken: boolean } {
+    const url = resolveUrl(document.download_url, document.url);
+    return { url, needsToken: document.use_mirror_credentials && isOwnFile(this.upstream, new URL(this.base), url) };
   }
 
   /** Returns the package document of any platform, because some may have none or fail. */
@@ -179,12 +186,15 @@ export class ProviderRegistry {
 
   private async package(
     { path }: Provider,
-    { published }: ListedVersion,
+    listed: ListedVersion,
     platform: Platform,
     maxAgeMs = 0,
   ): Promise<PackageDocument> {
-    const document = new URL(`${path}/${published}/download/${platform.replace('_', '/')}`, this.base);
-    const { json, url } = await this.client.getJson(this.upstream, document, maxAgeMs);
+    const { json, url } = await inEitherSpelling(listed, (version) => {
+      const document = new URL(`${path}/${version}/download/${platform.replace('_', '/')}`, this.base);
+      return this.client.getJson(this.upstream, document, maxAgeMs);
+    });
+    const { published } = listed;
     const parsed = anyCase(packageDocument).safeParse(json);
     if (!parsed.success) throw this.invalid(`a complete package document for ${path} ${published} ${platform}`);
     const { os, arch } = parsed.data;
@@ -288,6 +298,7 @@ const packageDocument = z.object({
   arch: z.string().nullish(),
   filename: z.string(),
   download_url: z.string().min(1),
+  use_mirror_credentials: z.boolean().catch(false),
   shasum: z
     .string()
     .regex(/^[0-9a-f]{64}$/i)

@@ -36,7 +36,8 @@ export async function repack({ directory, limits, ...layout }: RepackJob): Promi
     const format = { gzip: true, portable: true, follow: true, noDirRecurse: true, mtime: new Date(0), onWriteEntry };
     const { names, leftOut } = listFiles(root, cwd, limits);
     const paths = names.map((name) => name.replace(/^@/, './@')); // `@NAME` would be another archive
-    create({ ...format, cwd, file: join(directory, 'package.tar.gz'), sync: true }, paths);
+    // Without `preservePaths`, `a:b.md` would be taken for a path on a drive of Windows, and become `b.md`.
+    create({ ...format, cwd, file: join(directory, 'package.tar.gz'), sync: true, preservePaths: true }, paths);
     return { leftOut };
   } catch (error) {
     const { code = '', syscall, message } = error as NodeJS.ErrnoException;

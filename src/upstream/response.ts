@@ -5,7 +5,10 @@ import { LarderError } from '../errors.ts';
 import { safePath, unreachable } from './failures.ts';
 import { receivedBytes } from './metrics.ts';
 
-const MAX_METADATA_BYTES = 16 * 1024 * 1024;
+/** Of an answer of an API. The list of a module's versions may describe every submodule of each. */
+const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
+/** Of SHA256SUMS or a signature, which come from any host that a publisher names. */
+export const MAX_FILE_BYTES = 16 * 1024 * 1024;
 const MIN_BYTES_PER_SECOND = 1_000;
 /** How long a host may send nothing, or less than the minimum rate. */
 export const STALL_MS = 30_000;
@@ -61,13 +64,13 @@ export function isPacked({ statusCode, headers }: Response): boolean {
 }
 
 /** Reads a document. @throws UPSTREAM_INVALID when it is too large for one */
-export async function readAll(response: Response): Promise<Buffer> {
+export async function readAll(response: Response, maxBytes: number = MAX_DOCUMENT_BYTES): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of chunksOf(response)) {
     size += chunk.length;
-    if (size > MAX_METADATA_BYTES)
-      throw new LarderError('UPSTREAM_INVALID', `${response.url.host} sent more than ${MAX_METADATA_BYTES} bytes`);
+    if (size > maxBytes)
+      throw new LarderError('UPSTREAM_INVALID', `${response.url.host} sent more than ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -21,6 +21,8 @@ import { readZip } from './zip.ts';
 export type Limits = Config['modules']['limits'];
 
 const MAX_LINK_BYTES = 4_096;
+/** More than gzip can reach. The parser's own limit refuses a file of zeros. */
+const MAX_RATIO = 1_100;
 const FORMATS = { zip: 'PK\x03\x04', xz: '\xfd7zXZ\0', bzip2: 'BZh', gzip: '\x1f\x8b' };
 
 /** Returns a function that counts a file and its bytes, and throws a RangeError past a limit. */
@@ -83,7 +85,7 @@ export async function unpack(archive: string, directory: string, limits: Limits)
 
 async function untar(input: AsyncIterable<Buffer>, directory: string, add: Add, count: Count): Promise<void> {
   // Calls these functions within `write` and `end`, which therefore throw their errors.
-  const parser = new Parser({ strict: true });
+  const parser = new Parser({ strict: true, maxDecompressionRatio: MAX_RATIO });
   parser.on('error', ({ message }) => {
     throw new Error(`this is no archive, or a damaged one (${message})`);
   });

@@ -36,3 +36,8 @@ export interface Certificates {
   readonly cert: string | undefined;
   readonly key: string | undefined;
 }
+
+/** Returns whether a file may get the registry's token when the registry asks for that. @param api a URL of its API */
+export function isOwnFile({ hostname, url = `https://${hostname}` }: Upstream, api: URL, file: URL): boolean {
+  return [new URL(url).host, api.host].includes(file.host);
+}

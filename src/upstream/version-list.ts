@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
+import { hasCode } from '../errors.ts';
 
 /** The versions of a provider or a module, as its registry lists them. */
 export interface VersionList {
@@ -24,7 +25,7 @@ interface Validator {
 
 export interface ListedVersion {
   readonly version: Version;
-  /** As the registry spells it, which is how it has to be asked. */
+  /** As the registry spells it, such as `v1.0`. */
   readonly published: string;
   /** Plugin protocols and platforms; a module has none. */
   readonly protocols: readonly string[];
@@ -43,4 +44,17 @@ export function validatorOf(url: URL, { etag, 'last-modified': modified }: Incom
 /** Returns the headers that ask whether a list has changed, if it came from the same URL. */
 export function conditionsFor(url: URL, earlier: VersionList | undefined): Record<string, string> | undefined {
   return earlier?.validator?.source === hash('sha256', url.href) ? earlier.validator.headers : undefined;
+}
+
+/** Asks for a version in canonical form, as the CLIs do. If the registry does not know that, asks in its own spelling. */
+export async function inEitherSpelling<T>(
+  { version, published }: ListedVersion,
+  ask: (spelling: string) => Promise<T>,
+): Promise<T> {
+  try {
+    return await ask(version);
+  } catch (error) {
+    if (published === version || !hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
+    return ask(published);
+  }
 }

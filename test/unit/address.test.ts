@@ -29,7 +29,7 @@ test.for(['', ' a.example.com', 'me@a.example.com', 'a.example.com/..', 'a.examp
 test('providers are the same in any case, modules are not', () => {
   expect(`${Provider.parse('Example.com', 'My_Corp', 'Google-Beta')}`).toBe('example.com/my_corp/google-beta');
   expect(`${Module.parse('Example.com', 'My_Corp', 'Net', 'aws')}`).toBe('example.com/My_Corp/Net/aws');
-  for (const part of ['', '..', 'a/b', 'a.b', '-a', 'a%2e', 'a'.repeat(65)])
+  for (const part of ['', '..', 'a/b', 'a.b', '-a', 'a%2e', 'a'.repeat(129)])
     expect(() => Provider.parse('example.com', part, 'demo')).toThrow(invalid);
 });
 

@@ -65,7 +65,7 @@ test.each([
   ['/etc\r\nx: y', 'characters'],
   ['acme/net/aws', 'no URL'],
   ['a.tgz', 'no URL'],
-  ['git::ext::sh -c id', 'characters'],
+  ['git::ext::sh -c id', 'git over ext:'],
   ['git::ext::sh', 'git over ext:'],
   ['git::file:///srv/net', 'git over file:'],
   ['git::/srv/net', 'no URL'],

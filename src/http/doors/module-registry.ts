@@ -28,7 +28,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     // By address and version even when the package is shared, so that the rules for these apply to the link.
     const path = `/registry/${module.address.hostname}/v1/modules/${module.address.path}/${version}/package.tar.gz`;
     const url = access.origin(req) + (await access.link(res, path));
-    const subdir = found.subdir && `//${encodeURI(found.subdir)}`;
+    const subdir = found.subdir && `//${toHeader(found.subdir)}`;
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
     // Not all clients read a location in JSON.
     res.status(204).set('X-Terraform-Get', `${url}${subdir}${checksum}`).end();
@@ -43,6 +43,11 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   });
 
   return router;
+}
+
+/** Writes a directory as UTF-8 bytes, because the CLIs do not decode `%20` in it. */
+function toHeader(subdir: string): string {
+  return Buffer.from(subdir.replace(/\p{Cc}/gu, encodeURI)).toString('latin1');
 }
 
 /** Returns the version that the CLIs install without a constraint. @throws NOT_FOUND */

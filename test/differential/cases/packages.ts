@@ -12,6 +12,11 @@ function serve({ registry, host }: World, name: string, bytes: Buffer): string {
   return registry.serve(`https://${host}/${name}`, bytes);
 }
 
+/** Node.js writes headers as Latin-1, and registries write UTF-8. */
+function asHeader(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}
+
 /** A case whose tar.gz a shell script writes. */
 function byScript(name: string, script: string): Case {
   const run = (): Buffer => execFileSync('sh', ['-ec', `touch main.tf; ${script}`], { cwd: temporaryDirectory() });
@@ -59,6 +64,30 @@ export const cases: Case[] = [
     'a file that replaces a link of its name',
     'ln -s main.tf a; tar -cf t main.tf a; rm a; echo a >a; tar -rf t a; gzip <t',
   ),
+  byScript('names that are paths on Windows', String.raw`echo 1 >a:b.md; echo 2 >b.md; echo 3 >'\c'; tar -cz .`),
+  byScript('a tar that gzip shrinks more than 1000 times', 'head -c 40000000 /dev/zero >z; tar -c main.tf z | gzip -9'),
+  {
+    name: 'a location with a space, an umlaut and a fragment',
+    publish(world) {
+      serve(world, encodeURI('mein größtes.zip'), PLAIN);
+      return publishModule(world, asHeader(`https://${world.host}/mein größtes.zip#top`));
+    },
+  },
+  ...['other/../net-1.0', 'größe mit space'].map((subdir) => ({
+    name: `the directory ${subdir} of an archive`,
+    publish(world: World) {
+      const files = { 'net-1.0/main.tf': '# net', 'größe mit space/main.tf': '# space', 'other/main.tf': '' };
+      return publishModule(world, asHeader(`${serve(world, 'net.zip', zip(files))}//${subdir}`));
+    },
+  })),
+  {
+    name: 'a page whose meta tag comes after 200 kB',
+    publish(world) {
+      const tag = `<meta name="terraform-get" content="${serve(world, 'net.zip', PLAIN)}">`;
+      const page = Buffer.from(`<html><head><style>${' '.repeat(200_000)}</style>${tag}</head></html>`);
+      return publishModule(world, serve(world, 'page', page));
+    },
+  },
   byScript('a named pipe', 'mkfifo pipe; tar -cz main.tf pipe'),
   { ...byScript('a name with ..', 'tar -czP --transform s,^,../, main.tf'), direct: 'fails' },
   {

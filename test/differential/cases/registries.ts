@@ -40,6 +40,36 @@ export const cases: Case[] = [
     },
   },
   {
+    name: 'a module that is listed as v1.0.0 and served as 1.0.0',
+    publish(world) {
+      const list = withFields({ modules: [{ versions: [{ version: 'v1.0.0' }] }] });
+      world.registry.on(`${world.host}/v1/modules/acme/net/aws/versions`, list);
+      return publishVersions(world, ['1.0.0']);
+    },
+  },
+  {
+    name: 'a provider that is listed as 1.0 and served as 1.0.0',
+    publish: providerWith(
+      '/versions',
+      rewrite((text) => text.replace('"1.0.0"', '"1.0"')),
+    ),
+  },
+  {
+    name: 'a list of versions of 17 MiB',
+    publish(world) {
+      world.registry.on(`${world.host}/v1/modules/acme/net/aws/versions`, withFields({ readme: 'a'.repeat(17 << 20) }));
+      return publishVersions(world, ['1.0.0']);
+    },
+  },
+  {
+    name: 'headers of 100 kB',
+    publish: providerWith('/v1/', (_req, res, next) => res.setHeader('set-cookie', 'a'.repeat(100_000)) && next()),
+  },
+  {
+    name: 'a provider whose name has 70 letters',
+    publish: ({ registry, host }) => ({ providers: [`${registry.provider(`${host}/acme/${'a'.repeat(70)}`)}`] }),
+  },
+  {
     name: 'a modules.v1 that is no web address, beside providers',
     publish: providerWith('terraform.json', withFields({ 'modules.v1': 'ftp://files.example.test/' })),
   },
