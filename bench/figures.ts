@@ -19,6 +19,13 @@ export async function repeat<Side extends string>(rounds: number, round: () => P
   return Object.fromEntries(values) as Record<Side, number[]>;
 }
 
+/** Returns how long a function takes, in milliseconds. */
+export async function time(work: () => unknown): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return performance.now() - startedAt;
+}
+
 /**
  * Adds a row to the table.
  * @param work what was measured, and in which unit

@@ -9,19 +9,12 @@ import { serveCopyOf } from '../test/support/nginx.ts';
 import { type Handler, type Registry, startRegistry } from '../test/support/registry.ts';
 import { start, temporaryDirectory } from '../test/support/resources.ts';
 import { init } from '../test/support/terraform.ts';
-import { recordUnder, repeat, report } from './figures.ts';
+import { recordUnder, repeat, report, time } from './figures.ts';
 import { publishModule } from './publish.ts';
 
 const ca = join(inject('identity'), 'ca.pem');
 
 recordUnder('Downloads, init and start');
-
-/** Returns how long a function takes, in milliseconds. */
-async function time(work: () => unknown): Promise<number> {
-  const startedAt = performance.now();
-  await work();
-  return performance.now() - startedAt;
-}
 
 /** 40 ms away, and 25 MiB/s for each connection. */
 async function startDistantRegistry(): Promise<Registry> {

@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
+import type { ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -27,6 +29,8 @@ const [FAULTS_MS, CALM_MS] = [25_000, 29_000];
 /** How long a fault of the registry explains errors after its end. */
 const SETTLE_MS = 10_000;
 const VERSIONS = ['1.0.0', '1.1.0'];
+/** Is published, too, and no fault may let it through. */
+const BLOCKED = '1.2.0';
 const PLATFORMS = ['linux_amd64', 'darwin_arm64'];
 const registry = await startRegistry();
 const redis = await startRedis();
@@ -50,7 +54,11 @@ const restarted = await startLarder({
 });
 
 const providers = Array.from({ length: 30 }, (_, index) =>
-  registry.provider(`acme/p${index}`, { versions: VERSIONS, platforms: PLATFORMS, size: index % 10 ? 2e5 : 5e6 }),
+  registry.provider(`acme/p${index}`, {
+    versions: [...VERSIONS, BLOCKED],
+    platforms: PLATFORMS,
+    size: index % 10 ? 2e5 : 5e6,
+  }),
 );
 const modules = Array.from({ length: 10 }, (_, index) => {
   const content = randomBytes(50_000);
@@ -65,7 +73,7 @@ stalls.enable();
 /** A handshake for each request would leave this process too little time to answer as the registry. */
 const agent = new Agent({ keepAlive: true });
 /** Until when errors are explained, by `performance.now()`: all of them, those of `restarted`, and those of operators. */
-const explainedUntil = { registry: 0, restarted: 0, bucket: 0 };
+const explainedUntil = { registry: 0, restarted: 0, store: 0 };
 
 /** Notes whether a request is answered rightly and in time, or fails for a reason. */
 async function check(larder: Larder, path: string, isRight: (path: string) => Promise<unknown>): Promise<void> {
@@ -75,7 +83,7 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
   const isOfOperator = !/^\/(?:providers|registry)\//.test(path);
   const until = Math.max(
     explainedUntil.registry,
-    isOfOperator ? explainedUntil.bucket : 0,
+    isOfOperator || disk ? explainedUntil.store : 0,
     larder === restarted ? explainedUntil.restarted : 0,
   );
   const isExplained = startedAt < until && /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected/.test(`${outcome}`);
@@ -126,6 +134,8 @@ async function work(random: typeof faults): Promise<void> {
       const { status, body } = await get(path, random(2) ? { range: `bytes=${start}-` } : {});
       return body.equals(status === 206 ? bytes.subarray(start) : bytes);
     },
+    [`/providers/${provider}/${provider.archive(BLOCKED).name}`]: async (path: string) =>
+      (await get(path)).status === 410,
     [`/registry/${module.path}/1.0.0/download`]: async (path: string) => {
       const { pathname } = new URL(`${(await get(path)).headers['x-terraform-get']}`);
       return gunzipSync((await get(pathname)).body).includes(module.content);
@@ -142,16 +152,36 @@ async function work(random: typeof faults): Promise<void> {
 const proper: Handler = (_req, _res, next) => next();
 let behaviour = proper;
 registry.on('GET', (req, res, next) => (faults(3) ? behaviour : proper)(req, res, next));
-type Fault = [begin: () => unknown, end: () => unknown];
+type Fault = [begin: () => unknown, end: () => unknown, leastMs?: number];
+let silentHost: string | undefined;
+const unanswered: ServerResponse[] = [];
+registry.on('', (req, res, next) => (req.headers.host === silentHost ? unanswered.push(res) : next()));
+/** A host that accepts connections and never answers, for longer than any deadline of a document. */
+const silence = (host: string): Fault => [
+  () => (silentHost = host),
+  () => {
+    silentHost = undefined;
+    for (const res of unanswered.splice(0)) setTimeout(() => res.destroy(), 3_000);
+  },
+  9_000,
+];
 const misbehave = (handler: Handler): Fault => [() => (behaviour = handler), () => (behaviour = proper)];
 let bucketFault: BucketFault | undefined;
 s3?.on('', (req, res, next) => (bucketFault ? bucketFault(req, res, next) : next()));
 const failBucket = (fault: BucketFault): Fault => [() => (bucketFault = fault), () => (bucketFault = undefined)];
+/** An empty directory takes the place of the store, as when its mount has gone. Needs the right to mount. */
+const unmount: Fault = [
+  () => execFileSync('mount', ['-t', 'tmpfs', 'tmpfs', steady.data]),
+  () => execFileSync('umount', ['--lazy', steady.data]),
+  3_000,
+];
 const FAULTS: Record<keyof typeof explainedUntil, Record<string, Fault>> = {
   registry: {
     away: [() => registry.stop(), () => registry.start()],
     slow: misbehave((_req, _res, next) => delay(3_000).then(() => next())),
-    silent: misbehave((_req, res) => delay(5_000).then(() => res.destroy())),
+    'registry silent': silence('registry.terraform.io'),
+    'file host silent': silence('files.example.test'),
+    'late reset': misbehave((_req, res) => delay(5_000).then(() => res.destroy())),
     'cut off': misbehave(cutAfter(100_000)),
     'wrong bits': misbehave((req, ...rest) => (/^files/.test(`${req.headers.host}`) ? wrongBit : proper)(req, ...rest)),
     'login page': misbehave((_req, res) => res.end('<html>')),
@@ -159,11 +189,14 @@ const FAULTS: Record<keyof typeof explainedUntil, Record<string, Fault>> = {
     '429': misbehave(status(429, { 'retry-after': '1' })),
     '503': misbehave(status(503)),
   },
-  bucket: {
-    'bucket away': failBucket(unreachable),
-    'bucket silent': failBucket(() => {}),
-    'bucket 503': failBucket(s3Error(503, 'SlowDown')),
-  },
+  store: s3
+    ? {
+        'bucket away': failBucket(unreachable),
+        'bucket silent': failBucket(() => {}),
+        'bucket 503': failBucket(s3Error(503, 'SlowDown')),
+        'bucket vanished': [...failBucket((_req, res) => void res.writeHead(404).end()), 3_000],
+      }
+    : { 'disk vanished': unmount },
   restarted: {
     'Redis killed': [redis.kill, redis.start],
     'Redis paused': [redis.pause, redis.resume],
@@ -176,11 +209,11 @@ const caused: string[] = [];
 /** Causes faults, one after the other. */
 async function cause(where: keyof typeof explainedUntil, until: number): Promise<void> {
   while (performance.now() < until) {
-    const [name, [begin, end]] = pick(faults, Object.entries(FAULTS[where]));
+    const [name, [begin, end, leastMs = 0]] = pick(faults, Object.entries(FAULTS[where]));
     caused.push(name);
     explainedUntil[where] = Number.POSITIVE_INFINITY;
     await begin();
-    await delay(faults(5_000));
+    await delay(leastMs + faults(5_000));
     await end();
     explainedUntil[where] = performance.now() + SETTLE_MS;
     await delay(faults(5_000));
@@ -209,14 +242,16 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
       await steady.get(`/providers/${provider}/${version}.json`, {
         headers: { authorization: `Bearer ${tokens[0]?.token}` },
       });
+  await steady.admin('PUT', '/blocks', { patterns: [`registry.terraform.io/acme/* ${BLOCKED}`], reason: 'withdrawn' });
+  await delay(2_000); // until the other replica knows
   for (let minute = 1; minute <= Number(minutes); minute += 1) {
     stalls.reset();
     const until = performance.now() + FAULTS_MS;
     const clients = randoms.map(async (random) => {
       while (performance.now() < until + CALM_MS) await delay(random(4_000)).then(() => work(random));
     });
-    // The bucket fails in minutes of its own: clients must notice nothing, and no replica can start without it.
-    const places = s3 && minute % 3 === 2 ? (['bucket'] as const) : (['registry', 'restarted'] as const);
+    // The store fails in minutes of its own, because no replica can start without it. Clients must not notice a bucket.
+    const places = minute % 3 === 2 ? (['store'] as const) : (['registry', 'restarted'] as const);
     await Promise.all([...places.map((where) => cause(where, until)), ...clients]);
     s3?.requests.splice(0);
     points.push(await measure());

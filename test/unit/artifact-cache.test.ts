@@ -1,0 +1,81 @@
+import { hash } from 'node:crypto';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
+import { LarderError } from '../../src/errors.ts';
+import { Catalog } from '../../src/storage/catalog.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
+
+const BYTES = Buffer.alloc(200_000, 'archive');
+const SHA256 = hash('sha256', BYTES);
+const DIRECTORY = 'providers/a.test/acme/demo';
+
+/** A promise that the test settles. */
+function createGate<T = void>() {
+  const gate = {} as { promise: Promise<T>; open: (value: T) => void; fail: (error: Error) => void };
+  gate.promise = new Promise<T>((open, fail) => Object.assign(gate, { open, fail }));
+  return gate;
+}
+
+/** A cache on a disk. The move into the store and the hash wait for the test. */
+function createCache(bytes = BYTES) {
+  const root = mkdtempSync(join(tmpdir(), 'larder-test-'));
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const scratch = join(root, 'partial');
+  const files = new DiskFiles(root, scratch);
+  const catalog = new Catalog(files, 5_000);
+  const [moving, hashing] = [createGate(), createGate<string>()];
+  const add = (file: string, path: string, size: number) => moving.promise.then(() => catalog.add(file, path, size));
+  const cache = new ArtifactCache(files, catalog, scratch, undefined, { warn: vi.fn() } as never, add, 16);
+  const artifact = {
+    path: `${DIRECTORY}/a.zip`,
+    hashPath: `${DIRECTORY}/a.zip.h1`,
+    recordedSha256: async () => SHA256,
+    expectedSha256: async () => SHA256,
+    fetch: vi.fn(async () => ({ body: Readable.from([bytes]), offset: 0, size: bytes.length })),
+    hash: () => () => hashing.promise,
+  };
+  const download = async () => {
+    const file = await cache.open(artifact);
+    const chunks: Buffer[] = [];
+    try {
+      for await (const chunk of file.read()) chunks.push(Buffer.from(chunk));
+    } finally {
+      await file.close();
+    }
+    return Buffer.concat(chunks).equals(BYTES);
+  };
+  const listStored = () => readdirSync(root, { recursive: true }).filter((path) => /\.zip/.test(`${path}`));
+  return { cache, artifact, moving, hashing, download, listStored };
+}
+
+test('an archive counts as stored once it is verified, and its hash follows', async () => {
+  const { cache, artifact, moving, hashing, download, listStored } = createCache();
+  expect(await Promise.all([download(), download()])).toEqual([true, true]);
+  const found = cache.settle(DIRECTORY).then(() => cache.stored.find(artifact));
+  moving.open();
+  expect(await found).toMatchObject({ sha256: SHA256, hasHash: false });
+  expect(await download()).toBe(true);
+  hashing.open('h1:');
+  await cache.store(artifact);
+  expect([listStored(), artifact.fetch.mock.calls.length]).toEqual([[artifact.path, artifact.hashPath], 1]);
+});
+
+test('an archive whose hash is refused does not stay', async () => {
+  const { cache, artifact, moving, hashing, listStored } = createCache();
+  const storing = cache.store(artifact);
+  moving.open();
+  await vi.waitFor(() => expect(listStored()).toHaveLength(1));
+  hashing.fail(new LarderError('UPSTREAM_INVALID', 'the entries of the zip overlap'));
+  await expect(storing).rejects.toThrow('overlap');
+  expect(listStored()).toEqual([]);
+});
+
+test('wrong bytes reach no client whole, and are not stored', async () => {
+  const { download, listStored } = createCache(Buffer.alloc(BYTES.length, 'forged'));
+  await expect(download()).rejects.toMatchObject({ code: 'INTEGRITY' });
+  expect(listStored()).toEqual([]);
+});
