@@ -40,7 +40,7 @@ export function* blocksOf(path: string, root: Body): Blocks {
   for (const [check] of blocksIn(root['check'], 1)) yield* usesIn(path, { data: check['data'] });
   for (const [body, name = ''] of blocksIn(root['module'], 1)) yield [`module ${name}`, { kind: 'module', name, body }];
   for (const [body, name = ''] of blocksIn(root['variable'], 1))
-    yield [`variable ${name}`, { kind: 'variable', name, body: pick(body, 'default') }];
+    yield [`variable ${name}`, { kind: 'variable', name, body: pick(body, 'default', 'type') }];
   for (const [name, value] of Object.entries(argumentsOf(root['locals'])))
     yield [`local ${name}`, { kind: 'local', name, body: { value } }];
 }
@@ -99,6 +99,6 @@ export function isBody(value: unknown): value is Body {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function pick(body: Body, name: string): Body {
-  return name in body ? { [name]: body[name] } : {};
+function pick(body: Body, ...names: string[]): Body {
+  return Object.fromEntries(names.filter((name) => name in body).map((name) => [name, body[name]]));
 }

@@ -8,6 +8,7 @@ import type { Parser } from './parser.ts';
 import { Scope } from './scope.ts';
 import { parseProviderSource } from './sources.ts';
 import { cannotEvaluate, force, knownText, lazy, objectOf } from './values.ts';
+import { applyType } from './variable-type.ts';
 
 /** A file with its path relative to the configuration, with `/`. */
 export interface ConfigFile {
@@ -15,6 +16,8 @@ export interface ConfigFile {
   readonly text: string;
   /** Of a link to a directory: the real path of that directory. */
   readonly link?: string | undefined;
+  /** Of a file that a Terragrunt stack has copied: the path of the original, which is the one to change. */
+  readonly origin?: string | undefined;
   /** Why the sender could not read it. */
   readonly error?: string | undefined;
 }
@@ -156,7 +159,8 @@ function scopeOf(blocks: Blocks, { parser, inputs }: ReadOptions): Scope {
   };
   for (const { kind, name, body } of blocks.values()) {
     if (kind === 'local') names.local[name] = scope.value(body['value']);
-    if (kind === 'variable') names.var[name] = lazy(() => readVariable(name, body));
+    if (kind === 'variable')
+      names.var[name] = lazy(async () => applyType(await readVariable(name, body), body['type'], parser));
   }
   return scope;
 }

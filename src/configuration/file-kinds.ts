@@ -8,7 +8,8 @@ const KINDS = [
   ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
   ['variables', /\.tfvars(?:\.json)?$/],
   ['state', /\.tfstate$/],
-  ['stack', /\.tf(?:component|stack)\.(?:hcl|json)$|^terragrunt\.stack\.hcl$/],
+  ['component', /\.tf(?:component|stack)\.(?:hcl|json)$/], // of Terraform Stacks
+  ['stack', /^terragrunt\.stack\.hcl$/],
   ['unit', /^terragrunt\.hcl(?:\.json)?$/],
   ['shared', /\.hcl(?:\.json)?$/], // what Terragrunt units may include or read
 ] as const;

@@ -23,7 +23,11 @@ export interface Place {
 /** The files of a request or of a package. The paths of the latter begin with its name, for messages. */
 export class FileTree implements Tree {
   readonly directories = new Map<string, Map<string, ConfigFile>>();
+  /** The lazy `values` of the units and stacks that a Terragrunt stack generates, by directory. */
+  readonly values = new Map<string, unknown>();
   private readonly links = new Map<string, string>();
+  /** The directories that have files, and all above them. */
+  private readonly paths = new Set<string>();
 
   constructor(
     files: readonly ConfigFile[],
@@ -58,15 +62,40 @@ export class FileTree implements Tree {
     }
   }
 
+  /** Like `findNearest`, but also finds a directory. Returns its path. */
+  findNearestPath(directory: string, name: string): string | undefined {
+    for (let level = 0; level < MAX_LEVELS; level += 1) {
+      const path = this.resolve(directory, `./${'../'.repeat(level)}${name}`);
+      if (this.find(path) || this.paths.has(path)) return path;
+    }
+  }
+
+  /** Lays the files in and below a directory of a tree over a directory of this one. Returns the copies. */
+  copy(from: FileTree, source: string, target: string): ConfigFile[] {
+    const isBelow = (path: string): boolean =>
+      source === '.' ? !/^(?:\/|\.\.(?:\/|$))/.test(path) : path === source || path.startsWith(`${source}/`);
+    const moved = (path: string): string => posix.join(target, source === '.' ? path : path.slice(source.length));
+    for (const [path, link] of [...from.links]) if (isBelow(path)) this.links.set(moved(path), link);
+    const copies = [...from.directories]
+      .filter(([directory]) => isBelow(directory))
+      .flatMap(([directory, files]) =>
+        [...files].map(([name, file]) => ({ origin: file.path, ...file, path: posix.join(moved(directory), name) })),
+      );
+    return copies.map((file) => this.add(file.path, file));
+  }
+
   find(path: string): ConfigFile | undefined {
     return this.directories.get(posix.dirname(path))?.get(posix.basename(path));
   }
 
-  private add(path: string, file: ConfigFile): void {
+  private add(path: string, file: ConfigFile): ConfigFile {
     const pattern = kindOf(path) === 'test' ? TEST_NAME : NAME;
     const [, directory = '.', name = ''] = pattern.exec(path) ?? [];
     const files = this.directories.get(directory) ?? new Map();
-    this.directories.set(directory, files.set(name, { ...file, path: posix.join(this.name, path) }));
+    const added = { ...file, path: posix.join(this.name, path) };
+    this.directories.set(directory, files.set(name, added));
+    for (let above = directory; !this.paths.has(above); above = posix.dirname(above)) this.paths.add(above);
+    return added;
   }
 }
 

@@ -3,13 +3,14 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LarderError } from '../errors.ts';
 import { OVERRIDE } from './blocks.ts';
 import type { ConfigFile } from './configuration.ts';
+import type { Expression } from './expression.ts';
 import { kindOf } from './file-kinds.ts';
-import type { Expression, ParsedFile } from './parse.ts';
+import type { ParsedFile } from './parse.ts';
 import type { WarmList } from './warm-list.ts';
 
 type TaskOptions = { readonly signal: AbortSignal | undefined; readonly background: true };
 
-/** Runs the functions of `parse.ts` in other threads. */
+/** Runs the functions that parse in other threads. */
 export interface Workers {
   run(name: 'readWarmList', file: ConfigFile, options: TaskOptions): Promise<WarmList>;
   run(name: 'parseFile', file: ConfigFile, options: TaskOptions): Promise<ParsedFile>;

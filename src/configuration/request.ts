@@ -17,7 +17,7 @@ export function isWanted(path: string): boolean {
 
 /** Leaves out what may be secret and is not needed: the resources of states, values, and the files of other tools. */
 export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
-  const hasUnits = chosen.some(({ path }) => kindOf(path) === 'unit');
+  const hasUnits = chosen.some(({ path }) => kindOf(path) === 'unit' || kindOf(path) === 'stack');
   const variables = new Set(chosen.flatMap(({ text }) => text.match(/(?<=\bvar(?:\.|\[\\?"))[\p{L}\d_-]+/gu) ?? []));
   return chosen.flatMap(({ isNamed, ...file }): ConfigFile[] => {
     if (file.link !== undefined || file.error !== undefined) return [file];

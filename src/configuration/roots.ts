@@ -4,6 +4,11 @@ import type { Directory, FileTree } from './file-tree.ts';
 import type { Parser } from './parser.ts';
 import { DEFAULT_HOSTS, isLocal } from './sources.ts';
 import { readUnit, type Unit } from './terragrunt.ts';
+import { lacksStack, type Stacks } from './terragrunt-stack.ts';
+import { isWarmList } from './warm-list.ts';
+
+const NO_STACK =
+  'its terragrunt.stack.hcl is not among the files; add that, because Terragrunt fetches its sources again';
 
 /** A directory in which `init` may run. */
 export interface Root {
@@ -16,15 +21,26 @@ export interface Root {
 }
 
 /** Lists the directories with a configuration, children last. @param onDirectory is called before each is read */
-export async function findRoots(tree: FileTree, parser: Parser, onDirectory: (index: number) => void): Promise<Root[]> {
+export async function findRoots(
+  tree: FileTree,
+  parser: Parser,
+  stacks: Stacks,
+  onDirectory: (index: number) => void,
+): Promise<Root[]> {
   const units = new Map<string, Unit>();
   const called = new Set<string>();
+  const templates = new Set<string>();
   const standalone = new Set<string>();
   for (const [index, [directory, files]] of [...tree.directories].entries()) {
     onDirectory(index);
     await parser.pause();
     const file = files.get('terragrunt.hcl.json') ?? files.get('terragrunt.hcl');
     const unit = file && (await readUnit(tree, file, parser));
+    // What a stack copies may need its values and its place there.
+    if (unit && unit.problems.length > 0 && stacks.templates.has(directory)) {
+      templates.add(directory);
+      continue;
+    }
     if (unit) units.set(directory, unit);
     if (unit?.source && 'directory' in unit.source) called.add(unit.source.directory);
     const { modules, hasBackend } = await readModule(files, { cli: 'opentofu', tests: true, parser });
@@ -43,6 +59,7 @@ export async function findRoots(tree: FileTree, parser: Parser, onDirectory: (in
   for (const [directory, files] of tree.directories) {
     await parser.pause();
     const unit = units.get(directory);
+    if (templates.has(directory)) continue;
     if (!unit && !files.has(LOCK_FILE) && filesOf(files, 'module', 'test', 'state').length === 0) continue;
     const isChild = !unit && called.has(directory) && !standalone.has(directory);
     roots.push({ directory, clients: clientsOf(tree, directory, unit), unit, isChild });
@@ -51,18 +68,16 @@ export async function findRoots(tree: FileTree, parser: Parser, onDirectory: (in
 }
 
 /** Lists the files that may hold a need, but belong to no root module. */
-export function findUnread(tree: FileTree, roots: readonly Root[]): Problem[] {
-  const opened = new Set(roots.flatMap(({ unit }) => unit?.opened ?? []));
+export function findUnread(tree: FileTree, roots: readonly Root[], opened: ReadonlySet<ConfigFile>): Problem[] {
   const directories = new Set(roots.map(({ directory }) => directory));
   const findReason = (directory: string, file: ConfigFile): string | undefined => {
+    if (kindOf(file.path) === 'unit' && lacksStack(tree, directory)) return NO_STACK;
     if (file.error !== undefined || opened.has(file)) return file.error;
     switch (kindOf(file.path)) {
       case undefined:
-        return 'it is no configuration, lock file, state or Terragrunt file';
-      case 'stack':
-        return file.path.endsWith('terragrunt.stack.hcl')
-          ? 'stacks are not read; run `terragrunt stack generate`, and leave this file out with --exclude'
-          : 'stacks are not read; name their needs with --provider and --module, and leave this file out with --exclude';
+        return isWarmList(file) ? undefined : 'it is no configuration, lock file, state or Terragrunt file';
+      case 'component':
+        return 'Terraform Stacks are not read; name their needs with --provider and --module, and leave this file out with --exclude';
       case 'shared':
         return opened.size === 0 || hasTerragruntNeeds(file.text) ? 'no terragrunt.hcl includes it' : undefined;
       case 'variables':

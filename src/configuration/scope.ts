@@ -1,9 +1,10 @@
-import { LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../errors.ts';
 import { type Body, isBody } from './blocks.ts';
+import type { Expression } from './expression.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
-import type { Expression } from './parse.ts';
 import type { Parser } from './parser.ts';
 import {
+  blame,
   cannotEvaluate,
   force,
   isTrue,
@@ -12,28 +13,41 @@ import {
   knownText,
   lazy,
   memberOf,
+  peek,
   textOf,
   UNKNOWN,
+  unify,
 } from './values.ts';
 
-/** Evaluates expressions as far as files alone decide them. Everything else fails with INVALID_REQUEST. */
+/**
+ * Evaluates expressions as far as files alone decide them. A result is what the CLIs compute; everything else fails
+ * with INVALID_REQUEST.
+ */
 export class Scope {
-  /** @param names what expressions can refer to, such as `local` */
+  /**
+   * @param names what expressions can refer to, such as `local`
+   * @param file the path that errors of its expressions are blamed on
+   */
   constructor(
     private readonly parser: Parser,
     private readonly names: Body = {},
     private readonly functions: Functions = FUNCTIONS,
+    private readonly file?: string,
   ) {}
 
   /** Returns the lazy value of an argument in the shape of the JSON syntax, whose strings are templates. */
   value(json: unknown): unknown {
-    if (isTemplate(json)) return lazy(async () => this.combine(await this.parse(json)));
+    if (isTemplate(json)) return lazy(() => this.evaluateTemplate(json));
     if (Array.isArray(json)) return lazy(async () => json.map((item) => this.value(item)));
     if (!isBody(json)) return json;
     return lazy(async () => {
-      const members: [string, unknown][] = [];
-      for (const [key, item] of Object.entries(json))
-        members.push([await knownText(this.value(key)), this.value(item)]);
+      const members = new Map<string, unknown>();
+      for (const [written, item] of Object.entries(json)) {
+        const key = await knownText(this.value(written));
+        // The later one would count, but the parser has sorted them.
+        if (members.has(key)) throw cannotEvaluate('an object that has a key twice');
+        members.set(key, this.value(item));
+      }
       return Object.fromEntries(members);
     });
   }
@@ -42,11 +56,19 @@ export class Scope {
   async render(json: unknown): Promise<string> {
     const parts = isTemplate(json) ? await this.parse(json) : [];
     if (parts.length <= 1) return textOf(this.value(json));
-    const orUnknown = (error: unknown): string => {
-      if (error instanceof LarderError) return UNKNOWN;
-      throw error;
-    };
-    return joinTexts(parts.map((part) => () => force(this.defer(part)).catch(orUnknown)));
+    return joinTexts(parts.map((part) => async () => (await peek(this.defer(part))) ?? UNKNOWN));
+  }
+
+  /**
+   * Returns the lazy value of an expression.
+   * @param isTried whether it is in `try()`, where the failure of an unused part changes the result
+   */
+  defer(expression: Expression, isTried = false): unknown {
+    return lazy(async () => {
+      const value = await force(await this.evaluate(expression, isTried));
+      await this.parser.spend(sizeOf(value));
+      return value;
+    });
   }
 
   private async parse(template: string): Promise<Expression[]> {
@@ -55,58 +77,53 @@ export class Scope {
     return parts;
   }
 
-  /** Returns the value of a template. One that is a single expression keeps its type. */
-  private async combine(parts: readonly Expression[]): Promise<unknown> {
-    const values = parts.map((part) => this.defer(part));
-    return values.length === 1 ? force(values[0]) : joinTexts(values);
+  /** A template that is a single expression keeps its type. */
+  private async evaluateTemplate(template: string): Promise<unknown> {
+    try {
+      const values = (await this.parse(template)).map((part) => this.defer(part));
+      return await (values.length === 1 ? force(values[0]) : joinTexts(values));
+    } catch (error) {
+      // A `try()` that refers to this argument does not catch its errors.
+      throw blame(hasCode(error, 'NOT_FOUND') ? new LarderError('INVALID_REQUEST', error.message) : error, this.file);
+    }
   }
 
-  private defer(expression: Expression): unknown {
-    return lazy(async () => {
-      const value = await force(await this.evaluate(expression));
-      await this.parser.spend(sizeOf(value));
-      return value;
-    });
-  }
-
-  private async evaluate({ type, meta, children }: Expression): Promise<unknown> {
-    const operands = children.map((child) => this.defer(child));
+  private async evaluate(expression: Expression, isTried: boolean): Promise<unknown> {
+    if (expression.type === 'literal') return expression.value;
+    if (expression.type === 'unsupported') throw cannotEvaluate(expression.what);
+    if (expression.type === 'traversal') return this.traverse(expression, isTried);
+    const name = 'name' in expression ? expression.name : '';
+    const operands = expression.operands.map((operand) => this.defer(operand, isTried || name === 'try'));
+    if (isTried && name !== 'try') await requireAll(expression.type, name, operands);
     const [first, second, third] = operands;
-    switch (type) {
-      case 'literalValue':
-        return meta.type === 'string' ? unescapeTemplate(meta.value) : JSON.parse(meta.value);
+    switch (expression.type) {
       case 'template':
         return joinTexts(operands);
-      case 'templateWrap':
-        return first;
       case 'tuple':
         return operands;
       case 'object':
-        return this.value(Object.fromEntries(Object.entries(meta.items).map(toJsonSyntax)));
-      case 'scopeTraversal':
-        if (!Object.hasOwn(this.names, meta.traversal[0]?.segment ?? '')) throw cannotEvaluate(meta.fullAccessor);
-        return traverse(this.names, meta.traversal);
-      case 'relativeTraversal':
-        return traverse(first, meta.traversal);
+        return toObject(operands);
       case 'index':
         return memberOf(first, await knownText(second));
       case 'conditional':
-        return (await isTrue(first)) ? second : third;
-      case 'unaryOp':
-      case 'binaryOp':
-        return operate(meta.operator, first, second);
+        return (await isTrue(first)) ? unify(second, [third]) : unify(third, [second]);
+      case 'operator':
+        return operate(name, first, second);
       case 'function':
-        if (!Object.hasOwn(this.functions, meta.name) || meta.expandedFinalArgument)
-          throw cannotEvaluate(`${meta.name}()`);
-        return this.functions[meta.name]?.(...operands);
-      default:
-        if (!type && operands.length === 1) return first; // parentheses
-        throw cannotEvaluate(`a ${type === 'splat' ? type : 'for'} expression`);
+        if (!Object.hasOwn(this.functions, name)) throw cannotEvaluate(`${name}()`);
+        return this.functions[name]?.(...operands);
     }
+  }
+
+  private async traverse({ source, keys }: Expression & { type: 'traversal' }, isTried: boolean): Promise<unknown> {
+    if (!source && !Object.hasOwn(this.names, keys[0] ?? '')) throw cannotEvaluate(keys.join('.'));
+    let value = source ? this.defer(source, isTried) : this.names;
+    for (const key of keys) value = await memberOf(value, key);
+    return value;
   }
 }
 
-function isTemplate(json: unknown): json is string {
+export function isTemplate(json: unknown): json is string {
   return typeof json === 'string' && /[$%]\{/.test(json);
 }
 
@@ -115,30 +132,43 @@ function sizeOf(value: unknown): number {
   return typeof value === 'string' ? 50 + value.length : 50 * (1 + Object.keys(value ?? {}).length);
 }
 
-/** Resolves `$${`, which the parser leaves as it is. */
-function unescapeTemplate(text: string): string {
-  return text.replace(/\$(?=\$\{)/g, '');
+/** Computes all operands, as the CLIs do. @throws NOT_FOUND only where they are sure to fail, too */
+async function requireAll(type: string, name: string, operands: readonly unknown[]): Promise<void> {
+  const maySkip = type === 'conditional' || name === 'logicalAnd' || name === 'logicalOr';
+  const values: unknown[] = [];
+  for (const operand of operands) values.push(maySkip ? await peek(operand) : await known(operand));
+  // Whether a common type can be found is only known for texts, and for values of one simple type.
+  const choices = type === 'conditional' ? values.slice(1) : name === 'coalesce' ? values : [];
+  const hasNull = choices.includes(null);
+  const mayConflict = choices.some(
+    (value) => value !== null && typeof value !== 'string' && (hasNull || typeof value === 'object'),
+  );
+  if (values.includes(undefined) || mayConflict) throw cannotEvaluate('this choice within try()');
 }
 
-/** Converts a member of an object, which the parser gives as source code. */
-function toJsonSyntax([key, value]: [string, string]): [string, string] {
-  return [/^[\w-]+$/.test(key) ? key : `\${${key}}`, `\${${value}\n}`];
-}
-
-async function traverse(start: unknown, steps: readonly { segment: string }[]): Promise<unknown> {
-  let value = start;
-  for (const { segment } of steps) value = await memberOf(value, segment.replace(/^"(.*)"$/s, '$1'));
-  return value;
+/** @param operands keys and values in turn */
+async function toObject(operands: readonly unknown[]): Promise<Body> {
+  const members: [string, unknown][] = [];
+  for (let index = 0; index < operands.length; index += 2)
+    members.push([await knownText(operands[index]), operands[index + 1]]);
+  return Object.fromEntries(members);
 }
 
 async function operate(operator: string, left: unknown, right: unknown): Promise<boolean> {
   if (operator === 'logicalNot') return !(await isTrue(left));
-  if (operator === 'logicalAnd') return (await isTrue(left)) && isTrue(right);
-  if (operator === 'logicalOr') return (await isTrue(left)) || isTrue(right);
-  if (operator !== 'equal' && operator !== 'notEqual') throw cannotEvaluate(`the operator "${operator}"`);
+  if (operator === 'equal' || operator === 'notEqual') return (await isEqual(left, right)) === (operator === 'equal');
+  if (operator !== 'logicalAnd' && operator !== 'logicalOr') throw cannotEvaluate(`the operator "${operator}"`);
+  const isLeftTrue = await isTrue(left);
+  if (isLeftTrue === (operator === 'logicalAnd')) return isTrue(right);
+  if ((await peek(right)) !== undefined) await isTrue(right); // it decides nothing, but must be a bool
+  return isLeftTrue;
+}
+
+async function isEqual(left: unknown, right: unknown): Promise<boolean> {
   const [a, b] = [await known(left), await known(right)];
-  // A variable's type may have converted its value, and collections are not compared.
-  if (a !== null && b !== null && (typeof a !== typeof b || typeof a === 'object'))
-    throw cannotEvaluate('a comparison');
-  return (a === b) === (operator === 'equal');
+  if (a === null || b === null) return a === b;
+  if (typeof a === 'object' || typeof b === 'object') throw cannotEvaluate('a comparison of collections');
+  if ((await textOf(a)) !== (await textOf(b))) return false;
+  if (typeof a === 'symbol' || typeof b === 'symbol') throw cannotEvaluate('a comparison of values of unknown types');
+  return typeof a === typeof b;
 }

@@ -1,12 +1,13 @@
 import { posix } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { explain, LarderError } from '../errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import { type ConfigFile, problemOf } from './configuration.ts';
+import { type ConfigFile, type Problem, problemOf } from './configuration.ts';
 import { type FileTree, MAX_LEVELS } from './file-tree.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
 import type { Parser } from './parser.ts';
+import { NOT_SENT } from './request.ts';
 import { Scope } from './scope.ts';
-import { cannotEvaluate, force, knownText, lazy, shortText, UNKNOWN } from './values.ts';
+import { blame, cannotEvaluate, findBlamed, force, knownText, lazy, shortText, UNKNOWN } from './values.ts';
 
 /** A Terragrunt file as one unit sees it. */
 export interface TerragruntFile {
@@ -45,8 +46,7 @@ export async function openFile(file: ConfigFile, context: Context, isIncluded = 
   const { tree, parser, unit, directory, opened } = context;
   if (opened.push(file) > MAX_OPENED) throw cannotEvaluate(`a unit over the limit of ${MAX_OPENED} files`);
   const { body } = await parser.parseFile(file).catch((error) => {
-    const { line = 1, message } = problemOf(file.path, error);
-    throw file === opened[0] ? error : new LarderError('INVALID_REQUEST', `${file.path}:${line}: ${message}`);
+    throw blame(new LarderError('INVALID_REQUEST', explain(error)), file.path);
   });
   const includes: Include[] = [];
   const findParent = async (label: unknown): Promise<string> => {
@@ -55,18 +55,19 @@ export async function openFile(file: ConfigFile, context: Context, isIncluded = 
     return absolute(posix.dirname((parent?.file ?? file).path));
   };
   const names: Record<string, unknown> = {};
-  const scope = new Scope(parser, names, { ...FUNCTIONS, ...functionsOf(context, findParent) });
+  const scope = new Scope(parser, names, { ...FUNCTIONS, ...functionsOf(context, findParent) }, file.path);
 
   const blocks = 'path' in argumentsOf(body['include']) ? blocksIn(body['include'], 0) : blocksIn(body['include'], 1);
   for (const [{ path, merge_strategy: strategy = 'shallow' }, label = ''] of blocks) {
-    if (isIncluded) throw cannotEvaluate(`the include in ${file.path}, which is included itself,`);
+    if (isIncluded) throw blame(cannotEvaluate('an include in a file that is included itself'), file.path);
     const included = await openFile(await getFile(tree, directory, scope.value(path)), context, true);
     includes.push({ ...included, label, strategy: await knownText(scope.value(strategy)) });
   }
   const byLabel = Object.fromEntries(includes.map(({ label, exposed }) => [label, exposed]));
-  names['include'] = byLabel[''] ?? byLabel;
+  names['include'] = includes.length === 1 ? (byLabel[''] ?? byLabel) : byLabel;
   names['local'] = scope.value(argumentsOf(body['locals']));
   names['values'] = lazy(async () => {
+    if (tree.values.has(unit)) return tree.values.get(unit);
     const values = await parser.parseFile(await getFile(tree, unit, 'terragrunt.values.hcl'));
     return scope.value(values.body);
   });
@@ -96,7 +97,7 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
   const relative = (from: string, to: string): string => posix.relative(from, to) || '.';
   const findRepository = (): string => {
     const marker = tree.findNearest(directory, '.git');
-    if (!marker) throw notAmongFiles('the top of the repository');
+    if (!marker) throw notAmongFiles('the top of the repository', 'check from there');
     return absolute(posix.dirname(marker.path));
   };
   // Fallbacks for absent files are not used: the file may exist without having been sent.
@@ -109,12 +110,18 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
     get_repo_root: async () => findRepository(),
     get_path_to_repo_root: async () => relative(here, findRepository()),
     get_path_from_repo_root: async () => relative(findRepository(), here),
-    file: async (path) => (await getFile(tree, directory, path)).text,
+
+    async file(path) {
+      const file = await getFile(tree, directory, path);
+      if (file.text.includes(NOT_SENT)) throw notAmongFiles(file.path);
+      if (!context.opened.includes(file)) context.opened.push(file);
+      return file.text;
+    },
 
     async find_in_parent_folders(name = 'terragrunt.hcl') {
-      const found = tree.findNearest(posix.join(directory, '..'), await knownText(name));
-      if (!found) throw notAmongFiles(await shortText(name));
-      return absolute(found.path);
+      const found = tree.findNearestPath(posix.join(directory, '..'), await knownText(name));
+      if (found === undefined) throw notAmongFiles(await shortText(name));
+      return absolute(found);
     },
 
     async read_terragrunt_config(path) {
@@ -127,7 +134,8 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
 async function getFile(tree: FileTree, directory: string, path: unknown): Promise<ConfigFile> {
   const resolved = resolvePath(tree, directory, await shortText(path));
   const file = tree.find(resolved);
-  if (!file || file.error !== undefined) throw notAmongFiles(resolved);
+  if (!file) throw notAmongFiles(resolved);
+  if (file.error !== undefined) throw blame(new LarderError('INVALID_REQUEST', file.error), file.path);
   return file;
 }
 
@@ -135,8 +143,25 @@ function absolute(path: string): string {
   return posix.resolve(WORKING_DIRECTORY, path);
 }
 
-export function notAmongFiles(what: string): LarderError {
-  return new LarderError('INVALID_REQUEST', `${what} is not among the files`, {
-    hint: 'check from the top of the repository',
-  });
+export function notAmongFiles(what: string, hint = NAME_IT): LarderError {
+  return new LarderError('INVALID_REQUEST', `${what} is not among the files`, { hint });
+}
+
+/** Only configuration files are sent without being named, because others may hold secrets. */
+const NAME_IT = 'if it exists, add its path to those of the command';
+
+/**
+ * Describes a failure as a problem of the file that has its cause, which many units may share.
+ * @param file is blamed when no other is
+ * @param what was being evaluated, such as `source`
+ */
+export function problemFor(file: ConfigFile, error: unknown, what?: string): Problem {
+  const problem = problemOf(findBlamed(error) ?? file.path, error);
+  const isOfWholeFile = what === undefined || problem.line !== undefined;
+  return isOfWholeFile ? problem : { ...problem, message: `${what}: ${problem.message}` };
+}
+
+/** Returns whether a source has a scheme or a hostname, and so is no path. */
+export function isAddress(source: string): boolean {
+  return /^\w[^/]*[:.]/.test(source);
 }

@@ -1,13 +1,13 @@
 import { posix } from 'node:path';
-import { explain, LarderError } from '../errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import { type CliName, type ConfigFile, type Inputs, type Problem, problemOf } from './configuration.ts';
+import type { CliName, ConfigFile, Inputs, Problem } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory, FileTree, Place } from './file-tree.ts';
 import type { Parser } from './parser.ts';
 import type { Scope } from './scope.ts';
-import { notAmongFiles, openFile, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
-import { cannotEvaluate, force, isTrue, knownText, objectOf, shortText } from './values.ts';
+import { isAddress, notAmongFiles, openFile, problemFor, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
+import { GENERATE_ARGUMENT } from './to-json.ts';
+import { cannotEvaluate, force, isTrue, knownText, loosen, objectOf, peek, shortText } from './values.ts';
 
 /** What Terragrunt prepares before it runs `init`. */
 export interface Unit {
@@ -32,28 +32,28 @@ export async function readUnit(tree: FileTree, file: ConfigFile, parser: Parser)
   const directory = posix.dirname(file.path);
   const unit: Unit = { file, generated: [], included: [], opened: [], problems: [] };
   const own = await openFile(file, { tree, parser, unit: directory, directory, opened: unit.opened }).catch(
-    (error) => void unit.problems.push(problemOf(file.path, error)),
+    (error) => void unit.problems.push(problemFor(file, error)),
   );
   if (!own) return unit;
   unit.included.push(...own.includes.map((include) => include.file));
   /** The files that are merged, the one that wins first. */
   const layers = [own, ...own.includes.filter(({ strategy }) => strategy !== 'no_merge').reverse()];
-  const report = (what: string, error: unknown): void => {
-    unit.problems.push({ file: file.path, message: `${what}: ${explain(error)}` });
-  };
 
   try {
     unit.source = await readSource(tree, directory, layers);
   } catch (error) {
-    report('source', error);
+    unit.problems.push(problemFor(file, error, 'source'));
   }
   const labels = new Set<string>();
-  for (const { body, scope } of layers) {
+  for (const layer of layers) {
+    const { body, scope } = layer;
+    const report = (what: string, error: unknown): void => void unit.problems.push(problemFor(layer.file, error, what));
+    const generated = [body['generate'], body[GENERATE_ARGUMENT]];
     if (body['engine']) report('engine', new Error('Terragrunt fetches it without this mirror'));
-    if (hasComputedBlocks(body['generate'])) report('generate', cannotEvaluate('an expression in place of a block'));
-    for (const [block, label = ''] of blocksIn(body['generate'], 1)) {
+    if (generated.some(hasComputedBlocks)) report('generate', cannotEvaluate('an expression in place of a block'));
+    for (const [block, label = ''] of blocksIn(generated, 1)) {
       await parser.pause();
-      if (!labels.has(label)) await generate(unit, block, scope).catch((error) => report(`generate "${label}"`, error));
+      if (!labels.has(label)) await generate(unit, block, layer).catch((error) => report(`generate "${label}"`, error));
       labels.add(label);
     }
     for (const [block, label] of blocksIn(body['dependency'], 1)) {
@@ -91,12 +91,11 @@ export function workingDirectory(unit: Unit, request: FileTree, { tree, director
   return { tree: { name: tree.name, filesIn, resolve: tree.resolve.bind(tree) }, directory: top };
 }
 
-/** Reads `tfr://[HOSTNAME]/NAMESPACE/NAME/SYSTEM[//DIRECTORY]?version=VERSION`. @throws INVALID_ADDRESS */
+/** Reads `tfr://[HOSTNAME]/NAMESPACE/NAME/SYSTEM[//DIRECTORY][?version=VERSION]`. Without a version, the newest one is meant. */
 export function parseRegistrySource(address: string): { hostname: string; path: string; version: string } | undefined {
   const [, hostname = '', path, query] = /^tfr:\/\/([^/]*)\/([^?]*)\??(.*)$/.exec(address) ?? [];
   if (path === undefined) return undefined;
-  const version = new URLSearchParams(query).get('version');
-  if (!version) throw new LarderError('INVALID_ADDRESS', 'a tfr:// address needs ?version=');
+  const version = new URLSearchParams(query).get('version') ?? '';
   return { hostname: hostname.toLowerCase(), path, version };
 }
 
@@ -108,8 +107,9 @@ async function readSource(
   const source = await shortText(
     (await findSetting(layers, (body) => argumentsOf(body['terraform'])['source'])) ?? '.',
   );
-  const isAddress = /^\w[^/]*[:.]/.test(source); // a scheme or a hostname
-  return isAddress ? { address: await knownText(source) } : { directory: resolvePath(tree, directory, source) };
+  if (layers.some(({ body }) => 'version' in argumentsOf(body['terraform'])))
+    throw cannotEvaluate('a version beside the source', 'write ?version= in the source');
+  return isAddress(source) ? { address: await knownText(source) } : { directory: resolvePath(tree, directory, source) };
 }
 
 async function findSetting(layers: readonly TerragruntFile[], select: (body: Body) => unknown): Promise<unknown> {
@@ -123,7 +123,7 @@ async function findInput(layers: readonly TerragruntFile[], name: string, isDeep
   for (const { body, scope } of layers) {
     const value = await force((await objectOf(scope.value(body['inputs'])))[name]);
     if (isDeep && typeof value === 'object') throw cannotEvaluate(`the deep merge of the input ${name}`);
-    if (value !== undefined) return value;
+    if (value !== undefined) return loosen(value); // it is passed as a text in the environment
   }
 }
 
@@ -133,16 +133,18 @@ function hasComputedBlocks(blocks: unknown): boolean {
 }
 
 /** Adds the file of a `generate` block, if `init` reads it. */
-async function generate(unit: Unit, block: Body, scope: Scope): Promise<void> {
+async function generate(unit: Unit, block: Body, { scope, file: origin }: TerragruntFile): Promise<void> {
   const name = posix.normalize(await knownText(scope.value(block['path'])));
   if (kindOf(name) === undefined || (await isTrue(scope.value(block['disable'] ?? false)))) return;
-  const file = { path: `${unit.file.path}/${name}`, text: await scope.render(block['contents']) };
+  const file = { path: `${origin.path}/${name}`, text: await scope.render(block['contents']) };
   unit.generated.push({ name, file, overwrites: (await knownText(scope.value(block['if_exists'] ?? ''))) !== 'skip' });
 }
 
 /** Checks that a unit whose outputs are read is among the files, because Terragrunt runs `init` there, too. */
 async function checkDependency(tree: FileTree, directory: string, block: Body, scope: Scope): Promise<void> {
-  if (block['config_path'] === undefined || block['enabled'] === false || block['skip_outputs'] === true) return;
+  if (block['config_path'] === undefined) return;
+  const [enabled, skips] = [await peek(scope.value(block['enabled'])), await peek(scope.value(block['skip_outputs']))];
+  if (enabled === false || skips === true) return;
   const path = resolvePath(tree, directory, await shortText(scope.value(block['config_path'])));
   if (tree.filesIn(path).size === 0 && !tree.find(path)) throw notAmongFiles(path);
 }

@@ -1,5 +1,8 @@
 import type { ConfigFile } from './configuration.ts';
 
+/** The name under which Terragrunt's argument `generate` is found in a file that also has such blocks. */
+export const GENERATE_ARGUMENT = 'generate_argument';
+
 // The converter takes about 1 KB for each token. These limits refuse at once what would exhaust a worker.
 const MAX_NATIVE_LENGTH = 2 ** 20;
 const MAX_PUNCTUATION = 250_000;
@@ -37,13 +40,27 @@ async function parseNative(path: string, text: string): Promise<unknown> {
   if (excess) throw new SyntaxError(`the file is over the limit of ${excess}; split it, or read its data with file()`);
   const { parse } = await import('@cdktn/hcl2json');
   try {
-    return await parse(path, text);
+    return await parse(path, avoidConverterFaults(path, text));
   } catch (error) {
     if (error instanceof RangeError) process.exit(); // the stack was too small, and later answers may be wrong
     const [first = ''] = `${error}`.split(`. ${path}:`);
     const [, line, message] = /:(\d+),\d+-[\d,]+: (.*?)\.?\]?$/s.exec(first) ?? [];
     throw new SyntaxError(line === undefined ? first.replace(/^.*: /s, '') : `${line}: ${message}`);
   }
+}
+
+/** Rewrites what the CLIs read and the converter refuses or changes. Lines keep their numbers. */
+function avoidConverterFaults(path: string, text: string): string {
+  // It would join `${"$"}` and a following `{` to the start of an expression, and write `${null}` as a word.
+  const apart = text.replace(/(?<!\$)(\$\{[~ ]{0,9})("[^"\n]{0,200}[$%]"|null)(?=[~ ]{0,9}\})/g, '$1($2)');
+  if (!path.endsWith('.hcl')) return apart;
+  // In Terragrunt's files, it refuses blocks with and without a label side by side, and drops the blocks that have the
+  // name of an argument.
+  const hasGenerateBlock = /^[ \t]*generate[ \t]+["\w]/m.test(text);
+  const labelled = apart.replace(/^([ \t\uFEFF]*include)(?=[ \t]*\{)/gm, '$1 ""');
+  return hasGenerateBlock
+    ? labelled.replace(/^([ \t\uFEFF]*)generate(?=[ \t]*=)/gm, `$1${GENERATE_ARGUMENT}`)
+    : labelled;
 }
 
 /** Parses JSON in which a block may occur several times: the value of such a property is an array of all. */

@@ -70,12 +70,8 @@ async function findHashes(
   const { packages } = (await mirrored.release(version)).value;
   const checksumOf = (platform: Platform): string => `zh:${packages[platform]?.sha256}`;
   const published = Object.keys(packages);
-  const locked = hashes.filter((hash) => /^zh:[0-9a-f]{64}$/.test(hash));
-  if (locked.length > 0 && !published.some((platform) => locked.includes(checksumOf(platform)))) {
-    throw new LarderError('INTEGRITY', `${provider} ${version} has none of the zh: hashes that are locked`, {
-      hint: 'find out why it has changed; to accept it, remove its hashes from the lock file',
-    });
-  }
+  const conflict = findConflict({ provider, version, hashes }, published.map(checksumOf));
+  if (conflict) throw conflict;
 
   const wanted = published.filter((platform) => platforms?.includes(platform) ?? true);
   if (fetch) await Promise.all(wanted.map(async (platform) => (await mirrored.findArchive(version, platform)).store()));
@@ -90,6 +86,22 @@ async function findHashes(
     missing: platforms ? withoutH1.map((platform) => ({ platform, reason: 'its archive is not stored' })) : [],
     unsupported: platforms?.filter((platform) => !published.includes(platform)) ?? [],
   };
+}
+
+/**
+ * Returns the error for an entry that locks other archives than the registry has, so that no hash may be added to it.
+ * @param published the hashes of all platforms
+ */
+export function findConflict(
+  { provider, version, hashes }: Pick<LockEntry, 'provider' | 'version' | 'hashes'>,
+  published: readonly string[],
+): LarderError | undefined {
+  const locked = hashes.filter((hash) => /^zh:[0-9a-f]{64}$/.test(hash));
+  if (locked.length === 0 || locked.some((hash) => published.includes(hash))) return undefined;
+  const message = `${provider} ${version} has none of the zh: hashes that are locked: the lock file names other bytes than the registry`;
+  return new LarderError('INTEGRITY', message, {
+    hint: 'find out why it has changed; to accept it, remove its hashes from the lock file',
+  });
 }
 
 /** Puts each hash before the next one in the list, as the CLIs sort them. */

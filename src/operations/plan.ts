@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { CLIS, type Platform, type Provider } from '../address/address.ts';
 import type { Config } from '../config.ts';
 import { CLI_NAMES, type CliName, type ConfigFile, type Problem, problemOf } from '../configuration/configuration.ts';
@@ -7,6 +8,7 @@ import { Parser, type Workers } from '../configuration/parser.ts';
 import { readCliVersion } from '../configuration/root-files.ts';
 import { filesOf, findRoots, findUnread } from '../configuration/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../configuration/sources.ts';
+import { generateStacks } from '../configuration/terragrunt-stack.ts';
 import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../configuration/warm-list.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -67,10 +69,12 @@ export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): 
   const lists = await readLists(needs, options);
   const platforms = needs.platforms?.length ? needs.platforms : lists.flatMap((list) => list.platforms);
   const planner = new Planner({ ...needs, platforms }, options, findings);
-  const tree = new FileTree(needs.files?.filter((file) => !isWarmList(file)) ?? []);
-  await planner.addRoots(tree);
+  const tree = new FileTree(needs.files ?? []);
+  const opened = await planner.addRoots(tree);
   await planner.addSingleFiles(tree);
-  for (const { entries, problems } of lists) {
+  for (const { path, entries, problems } of lists) {
+    const file = path === undefined ? undefined : tree.find(posix.normalize(path));
+    if (file && opened.has(file)) continue; // it was named for Terragrunt's `file()`
     findings.report(problems);
     await planner.addList(entries);
   }
@@ -79,15 +83,15 @@ export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): 
 }
 
 /** Reads the lists in the request itself, and those among its files. */
-async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<WarmList[]> {
+async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<(WarmList & { path?: string })[]> {
   const entries = (['providers', 'modules', 'clis'] as const).flatMap((kind) =>
     (needs[kind] ?? []).map((text, index) => ({ kind, text: normalizeEntry(text), file: kind, line: index + 1 })),
   );
   const own: WarmList = { entries, platforms: [], problems: [] };
-  const lists = [own];
+  const lists: (WarmList & { path?: string })[] = [own];
   for (const file of needs.files?.filter(isWarmList) ?? []) {
     try {
-      lists.push(await workers.run('readWarmList', file, { signal, background: true }));
+      lists.push({ path: file.path, ...(await workers.run('readWarmList', file, { signal, background: true })) });
     } catch (error) {
       signal.throwIfAborted();
       own.problems.push(problemOf(file.path, error));
@@ -121,18 +125,25 @@ class Planner {
     };
   }
 
-  async addRoots(tree: FileTree): Promise<void> {
+  /** Adds what root modules, units and stacks need. Returns the files that Terragrunt would open. */
+  async addRoots(tree: FileTree): Promise<ReadonlySet<ConfigFile>> {
     const { context, findings } = this;
     const { onProgress } = this.options;
     const onDirectory = (index: number): void => onProgress?.(`${index} of ${tree.directories.size} directories read`);
-    const roots = await findRoots(tree, context.parser, onDirectory);
+    const stacks = await generateStacks(tree, context.parser, (address, directory) =>
+      new Init(context, 'opentofu', directory).fetchForStack(address),
+    );
+    findings.report(stacks.problems);
+    const roots = await findRoots(tree, context.parser, stacks, onDirectory);
     for (const [index, { directory, clients, unit, isChild }] of roots.entries()) {
       onProgress?.(`${index} of ${roots.length} modules followed`);
       if (isChild && context.reached.has(directory)) continue;
       for (const cli of this.chooseClients(clients)) await new Init(context, cli, directory).run(tree, unit);
     }
-    findings.report(findUnread(tree, roots));
+    const opened = new Set([...stacks.opened.flat(), ...roots.flatMap(({ unit }) => unit?.opened ?? [])]);
+    findings.report(findUnread(tree, roots, opened));
     if (roots.length > 0) findings.notes.add(NOT_SEEN);
+    return opened;
   }
 
   /** Adds what version files, and lock files under another name, say by themselves. */

@@ -164,7 +164,7 @@ test('a version file tells the client, and its CLI is fetched', async () => {
 });
 
 test.for<[name: string, problem: string, Texts?]>([
-  ['stack', 'main.tfcomponent.hcl: stacks are not read'],
+  ['stack', 'main.tfcomponent.hcl: Terraform Stacks are not read'],
   ['dangling-link', 'old/backend.tf: it is a link to nothing'],
   [
     'a v for a provider',

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import {
+  freeze,
   GIT,
   gaps,
   initWith,
@@ -19,12 +20,15 @@ import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('terragrunt', 'tofu', 'git', 'gpg');
 
-const { registry, config } = await startUpstreams();
+const { registry, repositories, config } = await startUpstreams();
 const larder = await startLarder({ registry, config: { ...config, warm: { mirrorNames: ['larder.example.test'] } } });
 
 const source = (expression: string): string => `terraform {\n source = ${expression}\n}\n`;
 const generate = (label: string, contents: string, ifExists = 'overwrite'): string =>
   `generate "${label}" {\n path = "${label}.tf"\n if_exists = "${ifExists}"\n contents = <<EOT\n${contents}\nEOT\n}\n`;
+const unit = (name: string, source: string, more = ''): string =>
+  `unit "${name}" {\n source = ${source}\n path = "${name}"\n ${more}\n}\n`;
+const STACK = 'live/terragrunt.stack.hcl';
 const INCLUDE = 'include "root" {\n path = find_in_parent_folders("root.hcl")\n expose = true\n}\n';
 
 test('three units are warmed, exported, imported into a sealed mirror, and initialized there', async () => {
@@ -58,16 +62,58 @@ test('three units are warmed, exported, imported into a sealed mirror, and initi
     expect(exitCode, output).toBe(0);
   }
   const { length } = registry.requests;
-  for (const unit of ['prod/net', 'prod/keys', 'prod/app']) {
-    const { exitCode, output } = await initWith('terragrunt', join(directory, unit), sealed);
+  for (const path of ['prod/net', 'prod/keys', 'prod/app']) {
+    const { exitCode, output } = await initWith('terragrunt', join(directory, path), sealed);
     expect(exitCode, output).toBe(0);
-    expect(readFileSync(join(directory, unit, '.terraform.lock.hcl'), 'utf8')).toMatch(
+    expect(readFileSync(join(directory, path, '.terraform.lock.hcl'), 'utf8')).toMatch(
       /random" \{\s+version += "1.1.0"/,
     );
   }
   expect(readFileSync(join(directory, 'prod/app/.terraform.lock.hcl'), 'utf8')).toContain('hashicorp/tls'); // from git
   expect(registry.requests).toHaveLength(length);
 }, 120_000);
+
+test('the sources of a stack are warmed, and so is what its units need', async () => {
+  const app = `${INCLUDE + source(`"git::${GIT}/acme/leaf.git?ref=\${values.ref}"`)}`;
+  repositories.commit('acme/catalog.git', { 'units/app/terragrunt.hcl': app }, 'v1');
+  const directory = writeFiles({
+    'root.hcl': generate('versions', requires('null', '1.0.0')),
+    [STACK]: unit('app', `"git::${GIT}/acme/catalog.git//units/app?ref=v1"`, 'values = { ref = "v1" }'),
+  });
+  const { job, answer } = await freeze(larder, await needsIn(directory, ['.'], { client: 'opentofu' }));
+  onTestFinished(() => larder.admin('PUT', '/seal', { sealed: false }));
+  expect(shortNames(job.items)).toEqual(['git:catalog v1', 'git:leaf v1', 'tofu:null 1.0.0', 'tofu:tls 2.0.0']);
+  expect(answer).toMatchObject({ missing: [], problems: [] });
+  const { exitCode, output } = await initWith('terragrunt', join(directory, 'live'), larder, ['stack', 'run', 'init']);
+  expect(exitCode, output).toBe(0);
+  expect(output).toContain('hashicorp/tls');
+});
+
+test.for(['release', 'release.txt'])('the file %s is read when it is named, as the hint says', async (name) => {
+  const directory = writeFiles({
+    'app/terragrunt.hcl': source(`"tfr:///acme/absent/aws?version=#{trimspace(file("../${name}"))}"`),
+    [name]: '1.2.3\n',
+  });
+  const message = `source: ${name} is not among the files; if it exists, add its path to those of the command`;
+  expect((await gaps(larder, await needsIn(directory))).problems).toEqual([{ file: 'app/terragrunt.hcl', message }]);
+  const answer = await gaps(larder, await needsIn(directory, ['.', name]));
+  expect(answer.problems).toEqual([]);
+  expect(shortNames(answer.missing)).toEqual(['tofu:absent/aws 1.2.3']);
+});
+
+test.for([
+  [source('get_env("A")'), undefined, 'source: get_env() cannot be evaluated'],
+  [generate('a', '').replace('"a.tf"', 'get_env("A")'), undefined, 'generate "a": get_env() cannot be evaluated'],
+  ['\n\ninputs = {', 3, 'Missing expression'],
+] as const)('a fault of a shared file is named once: %j', async ([text, line, cause]) => {
+  const units = Array.from({ length: 64 }, (_, index) => [`${index + 10}/terragrunt.hcl`, INCLUDE]);
+  const { problems } = await gaps(
+    larder,
+    await needsIn(writeFiles({ 'root.hcl': text, ...Object.fromEntries(units) })),
+  );
+  expect(problems).toEqual([{ file: 'root.hcl', line, message: expect.stringContaining(cause) }]);
+  expect(problems[0]?.message).toContain('(for 10, 11, 12 and 61 more)');
+});
 
 test('a file of variables that is not sent may set those of a remote module', async () => {
   const call = 'variable "net" { default = "1.0.0" }\nmodule "net" {\n source = "acme/net/aws"\n version = var.net\n}';
@@ -113,6 +159,44 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     ['tf:own'],
   ],
   [
+    'an include without a label may stand beside others',
+    {
+      [UNIT]: `${INCLUDE}include {\n path = "../dns.hcl"\n}`,
+      'root.hcl': generate('a', 'provider "root" {}'),
+      'live/dns.hcl': generate('b', 'provider "dns" {}'),
+    },
+    ['tf:dns', 'tf:root'],
+  ],
+  [
+    'generate may be an argument and a block',
+    {
+      [UNIT]: `generate = { a = { path = "a.tf", contents = "provider \\"a\\" {}" } }\n${generate('b', 'provider "b" {}')}`,
+    },
+    ['tf:a', 'tf:b'],
+  ],
+  ['tfr:// needs no version', { [UNIT]: source('"tfr:///acme/absent/aws"') }, ['tofu:absent/aws']],
+  [
+    'find_in_parent_folders finds directories',
+    { [UNIT]: source('"#{find_in_parent_folders("modules")}//m"'), 'modules/m/a.tf': 'provider "m" {}' },
+    ['tf:m'],
+  ],
+  [
+    'a dependency may be turned off by an expression',
+    { [UNIT]: `${absent}dependency "b" {\n config_path = "../b"\n enabled = 1 == 2\n}` },
+    ['tofu:absent/aws 1.0.0'],
+  ],
+  [
+    'stacks pass values down, and replace what an earlier run has generated',
+    {
+      [STACK]: unit('s', '"../stacks/s"', 'values = { name = "new" }').replace('unit', 'stack'),
+      'stacks/s/terragrunt.stack.hcl': unit('a', '"#{get_repo_root()}/units//a"', 'values = values'),
+      'units/a/terragrunt.hcl': source('"tfr:///acme/#{values.name}/aws?version=#{try(values.version, "1.0.0")}"'),
+      'live/.terragrunt-stack/s/.terragrunt-stack/a/terragrunt.hcl': absent,
+      '.git/HEAD': '',
+    },
+    ['tofu:new/aws 1.0.0'],
+  ],
+  [
     'a file that exists may be kept',
     { [UNIT]: generate('p', 'provider "new" {}', 'skip'), 'live/a/p.tf': 'provider "old" {}' },
     ['tf:old'],
@@ -149,7 +233,20 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     'live/b is not among the files',
   ],
   ['so is a file that nothing includes', { 'custom.hcl': absent }, [], 'custom.hcl: no terragrunt.hcl includes it'],
-  ['so is a stack', { 'terragrunt.stack.hcl': '' }, [], 'terragrunt stack generate'],
+  [
+    'so is a generated unit without its stack',
+    { '.terragrunt-stack/a/terragrunt.hcl': '' },
+    [],
+    'its terragrunt.stack.hcl',
+  ],
+  [
+    'so is what a stack adds to a unit',
+    { [STACK]: unit('a', '"../u"', 'autoinclude {\n}'), 'u/terragrunt.hcl': absent },
+    ['tofu:absent/aws 1.0.0'],
+    'unit "a": "autoinclude" is not known',
+  ],
+  ['so is a source of a stack that was not sent', { [STACK]: unit('a', '"../u"') }, [], 'u is not among the files'],
+  ['so is a stack that copies itself', { [STACK]: unit('a', '"."').replace('unit', 'stack') }, [], 'copy itself'],
   [
     'so is a file that reads itself',
     { [UNIT]: source('read_terragrunt_config("terragrunt.hcl").terraform.source') },

@@ -91,10 +91,15 @@ export async function freeze(larder: Larder, needs: unknown): Promise<{ job: Job
 }
 
 /** Runs the real `init` where nothing can be reached but a mirror, or else the upstreams themselves. */
-export async function initWith(program: string, directory: string, through: Larder | Registry) {
+export async function initWith(
+  program: string,
+  directory: string,
+  through: Larder | Registry,
+  args = ['init', '-no-color', '-input=false'],
+) {
   const isMirror = 'url' in through;
   const home = writeFiles(isMirror ? clientSettings(through.url) : { 'cli.tfrc': '' });
-  const { exited, output } = start(program, ['init', '-no-color', '-input=false'], {
+  const { exited, output } = start(program, args, {
     cwd: directory,
     timeout: 120_000,
     env: {

@@ -1,4 +1,5 @@
 import type { Problem } from '../../configuration/configuration.ts';
+import { remember } from '../../configuration/parser.ts';
 import type { Download } from '../../mirror/mirrored.ts';
 
 /** A file that `init` downloads. */
@@ -17,6 +18,7 @@ export interface Item {
 export type OnItem = (item: Item, neededBy: ReadonlySet<string>) => void;
 
 const LISTED_ROOTS = 10;
+const LISTED_UNITS = 3;
 const LISTED_PROBLEMS = 10_000;
 const MAX_ITEMS = 50_000;
 
@@ -25,12 +27,19 @@ export class Findings {
   /** What the reader should know, but is no bad news. */
   readonly notes = new Set<string>();
   private readonly reported = new Map<string, Problem>();
+  /** The units that a problem of a shared file affects, by its key in `reported`. */
+  private readonly affected = new Map<string, Set<string>>();
   private readonly neededBy = new Map<string, Set<string>>();
 
   constructor(private readonly onItem: OnItem) {}
 
   get problems(): Problem[] {
-    return [...this.reported.values()];
+    return Array.from(this.reported, ([key, problem]) => {
+      const units = [...(this.affected.get(key) ?? [])];
+      if (units.length === 0) return problem;
+      const others = units.length > LISTED_UNITS ? ` and ${units.length - LISTED_UNITS} more` : '';
+      return { ...problem, message: `${problem.message} (for ${units.slice(0, LISTED_UNITS).join(', ')}${others})` };
+    });
   }
 
   get isEmpty(): boolean {
@@ -49,11 +58,14 @@ export class Findings {
     } else this.report([{ file: '.', message: 'the request is over the limit of 50,000 items; split it' }]);
   }
 
-  report(problems: readonly Problem[]): void {
+  /** @param unit the directory of a unit that has the problems because of another file */
+  report(problems: readonly Problem[], unit?: string): void {
     for (const found of problems) {
       const isListed = this.reported.size < LISTED_PROBLEMS;
       const problem = isListed ? found : { file: '.', message: 'only the first 10,000 problems are listed' };
-      this.reported.set(JSON.stringify(problem), problem);
+      const key = JSON.stringify(problem);
+      this.reported.set(key, problem);
+      if (unit !== undefined && isListed) remember(this.affected, key, () => new Set<string>()).add(unit);
     }
   }
 }

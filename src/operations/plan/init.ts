@@ -9,6 +9,8 @@ import { RequiredProviders, rootInputs } from '../../configuration/root-files.ts
 import { filesOf } from '../../configuration/roots.ts';
 import { isLocal, parseModuleSource } from '../../configuration/sources.ts';
 import { parseRegistrySource, type Unit, workingDirectory } from '../../configuration/terragrunt.ts';
+import { notAmongFiles } from '../../configuration/terragrunt-file.ts';
+import type { Copied } from '../../configuration/terragrunt-stack.ts';
 import { explain, hasCode, LarderError } from '../../errors.ts';
 import { type Findings, unavailable } from './findings.ts';
 import type { Resolver } from './resolver.ts';
@@ -75,6 +77,13 @@ export class Init {
     await this.addProviders();
   }
 
+  /** Adds the repository from which a stack copies. Returns its files, unless the mirror cannot have it. */
+  async fetchForStack(address: string): Promise<Copied | undefined> {
+    const { item, subdir, read } = await this.context.resolver.repository(address);
+    this.context.findings.add(item, this.root);
+    return read && { tree: await read(), directory: posix.normalize(subdir) };
+  }
+
   /** Applies a lock file. @param isAllNeeded whether entries count that nothing is known to require */
   async addLocked(file: ConfigFile | undefined, isAllNeeded: boolean): Promise<void> {
     const { findings } = this.context;
@@ -82,7 +91,8 @@ export class Init {
     findings.report(problems);
     for (const [address, entry] of this.context.comparesHashes ? this.providers.locked : []) {
       if (!isAllNeeded && !this.providers.byAddress.has(address)) continue;
-      for (const item of await this.context.resolver.mismatches(entry, `${file?.path}`)) findings.add(item, this.root);
+      for (const item of await this.context.resolver.mismatches(entry, `${file?.origin ?? file?.path}`))
+        findings.add(item, this.root);
     }
     for (const { provider, version } of unused) {
       await this.addArchives(provider, [version]).catch((error) => {
@@ -174,7 +184,7 @@ export class Init {
   /** Adds the module of a unit. Returns where it is, if that is known. */
   private async findSource(request: FileTree, { file, source, problems }: Unit): Promise<Place | undefined> {
     const { findings, registriesByName } = this.context;
-    findings.report(problems);
+    for (const problem of problems) findings.report([problem], problem.file === file.path ? undefined : this.root);
     if (problems.length > 0) this.mayNeedMore = true;
     if (!source) return undefined;
     try {
@@ -209,10 +219,11 @@ export class Init {
   }
 }
 
-/** Returns the module that a relative path leads to. @throws NOT_FOUND */
+/** Returns the module that a relative path leads to. @throws NOT_FOUND, INVALID_REQUEST */
 function enter({ tree, directory: from }: Place, path: string): Place {
   const directory = tree.resolve(from, path);
   const isTopOfPackage = tree.name !== '' && directory === '.'; // some have configurations only in directories
   if (isTopOfPackage || filesOf(tree.filesIn(directory), 'module', 'unit').length > 0) return { tree, directory };
+  if (tree.name === '') throw notAmongFiles(directory);
   throw new LarderError('NOT_FOUND', `${posix.join(tree.name, directory)} is not among the files`);
 }

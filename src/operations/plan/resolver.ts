@@ -8,8 +8,10 @@ import { newestModule } from '../../configuration/sources.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
 import type { Offer } from '../../mirror/mirrored.ts';
+import { shellWord } from '../../text.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { parseLocation } from '../../upstream/module-source.ts';
+import { findConflict } from '../lock.ts';
 import { type Item, unavailable } from './findings.ts';
 import { readPackage } from './read-package.ts';
 
@@ -22,11 +24,18 @@ export interface Package {
   readonly read?: () => Promise<FileTree>;
 }
 
+interface Hashes {
+  /** Those of the stored archives. */
+  readonly known: Record<Platform, string[]>;
+  /** The `zh:` of all platforms. */
+  readonly published: readonly string[];
+}
+
 /** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
 export class Resolver {
   private readonly offers = new Map<string, Promise<{ value: Offer }>>();
   private readonly choices = new Map<string, Promise<Version>>();
-  private readonly hashes = new Map<string, Promise<Record<Platform, string[]>>>();
+  private readonly hashes = new Map<string, Promise<Hashes>>();
   private readonly packages = new Map<string, Promise<Package>>();
   /** By package, which several modules may share. */
   private readonly contents = new Map<string, Promise<ConfigFile[]>>();
@@ -57,21 +66,21 @@ export class Resolver {
   /** Returns the stored archives that `init` would refuse, because a lock file has none of their hashes. */
   async mismatches({ provider, version, hashes }: LockEntry, file: string): Promise<Item[]> {
     if (hashes.length === 0) return [];
-    const known = await remember(
-      this.hashes,
-      `${provider} ${version}`,
-      async (): Promise<Record<Platform, string[]>> => {
-        try {
-          return (await this.mirror.openProvider(provider).hashes(version)).value;
-        } catch {
-          return {}; // the provider is reported as a gap already
-        }
-      },
-    );
+    const readHashes = async (): Promise<Hashes> => {
+      const mirrored = this.mirror.openProvider(provider);
+      const { packages } = (await mirrored.release(version)).value;
+      const published = Object.values(packages).map(({ sha256 }) => `zh:${sha256}`);
+      return { known: (await mirrored.hashes(version)).value, published };
+    };
+    // After an error, the provider is reported as a gap already.
+    const found = await remember(this.hashes, `${provider} ${version}`, readHashes).catch(() => undefined);
+    if (!found) return [];
+    const { known, published } = found;
     const differs = (platform: Platform): boolean => known[platform]?.every((hash) => !hashes.includes(hash)) ?? false;
+    const conflict = findConflict({ provider, version, hashes }, published);
     return this.platforms.filter(differs).map((platform) => {
-      const hint = `larder lock --fetch --platform ${platform} adds them`;
-      const error = new LarderError('INTEGRITY', 'it is stored, but the lock file has none of its hashes', { hint });
+      const hint = `larder lock ${shellWord(file)} --fetch --platform ${platform} adds them`;
+      const error = conflict ?? new LarderError('INTEGRITY', 'the lock file has none of its hashes', { hint });
       return unavailable(`${provider} ${version} ${platform} in ${file}`, error);
     });
   }
