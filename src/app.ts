@@ -14,6 +14,7 @@ import type { Config } from './config.ts';
 import { LarderError } from './errors.ts';
 import { Access } from './http/access.ts';
 import { admin } from './http/admin/admin.ts';
+import { allowanceRoutes } from './http/admin/allowances.ts';
 import { blockRoutes } from './http/admin/blocks.ts';
 import { browseRoutes } from './http/admin/browse.ts';
 import { doctorRoutes } from './http/admin/doctor.ts';
@@ -64,6 +65,7 @@ import { Traffic } from './operations/traffic.ts';
 import { Usage } from './operations/usage.ts';
 import { verify } from './operations/verify.ts';
 import { warm } from './operations/warm.ts';
+import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
 import { OPERATOR } from './policy/client.ts';
 import { addAdminToken, Clients } from './policy/clients.ts';
@@ -208,7 +210,7 @@ export async function createBase(config: Config, version: string, logger: Logger
 /** Lists the files that `doctor` checks, also without a server. */
 function listStateFiles({ tls }: Config): StateFile<unknown>[] {
   return [
-    ...[SEAL_FILE, BLOCKS_FILE, PINS_FILE, TOKENS_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...[SEAL_FILE, BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
   ];
 }
@@ -234,7 +236,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
   await store.start(background);
   // Nothing can be served without these two. Without the others, only what needs them is refused.
   for (const state of [sealState, blocks]) if (!state.isKnown) await state.read();
-  const policy = new Policy(readRules(config), new Blocks(config, blocks));
+  const rules = readRules(config);
+  const allowances = new Allowances([...rules.registries.keys()], store.follow(ALLOWANCES_FILE));
+  const policy = new Policy(rules, new Blocks(config, blocks), allowances);
   const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
   await catalog.start(background);
   const firstSeen = new FirstSeenRecords(catalog, store);
@@ -374,6 +378,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...tokenRoutes(issued, config),
     ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks),
+    ...allowanceRoutes(allowances, browser, Object.keys(config.upstreams.hosts)),
     ...pinRoutes(pins),
     ...repositoryRoutes(mirror, repositories),
     ...fileRoutes(transfer),

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { upgradeCommands } from '../upgrade/commands.ts';
+import { allowCommand } from './allow.ts';
 import { blockCommand } from './block.ts';
 import { doctorCommand } from './doctor.ts';
 import { exportCommand } from './export.ts';
@@ -33,6 +34,7 @@ const COMMANDS: readonly Command[] = [
   listCommand,
   usageCommand,
   blockCommand,
+  allowCommand,
   pinCommand,
   unpinCommand,
   purgeCommand,

@@ -127,7 +127,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     this.check();
     const { directory } = this;
     this.validity.while(parts.catalog.watch(directory), () => parts.catalog.renew(directory));
-    this.validity.while(parts.policy.blocks.watch());
+    this.validity.while(parts.policy.watch());
     const wasSealed = parts.isSealed();
     this.validity.while(() => parts.isSealed() === wasSealed);
   }

@@ -1,5 +1,6 @@
 import type { Pattern, Subject } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
+import type { Allowances } from './allowances.ts';
 import type { Blocks } from './blocks.ts';
 import type { Client } from './client.ts';
 import type { Rules } from './rules.ts';
@@ -9,7 +10,14 @@ export class Policy {
   constructor(
     private readonly rules: Rules,
     readonly blocks: Blocks,
+    private readonly allowances: Allowances,
   ) {}
+
+  /** Returns a function that tells whether what operators have blocked and let in is still the same. */
+  watch(): () => boolean {
+    const [hasSameBlocks, hasSameAllowances] = [this.blocks.watch(), this.allowances.watch()];
+    return () => hasSameBlocks() && hasSameAllowances();
+  }
 
   /**
    * Returns why the client may not have something: NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN or BLOCKED. Returns undefined
@@ -28,7 +36,7 @@ export class Policy {
   /** Returns when the cooldown of a version ends, in milliseconds since the epoch. */
   heldUntil(subject: Subject, firstSeen: number): number {
     const age = this.rules.ages.find(({ pattern }) => pattern.covers(subject))?.age;
-    return age && firstSeen ? firstSeen + age : 0;
+    return age && firstSeen && !this.allowances.covers(subject) ? firstSeen + age : 0;
   }
 
   /** Returns whether any version of the address may have a cooldown. */

@@ -7,6 +7,7 @@ import { Blocks } from './blocks.tsx';
 import { Browse } from './browse.tsx';
 import { Loading } from './components.tsx';
 import { Connect } from './connect.tsx';
+import { Cooldown } from './cooldown.tsx';
 import { Failures } from './failures.tsx';
 import { Gaps } from './gaps.tsx';
 import { Jobs } from './jobs.tsx';
@@ -37,6 +38,7 @@ const PAGES: readonly Page[] = [
   { title: 'Jobs', View: Jobs, role: 'admin' },
   { title: 'Failures', View: Failures, role: 'admin' },
   { title: 'Blocks', View: Blocks, role: 'admin' },
+  { title: 'Cooldown', View: Cooldown, role: 'admin' },
   { title: 'Tokens', View: Tokens, role: 'admin' },
   { title: 'Seal', View: Seal, role: 'admin' },
 ];

@@ -152,6 +152,11 @@ function Actions({ kind, address, row, registries, onChange }: ActionsProps): VN
         <Action name="Pin" run={() => json('PUT', 'pins', { patterns: [pattern] }).then(onChange)} />
       )}
       {stored && <Action name="Remove" run={() => purge(pattern).then(onChange)} />}
+      {withheld && !withheld.isBlocked && (
+        <a class="button" href={withQuery('#/cooldown', { pattern })}>
+          Let in…
+        </a>
+      )}
       <a class="button" href={withheld?.isBlocked ? '#/blocks' : withQuery('#/blocks', { pattern: everywhere })}>
         {withheld?.isBlocked ? 'See blocks' : 'Block…'}
       </a>

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { Pattern, parsePatterns } from '../../src/address/pattern.ts';
@@ -19,9 +19,11 @@ const registry = await startRegistry();
 const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
 const publishModule = (name, ...versions) =>
   registry.module(`${HOST}/${name}`, Object.fromEntries(versions.map((version) => [version, location])));
+const audit = join(temporaryDirectory(), 'audit.log');
 const larder = await startLarder({
   registry,
   config: {
+    log: { audit },
     access: { tokens: [{ name: 'ci', sha256: createHash('sha256').update('ci-token').digest('hex') }] },
     upstreams: { hosts: { [HOST]: { credentials: { token: 'company-token' }, exclude: ['secret/*'] } } },
     freshness: { versions: '0s' },
@@ -108,6 +110,45 @@ test.for([
   await offered(larder, registry.provider(`${HOST}/${name}`));
   const provider = registry.provider(`${HOST}/${name}`, { versions: ['1.0.0', '1.0.1', '2.0.0'] });
   expect(await offered(larder, provider)).toEqual(expected);
+});
+
+test('a version is let in for all replicas, and held back again unless it is stored; a block stays', async () => {
+  await offered(larder, registry.provider('acme/hotfix'));
+  const provider = registry.provider('acme/hotfix', { versions: ['1.0.0', '1.0.1', '1.0.2', '1.0.3'] });
+  await offered(larder, provider);
+  const replica = await startLarder({ registry, config: { data: larder.data, cooldown: '7d' } });
+  const download = async (version) =>
+    (await replica.get(`/providers/${provider}/${provider.archive(version).name}`)).status;
+  expect(await offered(replica, provider)).toEqual(['1.0.0']);
+  await larder.admin('PUT', '/blocks', { patterns: [`${provider} 1.0.3`], reason: 'leaks keys' });
+
+  const patterns = ['1.0.1', '1.0.2', '1.0.3', '9.9.9'].map((version) => `${provider} ${version}`);
+  const { exitCode, output } = await larder.command(['allow', ...patterns, '--reason', 'mends the outage']);
+  expect([exitCode, output]).toEqual([
+    1,
+    expect.stringMatching(
+      /1\.0\.1 +offered\n.*1\.0\.2 +offered\n.*1\.0\.3 +not offered .*leaks keys\n.*9\.9\.9 +not found/,
+    ),
+  ]);
+  expect(output).toMatch(/does not cover the same release at .*registry.opentofu.org.*name '\*\/acme\/hotfix 1.0.1'/);
+  await expect.poll(() => offered(replica, provider)).toEqual(['1.0.0', '1.0.1', '1.0.2']);
+  expect([await download('1.0.1'), await download('1.0.3')]).toEqual([200, 410]);
+  expect((await replica.get(`/providers/${provider}/1.0.2.json`)).json().archives).toHaveProperty('linux_amd64');
+  expect((await replica.command(['allow'])).output).toMatch(/hotfix 1\.0\.1 +let in by admin on \S+ +mends the outage/);
+
+  await expect.poll(() => larder.admin('GET', `/inventory?pattern=${provider}`)).toHaveLength(1);
+  const removal = await larder.command(['allow', '--remove', ...patterns]);
+  expect(removal.output).toMatch(/1\.0\.1 +offered +It is stored.*\n.*1\.0\.2 +not offered .*held back/);
+  await expect.poll(() => offered(replica, provider)).toEqual(['1.0.0', '1.0.1']);
+  expect(await download('1.0.2')).toBe(404);
+  const events = readFileSync(audit, 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+  expect(events.filter(({ path }) => path === '/admin/allowed')).toMatchObject([
+    { client: 'admin', method: 'PUT', body: { patterns, reason: 'mends the outage' } },
+    { client: 'admin', method: 'DELETE', body: { patterns } },
+  ]);
 });
 
 test('a cooldown that is set later holds for a module that is known but not stored', async () => {

@@ -1,0 +1,59 @@
+import type { Command } from 'commander';
+import { LarderError } from '../errors.ts';
+import type { Outcome } from '../operations/outcomes.ts';
+import type { Allowance } from '../policy/allowances.ts';
+import { type Report, serverCommand } from './command.ts';
+import { describeProposals, readProposals } from './proposals.ts';
+import type { Server } from './server.ts';
+
+const PATH = '/admin/allowed';
+const STATES = { offered: 'offered', withheld: 'not offered', absent: 'not found', unchecked: 'not checked' };
+
+export const allowCommand: Command = serverCommand<{ reason?: string; remove?: true }>(
+  'allow [patterns...]',
+  'let versions in that the cooldown holds back; without patterns, list those that were let in',
+  "larder allow '*/hashicorp/aws 5.1.0' --reason 'fixes the outage of deployments'",
+  async (server, patterns, { reason, remove }) => {
+    if (patterns.length === 0 && (remove || reason))
+      throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
+    if (patterns.length === 0) return list(server);
+    return remove ? takeBack(server, patterns) : letIn(server, patterns, reason);
+  },
+)
+  .option('--reason <text>', 'for the list and the audit log')
+  .option('--remove', 'hold these versions back again, unless they are stored by now');
+
+async function list(server: Server): Promise<Report> {
+  const { allowed } = await server.json<{ allowed: Allowance[] }>(PATH);
+  const rows = allowed.map(({ pattern, by, at, reason = '' }) => [
+    pattern,
+    `let in by ${by} on ${at.slice(0, 10)}`,
+    reason,
+  ]);
+  return { value: { allowed }, rows: rows.length > 0 ? rows : [['no version was let in']] };
+}
+
+/** It is bad news when clients get a version at none of its registries, as when it is blocked or misspelled. */
+async function letIn(server: Server, patterns: string[], reason: string | undefined): Promise<Report> {
+  const proposals = await readProposals(server, PATH, patterns);
+  const { outcomes } = await server.json<{ outcomes: Outcome[] }>(PATH, 'PUT', { patterns, reason });
+  const isOffered = (text: string) => outcomes.some(({ pattern, state }) => pattern === text && state === 'offered');
+  return {
+    value: { outcomes, proposals },
+    rows: outcomes.map(describe),
+    notes: describeProposals(proposals),
+    isBad: !patterns.every(isOffered),
+    isChanged: true,
+  };
+}
+
+async function takeBack(server: Server, patterns: string[]): Promise<Report> {
+  const value = await server.json<{ outcomes: Outcome[] }>(PATH, 'DELETE', { patterns });
+  const isOffered = value.outcomes.some(({ state }) => state === 'offered');
+  const notes = isOffered ? ['clients still get what is offered; larder block refuses it'] : [];
+  return { value, rows: value.outcomes.map(describe), notes, isBad: isOffered, isChanged: true };
+}
+
+function describe({ release, state, message }: Outcome): string[] {
+  return [release, STATES[state], message];
+}

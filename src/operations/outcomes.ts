@@ -1,0 +1,52 @@
+import type { Module, Provider } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
+import { explain, hasCode } from '../errors.ts';
+import type { Allowances } from '../policy/allowances.ts';
+import { OPERATOR } from '../policy/client.ts';
+import type { Browser } from './browse.ts';
+
+/** What clients get of a version after it was let in or taken back. */
+export interface Outcome {
+  /** As the operator has written it. */
+  readonly pattern: string;
+  /** The address at one registry, and the version. */
+  readonly release: string;
+  readonly state: 'offered' | 'withheld' | 'absent' | 'unchecked';
+  readonly message: string;
+}
+
+/** Returns an outcome for each registry that a pattern fits. */
+export function findOutcomes(
+  patterns: readonly string[],
+  allowances: Allowances,
+  browser: Browser,
+): Promise<Outcome[]> {
+  const finding = patterns.flatMap((pattern) =>
+    allowances.expand(pattern).map(async ({ address, version }) => ({
+      pattern,
+      release: `${address} ${version}`,
+      ...(await findOutcome(browser, address, version)),
+    })),
+  );
+  return Promise.all(finding);
+}
+
+/** Asks as a client would. Never rejects, because the change has been made and has to reach the audit log. */
+async function findOutcome(
+  browser: Browser,
+  address: Provider | Module,
+  version: Version,
+): Promise<Pick<Outcome, 'state' | 'message'>> {
+  try {
+    const query = { address: `${address}`, version, stored: false, offset: 0, limit: 1 };
+    const { selected, warnings } = await browser.versions(OPERATOR, query);
+    if (!selected)
+      return { state: 'absent', message: ['The mirror does not list this version.', ...warnings].join(' ') };
+    if (selected.withheld) return { state: 'withheld', message: selected.withheld.reason };
+    return { state: 'offered', message: selected.stored ? 'It is stored, and what is stored has no cooldown.' : '' };
+  } catch (error) {
+    const isRefused = hasCode(error, 'BLOCKED', 'NOT_ALLOWED', 'SEALED');
+    const state = isRefused ? 'withheld' : hasCode(error, 'NOT_FOUND') ? 'absent' : 'unchecked';
+    return { state, message: explain(error) };
+  }
+}
