@@ -26,6 +26,8 @@ export interface HostRequest {
   readonly isDownload: boolean;
   /** Asks the host something small, within a deadline. Throws as the request does. */
   readonly probe: () => Promise<unknown>;
+  /** Is called when the request still waits although its host has been silent and is back. */
+  readonly restart?: (() => void) | undefined;
   /** Aborts when the caller no longer wants the answer. */
   readonly cancelled?: AbortSignal | undefined;
 }
@@ -118,6 +120,8 @@ class Host {
   private latest: HostRequest | undefined;
   private lastAnswered: HostRequest | undefined;
   private lastProbed: HostRequest | undefined;
+  /** Whether a document or a probe has timed out since the last prompt answer. */
+  private hasBeenSilent = false;
   private isProbing = false;
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
@@ -157,7 +161,9 @@ class Host {
       const isLate = !request.isDownload && performance.now() - entry.startedAt >= SLOW_MS;
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
-        if (isLatestNews) this.noteFailure(request, error);
+        if (!isLatestNews) return;
+        this.hasBeenSilent ||= isLate && isHostDown(error);
+        this.noteFailure(request, error);
       } else if (!isLate) this.noteAnswer(request);
       else if (isLatestNews) this.noteLateAnswer(request);
     };
@@ -195,7 +201,7 @@ class Host {
     this.lastProbed = request;
     this.isProbing = true;
     this.nextProbeAt = performance.now() + PROBE_EVERY_MS;
-    this.observe({ ...request, isDownload: false, cancelled: undefined }, request.probe)
+    this.observe({ ...request, isDownload: false, cancelled: undefined, restart: undefined }, request.probe)
       .catch(() => {}) // `observe` has noted it
       .finally(() => {
         this.isProbing = false;
@@ -203,6 +209,8 @@ class Host {
   }
 
   private noteAnswer(request: HostRequest): void {
+    if (this.hasBeenSilent) for (const entry of this.waiting) entry.request.restart?.();
+    this.hasBeenSilent = false;
     this.trouble = undefined;
     this.lastAnswered = request;
     this.waiting.clear();

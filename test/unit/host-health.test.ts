@@ -26,6 +26,7 @@ async function createMirror() {
   const logger = { info: vi.fn(), warn: vi.fn() };
   const cache = new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: SLOW_MS, absentMs: 1, keepMs: 1e9 });
   const host = { behaviour: 'good' as Behaviour, byPath: {} as Record<string, Behaviour>, asked: [] as string[] };
+  const restart = vi.fn();
   const send = (path: string, isDownload = false, cancelled?: AbortSignal) => {
     const ask = (asked: string) => async () => {
       host.asked.push(asked);
@@ -34,7 +35,10 @@ async function createMirror() {
     };
     const url = new URL(path, 'https://registry.test');
     health.relate('api', url);
-    return health.watch({ url, registry: 'r', isDownload, cancelled, probe: ask(isDownload ? '/' : path) }, ask(path));
+    return health.watch(
+      { url, registry: 'r', isDownload, cancelled, restart, probe: ask(isDownload ? '/' : path) },
+      ask(path),
+    );
   };
   const hosts = health.of('api');
   const read = (path: string) => cache.read(`list ${path}`, 0, () => send(path), { hosts });
@@ -44,7 +48,7 @@ async function createMirror() {
   setInterval(() => health.check(logger), 250);
   await timed(init());
   host.asked.length = 0;
-  return { host, hosts, logger, send, read, init };
+  return { host, hosts, logger, restart, send, read, init };
 }
 
 test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
@@ -121,8 +125,8 @@ test.for<Behaviour>(['slow', 'silent', 'failing', 'busy'])(
   },
 );
 
-test('a download that waits tells nothing about its host until a probe fails', async () => {
-  const { host, hosts, send } = await createMirror();
+test('a download that waits tells nothing about its host until a probe fails, and restarts when it is back', async () => {
+  const { host, hosts, send, restart } = await createMirror();
   host.byPath['/archive'] = 'endless';
   void send('/archive', true);
   await pass(30_000);
@@ -130,7 +134,10 @@ test('a download that waits tells nothing about its host until a probe fails', a
   host.behaviour = 'silent';
   void send('/archive', true);
   await pass(13_000);
-  expect(hosts.findTrouble()?.kind).toBe('failing');
+  expect([hosts.findTrouble()?.kind, restart.mock.calls.length]).toEqual(['failing', 0]);
+  host.behaviour = 'good';
+  await pass(10_000);
+  expect(restart).toHaveBeenCalledTimes(1);
 });
 
 test('a download that its caller has dropped is no failure of the host', async () => {
