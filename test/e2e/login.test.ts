@@ -8,7 +8,8 @@ import { hostBlocks } from '../../src/connect/snippets.ts';
 import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { openPage } from '../support/browser.ts';
-import { startLarder } from '../support/larder.ts';
+import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
+import { startNginx } from '../support/nginx.ts';
 import { startProvider } from '../support/oidc.ts';
 import { createPerson } from '../support/person.ts';
 import { startDeadEnd } from '../support/proxy.ts';
@@ -16,7 +17,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
 
-const test = testWith('chromium', 'tofu', 'terraform', 'gpg');
+const test = testWith('chromium', 'tofu', 'terraform', 'gpg', 'nginx');
 
 const registry = await startRegistry();
 const widget = registry.provider('acme/widget');
@@ -122,6 +123,29 @@ test('an operator signs in once for all tabs, creates a token, revokes it and si
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
   expect(await page.context().cookies(`${publicUrl}/admin/whoami`)).not.toContainEqual(session);
   await expect.poll(async () => (await second.get('/admin/status', { headers: withKey })).status).toBe(401);
+});
+
+test('a sign-in lasts below a path, while the replicas answer in turn', async () => {
+  const [port, identity] = [await freePort(), inject('identity')];
+  const replicas = [first, second].map(({ host }) => `server ${host.replace('localhost', '127.0.0.1')};`);
+  await startNginx(
+    port,
+    `upstream replicas { ${replicas.join(' ')} }
+      server { listen 127.0.0.1:${port} ssl; ssl_certificate ${identity}/server.pem; ssl_certificate_key ${identity}/server.key;
+        location /tools/larder/ { proxy_pass https://replicas/; proxy_buffering off; } }`,
+  );
+  const url = `https://localhost:${port}/tools/larder`;
+  const page = await openPage(`${url}/#/seal`);
+  await page.getByLabel('Token').fill(LARDER_ADMIN_TOKEN);
+  await page.keyboard.press('Enter');
+  await page.getByText('Not sealed').waitFor();
+  const tab = await page.context().newPage();
+  await tab.goto(`${url}/#/blocks`);
+  await tab.getByText('Nothing is blocked').waitFor();
+  expect(await page.context().cookies()).toMatchObject([{ path: '/tools/larder/admin' }]);
+  await tab.getByRole('button', { name: 'Sign out' }).click();
+  await page.getByRole('heading', { name: 'Sign in' }).waitFor();
+  expect(await page.context().cookies()).toEqual([]);
 });
 
 test('larder login signs commands in through the browser, and logout revokes their token', async () => {
