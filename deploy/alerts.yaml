@@ -41,6 +41,15 @@ groups:
             {{ $labels.instance }} cannot read its bucket or directory. Do not restart it: it would not start. /readyz and
             the log have the reason.
 
+      - alert: LarderStateIsNotGood
+        expr: larder_state_problems > 0
+        for: 1m
+        annotations:
+          summary: >-
+            The seal, blocks, tokens, keys, pins or first-seen dates of {{ $labels.instance }} are {{ $labels.condition }}.
+            It keeps the last good values, so a new block or revocation may not count. Do not restart it before this is
+            mended; `larder status` names the file.
+
       - alert: LarderBucketRefusesWrites
         expr: rate(larder_bucket_requests_total{operation="write", outcome="error"}[5m]) > 0
         for: 10m

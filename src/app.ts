@@ -1,6 +1,7 @@
 import './upgrade/metrics.ts';
+import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { access as checkAccess, constants, mkdir } from 'node:fs/promises';
+import { access as checkAccess, constants, rm } from 'node:fs/promises';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
@@ -68,8 +69,9 @@ import { warm } from './operations/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
 import { OPERATOR } from './policy/client.ts';
-import { addAdminToken, Clients } from './policy/clients.ts';
+import { ADMIN_TOKEN_FILE, addAdminToken, Clients } from './policy/clients.ts';
 import { IssuedTokens, TOKENS_FILE } from './policy/issued-tokens.ts';
+import { keysFileOf } from './policy/issuer-keys.ts';
 import { Issuers } from './policy/issuers.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
@@ -78,6 +80,7 @@ import { TICKET_KEY_FILE, TICKET_KEYS_FILE, Tickets } from './policy/tickets.ts'
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
+import { isActingForOwner, makeDirectory } from './storage/owner.ts';
 import type { StateFile } from './storage/state.ts';
 import { StateStore } from './storage/state-store.ts';
 import { witnessOf } from './storage/witness.ts';
@@ -208,10 +211,12 @@ export async function createBase(config: Config, version: string, logger: Logger
 }
 
 /** Lists the files that `doctor` checks, also without a server. */
-function listStateFiles({ tls }: Config): StateFile<unknown>[] {
+function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
-    ...[SEAL_FILE, BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...[SEAL_FILE, BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
+    ...[ADMIN_TOKEN_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
+    ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
   ];
 }
 
@@ -247,12 +252,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add, config.limits.downloads);
   info.set({ version }, 1);
   storedLimit.set(config.limits.disk ?? 0);
-  const repositories = new Repositories(
-    join(config.data, 'git'),
-    scratch,
-    { files, catalog, artifacts, redis },
-    logger,
-  );
+  // Git refuses a clone of another user, so root makes its own, and leaves none behind.
+  const clones = isActingForOwner() ? join(scratch, randomUUID()) : join(config.data, 'git');
+  const repositories = new Repositories(clones, scratch, { files, catalog, artifacts, redis }, logger);
   await storeGitMirrors(repositories, logger);
   background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
@@ -311,11 +313,11 @@ export async function createApp(config: Config, version: string, logger: Logger)
     Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
   );
   privatePackages.start(background);
-  const adminToken = await addAdminToken(config.access, files);
+  const adminToken = await addAdminToken(config.access, store);
   const issued = new IssuedTokens(store);
-  const issuers = new Issuers(config.access.issuers, upstreamClient, files, logger);
+  const issuers = new Issuers(config.access.issuers, upstreamClient, store, logger);
   const clients = new Clients(config.access, issued, issuers);
-  await Promise.all([issuers.start(), clients.start()]);
+  await Promise.all([issuers.start(background), clients.start(background)]);
   const tickets = new Tickets(config.access.links.lifetime, clients, store);
   await tickets.start();
   const access = new Access(config, clients, tickets);
@@ -409,6 +411,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await usedLists.share();
     await documents.close();
     await base.close();
+    if (isActingForOwner()) await rm(clones, { recursive: true, force: true });
   };
   return { server, store, background, jobs, schedules, refreshAhead, adminToken, close };
 }
@@ -416,7 +419,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
 /** @param state the data directory's `state/`. With it, the mirror starts on a full disk, and serves what it has. */
 async function prepareScratch(scratch: string, state: string, logger: Logger): Promise<void> {
   try {
-    await mkdir(scratch, { recursive: true });
+    await makeDirectory(scratch);
     await checkAccess(scratch, constants.W_OK);
   } catch (error) {
     if (!existsSync(state)) throw error;

@@ -11,6 +11,7 @@ import { createLogger } from '../logger.ts';
 import type { Check } from '../operations/doctor/checks.ts';
 import { diagnose } from '../operations/doctor/doctor.ts';
 import { loadConfig } from '../settings/load.ts';
+import { actForOwnerOf, createForOwner } from '../storage/owner.ts';
 import { printError } from './print.ts';
 
 /**
@@ -28,6 +29,8 @@ export async function withOwnServer<T>(
     const hint = 'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
     throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
   }
+  await actForOwnerOf(config.data);
+  if (config.log.audit) await createForOwner(config.log.audit);
   const own = randomBytes(32).toString('base64url');
   config.access.tokens.push({ name: 'command line', token: own, roles: ['read', 'admin'] });
   // This server gets another publicUrl, but sources that name the configured one still lead to the mirror.
@@ -51,6 +54,7 @@ export async function diagnoseAlone(
   targets: readonly string[],
 ): Promise<Check[]> {
   const config = loadWithWarnings(file);
+  await actForOwnerOf(config.data);
   const base = await createBase(config, version, createLogger({ ...config.log, level: 'error' }));
   return diagnose(base, targets).finally(base.close);
 }

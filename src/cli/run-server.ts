@@ -42,7 +42,7 @@ export async function runServer(file: string | undefined, version: string): Prom
 /** Says where the mirror is, and what to paste to use it. */
 function welcome(config: Config, port: number, own: App['adminToken']): string {
   const url = config.publicUrl ?? `https://localhost:${port}`;
-  const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE}.\n` : '';
+  const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE.path}.\n` : '';
   const trust = `\nTrust the certificate; the page says how on other systems:\n\nexport SSL_CERT_FILE=${resolve(config.data, 'tls/ca.pem')}\n`;
   return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
 ${place}

@@ -162,12 +162,14 @@ export class FirstSeenRecords {
   }
 }
 
-/** Reads all records and copies. Returns how many there are. @throws STORAGE, which names those that are not good */
+/** Reads all records and copies. Returns the number of records. @throws STORAGE, which names those that are not good */
 export async function checkFirstSeen(files: Files): Promise<number> {
-  const paths: string[] = [];
-  for (const root of ['providers', 'modules', COPIES]) {
-    for await (const { path } of files.walk(root)) if (root === COPIES || path.endsWith(RECORD)) paths.push(path);
+  const records = new Set<string>();
+  for (const root of ['providers', 'modules']) {
+    for await (const { path } of files.walk(root)) if (path.endsWith(RECORD)) records.add(path);
   }
+  for await (const { path } of files.walk(COPIES)) records.add(path.slice(COPIES.length + 1, -'.json'.length) + RECORD);
+  const paths = [...records].flatMap((record) => [record, copyOf(record)]);
   const limit = bulkhead(16, Number.POSITIVE_INFINITY);
   const check = async (path: string): Promise<void> => {
     const text = await files.readText(path).catch(({ message }) => {
@@ -177,7 +179,7 @@ export async function checkFirstSeen(files: Files): Promise<number> {
   };
   const checks = await Promise.allSettled(paths.map((path) => limit.execute(() => check(path))));
   const failures = checks.flatMap((check) => (check.status === 'rejected' ? explain(check.reason) : []));
-  if (failures.length === 0) return paths.length;
+  if (failures.length === 0) return records.size;
   const more = failures.length > 3 ? [`${failures.length - 3} more files are not good`] : [];
   throw new LarderError('STORAGE', [...failures.slice(0, 3), ...more].join('. '));
 }

@@ -1,13 +1,24 @@
 import { hash, randomBytes } from 'node:crypto';
+import * as z from 'zod';
+import type { Background } from '../background.ts';
 import { type Config, readToken } from '../config.ts';
 import { LarderError } from '../errors.ts';
-import type { Files } from '../storage/files.ts';
+import type { StateFile } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { type Client, createClient, EVERYTHING } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';
 import { isJobToken } from './job-tokens.ts';
 
-export const ADMIN_TOKEN_FILE = 'state/admin-token';
+export const ADMIN_TOKEN_FILE: StateFile<string | undefined> = {
+  path: 'state/admin-token',
+  schema: z
+    .string()
+    .trim()
+    .regex(/^[!-~]+$/, 'expected a token of visible ASCII characters'),
+  initial: undefined,
+  isKey: true,
+};
 
 /** So that a changed token file counts within a second. */
 const READ_EVERY_MS = 500;
@@ -27,7 +38,13 @@ export class Clients {
   }
 
   /** Reads the tokens of the settings, and goes on reading those that are in files. */
-  async start(): Promise<void> {
+  async start(background: Background): Promise<void> {
+    await this.readConfigured();
+    if (this.config.tokens.some(({ tokenFile }) => tokenFile))
+      background.every('reading token files', READ_EVERY_MS, () => this.readConfigured());
+  }
+
+  private async readConfigured(): Promise<void> {
     const clients = this.config.tokens.map(async (entry) => {
       const token = await readToken(entry, entry.name).catch(() => ''); // a missing file must not lock out the others
       const id = entry.sha256 ?? (token ? hash('sha256', token) : '');
@@ -35,7 +52,6 @@ export class Clients {
     });
     const usable = (await Promise.all(clients)).filter(([id]) => id);
     this.configured = new Map(usable.reverse()); // the first entry of a token counts
-    if (this.config.tokens.some(({ tokenFile }) => tokenFile)) setTimeout(() => this.start(), READ_EVERY_MS).unref();
   }
 
   /** Returns the owner of a token, or an anonymous client. */
@@ -83,14 +99,23 @@ export class Clients {
   }
 }
 
-/** Adds a token for operators to settings that give them no way in. The first start creates it in the store. */
+/**
+ * Adds a token for operators to settings that give them no way in. The first start creates it in the store. While that
+ * file is bad or cannot be written, the token lasts for this process only, so that an operator can look at the trouble.
+ */
 export async function addAdminToken(
   { tokens, login }: Config['access'],
-  files: Files,
+  store: StateStore,
 ): Promise<{ token: string; isNew: boolean } | undefined> {
   if ([...tokens, ...(login?.rules ?? [])].some(({ roles }) => roles.includes('admin'))) return undefined;
   const created = randomBytes(32).toString('base64url');
-  const token = (await files.createText(ADMIN_TOKEN_FILE, created)).trim() || created;
+  const token = await store
+    .follow(ADMIN_TOKEN_FILE)
+    .readOrCreate(() => created)
+    .catch((error) => {
+      store.logger.warn('the token for operators lasts until this process ends', { error });
+      return created;
+    });
   tokens.push({ name: 'admin', token, roles: ['read', 'admin'] });
   return { token, isNew: token === created };
 }

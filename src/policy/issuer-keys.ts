@@ -2,11 +2,13 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createLocalJWKSet, errors, type JWTVerifyGetKey } from 'jose';
 import * as z from 'zod';
+import type { Background } from '../background.ts';
 import type { Config } from '../config.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { parseDisposable } from '../storage/disposable.ts';
-import type { Files } from '../storage/files.ts';
+import type { State, StateFile } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { decodeText } from '../text.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { namedHost } from '../upstream/named-host.ts';
@@ -24,6 +26,12 @@ const ACCEPT = 'application/json, application/jwk-set+json, */*;q=0.5';
 const keySet = z.object({ keys: z.array(z.looseObject({ kty: z.string() })).min(1) });
 type KeySet = z.infer<typeof keySet>;
 
+/** Describes the file with the last known keys of an issuer. */
+export function keysFileOf({ issuer, keysUrl }: IssuerConfig): StateFile<KeySet | undefined> {
+  const path = `state/issuers/${hash('sha256', `${issuer} ${keysUrl ?? ''}`)}.json`;
+  return { path, schema: keySet, initial: undefined };
+}
+
 /** The public keys of an issuer. The last known ones are in the store, and serve while it cannot be asked. */
 export class IssuerKeys {
   private keys: JWTVerifyGetKey | undefined;
@@ -32,23 +40,30 @@ export class IssuerKeys {
   /** Resolves to why the keys may be out of date, if they may. */
   private refreshed: Promise<unknown> = Promise.resolve();
   private refreshedAt = Number.NEGATIVE_INFINITY;
-  private readonly path: string;
+  /** Undefined with `keysFile`. */
+  private readonly stored: State<KeySet | undefined> | undefined;
+  /** What the store had when it was last read or written. */
+  private storedKeys: KeySet | undefined;
 
   constructor(
     private readonly config: IssuerConfig,
     private readonly client: UpstreamClient,
-    private readonly files: Files,
+    store: StateStore,
     private readonly logger: Logger,
     private readonly onChange: () => void,
   ) {
-    this.path = `state/issuers/${hash('sha256', `${config.issuer} ${config.keysUrl ?? ''}`)}.json`;
+    this.stored = config.keysFile ? undefined : store.follow(keysFileOf(config));
   }
 
-  /** Reads the last known keys, and keeps them up to date in the background. @throws STORAGE */
-  async start(): Promise<void> {
+  /** Reads the last known keys, and keeps them up to date in the background. */
+  async start(background: Background): Promise<void> {
     await this.restore();
-    void this.refresh();
-    setInterval(() => void this.refresh(), this.config.keysFile ? 2 * PAUSE_MS : REFRESH_EVERY_MS).unref();
+    const { issuer, keysFile } = this.config;
+    const refresh = async (): Promise<void> => {
+      const problem = await this.refresh();
+      if (problem && !hasCode(problem, 'SEALED')) throw problem;
+    };
+    background.every(`refreshing the keys of ${issuer}`, keysFile ? 2 * PAUSE_MS : REFRESH_EVERY_MS, refresh, 0);
   }
 
   /** Finds the key of a token. @throws UPSTREAM_UNREACHABLE when the issuer may have a key that is not known here */
@@ -74,7 +89,7 @@ export class IssuerKeys {
     this.refreshed = this.update().catch(async (error) => {
       const { issuer } = this.config;
       if (!hasCode(error, 'SEALED')) this.logger.warn('the keys of an issuer cannot be fetched', { issuer, error });
-      await this.restore().catch(() => {}); // another replica may have fetched them
+      await this.restore(); // another replica may have fetched them
       return error;
     });
     return this.refreshed;
@@ -83,15 +98,22 @@ export class IssuerKeys {
   private async update(): Promise<void> {
     const keys = await fetchKeys(this.config, this.client);
     this.use(keys);
-    if (this.config.keysFile) return;
-    await this.files.writeText(this.path, this.text).catch((error) => {
+    if (!this.stored) return;
+    this.storedKeys = await this.stored.read().catch(() => this.storedKeys);
+    if (JSON.stringify(this.storedKeys) === this.text && this.stored.isGood) return;
+    try {
+      this.storedKeys = await this.stored.replace(keys);
+    } catch (error) {
       this.logger.warn('the keys of an issuer cannot be stored', { issuer: this.config.issuer, error });
-    });
+    }
   }
 
+  /** Uses the stored keys if they have changed. Unchanged ones may be older than those in use, and have a withdrawn key. */
   private async restore(): Promise<void> {
-    const keys = this.config.keysFile ? undefined : parseDisposable(keySet, await this.files.readText(this.path));
-    if (keys) this.use(keys);
+    const keys = await this.stored?.read().catch(() => undefined); // the store reports why
+    if (!keys || keys === this.storedKeys) return;
+    this.storedKeys = keys;
+    this.use(keys);
   }
 
   private use(keys: KeySet): void {

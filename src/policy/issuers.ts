@@ -1,8 +1,9 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
+import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { Files } from '../storage/files.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import type { UpstreamClient } from '../upstream/client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
@@ -23,15 +24,14 @@ export class Issuers {
   private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
   private readonly jobTokens: JobTokens;
 
-  constructor(configs: readonly IssuerConfig[], client: UpstreamClient, files: Files, logger: Logger) {
-    this.jobTokens = new JobTokens(files);
+  constructor(configs: readonly IssuerConfig[], client: UpstreamClient, store: StateStore, logger: Logger) {
+    this.jobTokens = new JobTokens(store.files);
     const forget = (): void => this.verified.clear(); // their key may be gone
-    this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, files, logger, forget) }));
+    this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, store, logger, forget) }));
   }
 
-  /** @throws STORAGE */
-  async start(): Promise<void> {
-    await Promise.all(this.all.map(({ keys }) => keys.start()));
+  async start(background: Background): Promise<void> {
+    await Promise.all(this.all.map(({ keys }) => keys.start(background)));
     // The store may be down when the first job needs the key. After a failure, that job reads it.
     if (this.all.length > 0) await this.jobTokens.readKey().catch(() => {});
   }

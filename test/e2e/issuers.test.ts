@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, SignJWT, UnsecuredJWT } from 'jose';
 import { expect, inject, vi } from 'vitest';
+import { Background } from '../../src/background.ts';
 import { createLogger } from '../../src/logger.ts';
 import { Issuers } from '../../src/policy/issuers.ts';
 import { loadConfig } from '../../src/settings/load.ts';
@@ -10,6 +11,7 @@ import { startLarder } from '../support/larder.ts';
 import { AUDIENCE, publishIssuer } from '../support/oidc.ts';
 import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { openStore } from '../support/state.ts';
 import { init } from '../support/terraform.ts';
 
 const test = testWith('terraform', 'gpg');
@@ -192,15 +194,15 @@ test('a token that was accepted ends with its key', async () => {
   const keysFile = join(temporaryDirectory(), 'keys.json');
   writeFileSync(keysFile, JSON.stringify(own.keys));
   const config = { issuer: own.issuer, audience: AUDIENCE, keysFile, rules: [{ claims: {}, roles: ['read'] }] };
-  vi.useFakeTimers({ toFake: ['setInterval', 'performance'] });
+  vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] });
   atEnd(() => vi.useRealTimers());
-  const issuers = new Issuers([config], undefined, files, createLogger({ level: 'error', format: 'json' }));
-  await issuers.start();
+  const issuers = new Issuers([config], undefined, openStore(files), createLogger({ level: 'error', format: 'json' }));
+  await issuers.start(new Background(console));
   await issuers.verify('id', await own.sign(JOB));
   expect(issuers.find('id')).toBeDefined();
   writeFileSync(keysFile, JSON.stringify(github.keys));
-  vi.advanceTimersByTime(20_000);
-  await expect.poll(() => issuers.find('id')).toBeUndefined();
+  const findLater = () => vi.advanceTimersByTimeAsync(20_000).then(() => issuers.find('id'));
+  await expect.poll(findLater).toBeUndefined();
 });
 
 const GITHUB = 'https://token.actions.githubusercontent.com';

@@ -82,6 +82,7 @@ export async function diagnose(
         steps: [],
         targets: [
           ['state', () => checkState(dependencies)],
+          ...(hasCooldowns(config) ? [['cooldown', () => checkDates(dependencies)] satisfies Step] : []),
           ['write', () => checkStore(dependencies)],
         ] satisfies Step[],
       },
@@ -230,12 +231,14 @@ async function checkRedis(redis: Redis | undefined): Outcome {
   return 'a key was written';
 }
 
-async function checkState({ config, files, store }: Dependencies): Outcome {
+async function checkState({ store }: Dependencies): Outcome {
   await store.check();
-  const found = 'seal, blocks, tokens, keys and pins can be read';
-  return hasCooldowns(config)
-    ? `${found}, and so can ${await checkFirstSeen(files)} files with first-seen dates`
-    : found;
+  return 'seal, blocks, tokens, keys and pins can be read';
+}
+
+async function checkDates({ files, store }: Dependencies): Outcome {
+  await store.prove();
+  return `the first-seen dates of ${await checkFirstSeen(files)} addresses can be read`;
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {
