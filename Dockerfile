@@ -1,4 +1,8 @@
-FROM node:24-bookworm-slim AS build
+# Behind a firewall, name your own copies with --build-arg NODE_IMAGE=... and --build-arg NPM_CONFIG_REGISTRY=...
+ARG NODE_IMAGE=node:24-bookworm-slim
+
+FROM $NODE_IMAGE AS build
+ARG NPM_CONFIG_REGISTRY
 WORKDIR /larder
 COPY build.js package.json package-lock.json tsconfig.json ./
 RUN npm ci --ignore-scripts
@@ -8,7 +12,7 @@ COPY config ./config
 COPY src ./src
 RUN npm run build && npm prune --omit=dev --ignore-scripts
 
-FROM node:24-bookworm-slim
+FROM $NODE_IMAGE
 # Packing modules takes git, ssh, bzip2 and xz. When git is killed, tini removes the processes that it leaves.
 RUN apt-get update \
   && apt-get install -y --no-install-recommends bzip2 ca-certificates git openssh-client tini xz-utils \

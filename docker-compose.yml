@@ -1,3 +1,4 @@
+# For a first try; deploy/compose.yaml is for production, and mounts a configuration file.
 # Runs Larder on https://localhost:8443 with Redis: `docker compose up`. Operators sign in with LARDER_ADMIN_TOKEN.
 # To trust its certificate, get it with `docker compose cp larder:/data/tls/ca.pem .`
 services:

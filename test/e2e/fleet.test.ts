@@ -100,8 +100,9 @@ async function startBalancer(): Promise<void> {
     '10.0.0.1:8443': `127.0.0.1:${first.host.split(':')[1]}`,
     '10.0.0.2:8443': `127.0.0.1:${second.host.split(':')[1]}`,
     'listen 443': `listen 127.0.0.1:${port}`,
-    '/etc/nginx/larder.crt': `${identity}/server.pem`,
-    '/etc/nginx/larder.key': `${identity}/server.key`,
+    '/etc/larder/tls.crt': `${identity}/server.pem`,
+    '/etc/larder/tls.key': `${identity}/server.key`,
+    '/var/log/nginx/larder.log': '/dev/null',
   };
   await startNginx(
     Number(port),

@@ -1,7 +1,5 @@
 apiVersion: v1
 kind: ConfigMap
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "larder.labels" . | nindent 4 }}
+metadata: {{- include "larder.metadata" . | nindent 2 }}
 data:
-  larder.yaml: {{ toYaml .Values.settings | nindent 4 }}
+  larder.yaml: {{ include "larder.settings" . | toYaml | nindent 4 }}

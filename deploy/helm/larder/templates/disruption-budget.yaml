@@ -1,11 +1,9 @@
 {{- if gt (int .Values.replicas) 1 }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "larder.labels" . | nindent 4 }}
+metadata: {{- include "larder.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "larder.labels" . | nindent 6 }}
+    matchLabels: {{- include "larder.selector" . | nindent 6 }}
 {{- end }}

@@ -1,10 +1,20 @@
+{{- $service := .Values.service | default dict }}
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "larder.labels" . | nindent 4 }}
+metadata: {{- include "larder.metadata" . | nindent 2 }}
+  {{- with $service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
-  type: {{ .Values.serviceType }}
-  selector: {{- include "larder.labels" . | nindent 4 }}
+  type: {{ .Values.serviceType | default $service.type | default "ClusterIP" }}
+  {{- with $service.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
+  {{- with $service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml . | nindent 4 }}
+  {{- end }}
+  selector: {{- include "larder.selector" . | nindent 4 }}
   ports:
-    - { name: larder, port: {{ eq (include "larder.scheme" .) "HTTP" | ternary 80 443 }}, targetPort: larder }
+    - name: larder
+      port: {{ $service.port | default (eq (include "larder.scheme" .) "HTTP" | ternary 80 443) }}
+      targetPort: larder

@@ -1,15 +1,14 @@
-{{- if not (dig "s3" "bucket" "" (fromYaml .Values.settings)) }}
+{{- $settings := include "larder.settings" . | fromYaml }}
+{{- if not (or ($settings.s3).bucket .Values.volume.existingClaim) }}
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "larder.labels" . | nindent 4 }}
+metadata: {{- include "larder.metadata" . | nindent 2 }}
   annotations:
     helm.sh/resource-policy: keep
 spec:
   accessModes: [{{ .Values.volume.accessMode }}]
   {{- with .Values.volume.storageClass }}
-  storageClassName: {{ . }}
+  storageClassName: {{ quote . }}
   {{- end }}
   resources:
     requests: { storage: {{ .Values.volume.size }} }
