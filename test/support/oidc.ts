@@ -27,15 +27,22 @@ export async function publishIssuer(registry: Registry, issuer: string) {
 
 /**
  * Starts a real OIDC provider. Its login form takes any password, and a name such as `dev` is in the group of that name.
+ * @param options.name its issuer, if the test leads a hostname to its port
  * @returns the settings of `access.login` for it, without rules
  */
-export async function startProvider(publicUrl: string) {
+export async function startProvider(
+  publicUrl: string | string[],
+  { name = '', clientSecret = 'sso~secret', onListening = async (_port: number) => {} } = {},
+) {
   const [cert, key] = ['server.pem', 'server.key'].map((name) => readFileSync(join(inject('identity'), name)));
   const server = createServer({ cert, key });
-  const issuer = `https://${await listen(server)}`;
+  const host = await listen(server);
+  await onListening(Number(host.split(':')[1]));
+  const issuer = name || `https://${host}`;
+  const redirect_uris = [publicUrl].flat().map((url) => `${url}/login/callback`);
   const signing = await generateKeyPair('RS256', { extractable: true });
   const provider = new Provider(issuer, {
-    clients: [{ client_id: 'larder', client_secret: 'sso~secret', redirect_uris: [`${publicUrl}/login/callback`] }],
+    clients: [{ client_id: 'larder', client_secret: clientSecret, redirect_uris }],
     jwks: { keys: [await exportJWK(signing.privateKey)] },
     cookies: { keys: ['key of the tests'] },
     claims: { email: ['email'], groups: ['groups'] },
@@ -53,5 +60,5 @@ export async function startProvider(publicUrl: string) {
   });
   server.on('request', provider.callback());
   const ca = join(inject('identity'), 'ca.pem');
-  return { issuer, ca, clientId: 'larder', clientSecret: 'sso~secret', scopes: ['email', 'groups'] };
+  return { issuer, ca, clientId: 'larder', clientSecret, scopes: ['email', 'groups'] };
 }

@@ -1,0 +1,27 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { marked } from 'marked';
+
+export const ROOT = join(import.meta.dirname, '../..');
+
+export interface Block {
+  readonly heading: string;
+  readonly language: string;
+  readonly text: string;
+  /** The file that its first line names, such as `# values.yaml`. */
+  readonly file: string | undefined;
+}
+
+/** Returns the code blocks of a page such as `docs/production.md`, or those below one of its headings. */
+export function readBlocks(page: string, heading?: string): Block[] {
+  const blocks: Block[] = [];
+  let current = '';
+  marked.walkTokens(marked.lexer(readFileSync(join(ROOT, page), 'utf8')), (token) => {
+    if (token.type === 'heading') current = token.text;
+    if (token.type !== 'code' || (heading && heading !== current)) return;
+    const file = /^# ([\w./-]*\.\w+)(?:\n|[,:] )/.exec(token.text)?.[1];
+    blocks.push({ heading: current, language: token.lang?.split(' ')[0] ?? '', text: `${token.text}\n`, file });
+  });
+  if (heading && blocks.length === 0) throw new Error(`${page} has no code below the heading ${heading}`);
+  return blocks;
+}
