@@ -28,12 +28,12 @@ export async function locateApi(
   path: string,
 ): Promise<ApiTarget> {
   const { hostname } = upstream;
-  const { address, version } = parsePath(hostname, path) ?? {};
+  const { address, version, isPlain } = parsePath(hostname, path) ?? {};
   if (address) {
     const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
     if (version) await mirrored.checkWithCooldown(version);
   }
-  const isNamed = address !== undefined && path.startsWith('v1/'); // IDs in `v2` look like names
+  const isNamed = isPlain && path.startsWith('v1/'); // IDs in `v2` look like names
   const refusal = !isNamed && parts.policy.refusal(client, { kind: 'provider', address: hostname });
   if (refusal) throw refusal;
 
@@ -46,22 +46,29 @@ export async function locateApi(
   return { upstream: { ...upstream, token: async () => undefined, certificates }, url };
 }
 
-/** Returns what a path is about. Returns undefined when it names nothing, or when a registry might read it otherwise. */
+/**
+ * Returns what a path is about; undefined when it names nothing. A registry might read a path otherwise that is not
+ * plain, so the rules of its address apply to it, but it does not count as limited to that address.
+ */
 function parsePath(
   hostname: string,
   path: string,
-): { address: Provider | Module; version: Version | undefined } | undefined {
+): { address: Provider | Module; version: Version | undefined; isPlain: boolean } | undefined {
   const segments = path
     .replace(/\/?(?:\?.*)?$/s, '')
     .split('/')
     .map(decodeURIComponent);
-  if (!segments.every((segment) => /^[\p{L}\p{N}_][\p{L}\p{N}_.+-]*$/u.test(segment))) return undefined;
-  const [, kind, namespace = '', name = '', third = '', fourth = ''] = segments;
+  const isPlain = segments.every((segment) => /^[\p{L}\p{N}_][\p{L}\p{N}_.+-]*$/u.test(segment));
+  // Some servers ignore empty segments, and parameters after a semicolon.
+  const lenient = segments.map((segment) => segment.replace(/;.*/s, '').trim()).filter(Boolean);
+  const [, kind, namespace = '', name = '', third = '', fourth = ''] = lenient;
   try {
     if (kind === 'providers')
-      return { address: Provider.parse(hostname, namespace, name), version: canonicalModuleVersion(third) };
-    if (kind === 'modules')
-      return { address: Module.parse(hostname, namespace, name, third), version: canonicalModuleVersion(fourth) };
+      return { address: Provider.parse(hostname, namespace, name), version: canonicalModuleVersion(third), isPlain };
+    if (kind === 'modules') {
+      const address = Module.parse(hostname, namespace, name, third);
+      return { address, version: canonicalModuleVersion(fourth), isPlain };
+    }
   } catch (error) {
     if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
   }

@@ -98,8 +98,11 @@ test('a cooldown holds for every spelling of a module', async () => {
   publishModule('acme/net/aws', '1.0.0');
   await larder.get(`/registry/${HOST}/v1/modules/acme/net/aws/versions`);
   publishModule('Acme/net/aws', '1.0.0', '2.0.0');
-  const answer = await larder.get(`/registry/${HOST}/v1/modules/Acme/net/aws/2.0.0/download`);
-  expect([answer.status, `${answer.body}`]).toEqual([404, expect.stringContaining('held back')]);
+  // All but the first would be passed on to the registry, which may have the archive there.
+  for (const end of ['2.0.0/download', 'v2.0/file', '2.0.0/net%20aws.tgz', '2.0.0;a/file', '/2.0.0/file']) {
+    const answer = await larder.get(`/registry/${HOST}/v1/modules/Acme/net/aws/${end}`);
+    expect([answer.status, `${answer.body}`], end).toEqual([404, expect.stringContaining('held back')]);
+  }
 });
 
 test.for([
