@@ -9,6 +9,8 @@ export type Version = string;
 
 const PUBLISHED =
   /^v?(\d+(?:\.\d+)*)(?:(?:-|(?=[a-z]))([0-9a-z-]+(?:\.[0-9a-z-]+)*))?(\+[0-9a-z-]+(?:\.[0-9a-z-]+)*)?$/i;
+/** The CLIs keep each number in 64 bits. */
+const LARGEST_NUMBER = 2n ** 63n - 1n;
 const THREE_NUMBERS = /^v?\d+(?:\.\d+){0,2}(?:[-+]|$)/i;
 
 /** Reads what registries publish for a provider, such as `v1.2`; undefined for what clients cannot read either. */
@@ -19,8 +21,8 @@ export function canonicalVersion(published: string): Version | undefined {
 /** Does the same for a module, for which clients also read `1.2.3.4` and `1.2.3beta`. */
 export function canonicalModuleVersion(published: string): Version | undefined {
   const [, written, prerelease, build = ''] = (published.length <= 128 && PUBLISHED.exec(published)) || [];
-  const numbers = written?.split('.').map(Number);
-  if (!numbers?.every(Number.isSafeInteger)) return undefined;
+  const numbers = written?.split('.').map((digits) => (digits.length < 16 ? Number(digits) : BigInt(digits)));
+  if (!numbers?.every((number) => number <= LARGEST_NUMBER)) return undefined;
   const [major, minor = 0, patch = 0, ...more] = numbers;
   return `${[major, minor, patch, ...more].join('.')}${prerelease ? `-${prerelease}` : ''}${build}`;
 }

@@ -1,8 +1,10 @@
 import type { Platform } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
 import type { ConfigFile, Problem } from '../configuration/configuration.ts';
 import { type LockEntry, readLockFile } from '../configuration/lock-file.ts';
-import { explain, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
+import type { MirroredProvider } from '../mirror/mirrored-provider.ts';
 
 export interface LockOptions {
   /** All, unless some are given. */
@@ -74,18 +76,36 @@ async function findHashes(
   if (conflict) throw conflict;
 
   const wanted = published.filter((platform) => platforms?.includes(platform) ?? true);
-  if (fetch) await Promise.all(wanted.map(async (platform) => (await mirrored.findArchive(version, platform)).store()));
+  const absent = fetch ? await storeArchives(mirrored, version, wanted) : [];
   const known = (await mirrored.hashes(version)).value;
   const all = new Set([
     ...wanted.flatMap((platform) => known[platform] ?? []),
     ...(allChecksums ? published : wanted).map(checksumOf),
   ]);
-  const withoutH1 = wanted.filter((platform) => !known[platform]?.some((hash) => hash.startsWith('h1:')));
+  const withoutH1 = wanted.filter(
+    (platform) => !absent.includes(platform) && !known[platform]?.some((hash) => hash.startsWith('h1:')),
+  );
   return {
     added: [...all].filter((hash) => !hashes.includes(hash)).sort(),
     missing: platforms ? withoutH1.map((platform) => ({ platform, reason: 'its archive is not stored' })) : [],
-    unsupported: platforms?.filter((platform) => !published.includes(platform)) ?? [],
+    unsupported: platforms?.filter((platform) => !published.includes(platform) || absent.includes(platform)) ?? [],
   };
+}
+
+/** Stores archives. Returns the platforms that only SHA256SUMS names: the registry neither lists nor has them. */
+async function storeArchives(mirrored: MirroredProvider, version: Version, platforms: Platform[]): Promise<Platform[]> {
+  const store = async (platform: Platform): Promise<Platform[]> => {
+    try {
+      await (await mirrored.findArchive(version, platform)).store();
+      return [];
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      const listed = (await mirrored.versions()).value.versions.find((each) => each.version === version);
+      if (!listed || listed.platforms.includes(platform)) throw error;
+      return [platform];
+    }
+  };
+  return (await Promise.all(platforms.map(store))).flat();
 }
 
 /**

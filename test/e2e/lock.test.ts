@@ -1,7 +1,7 @@
 import { text as readText } from 'node:stream/consumers';
 import { expect } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
-import { startRegistry } from '../support/registry.ts';
+import { startRegistry, status } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
@@ -35,6 +35,26 @@ test('a lock file of one platform is completed for three, and the client accepts
     text,
     problems: expect.arrayContaining([{ file: path, line: expect.any(Number), message }]),
   });
+});
+
+test('fetch leaves out a platform that only SHA256SUMS names, but not a listed one whose archive is gone', async () => {
+  const provider = registry.provider('hashicorp/partial', { platforms: ['linux_amd64', 'linux_arm64', 'plan9_mips'] });
+  const platforms = ['amd64', 'arm64'].map((arch) => ({ os: 'linux', arch }));
+  const versions = [{ version: '1.0.0', platforms }];
+  registry.serve('https://registry.terraform.io/v1/providers/hashicorp/partial/versions', { versions });
+  registry.on('/partial/1.0.0/download/plan9', status(404));
+  const request = { files: [{ path, text: `provider "${provider}" {\n  version = "1.0.0"\n}\n` }], fetch: true };
+  const named = await larder.admin('POST', '/lock', { ...request, platforms: ['linux_amd64', 'plan9_mips'] });
+  expect(named.providers).toMatchObject([{ outcome: 'completed', missing: [], unsupported: ['plan9_mips'] }]);
+  const all = await larder.admin('POST', '/lock', request);
+  expect([all.problems, all.text.match(/"h1:/g).length, all.text.match(/"zh:/g).length]).toEqual([[], 2, 3]);
+
+  const gone = registry.provider('hashicorp/gone', { platforms: ['linux_amd64'] });
+  registry.on(gone.archive().name, status(404));
+  const files = [{ path, text: `provider "${gone}" {\n  version = "1.0.0"\n}\n` }];
+  expect((await larder.admin('POST', '/lock', { files, fetch: true })).providers).toMatchObject([
+    { outcome: 'failed' },
+  ]);
 });
 
 test('a slow download does not leave the connection silent, which clients and proxies would close', async () => {

@@ -27,6 +27,10 @@ function page(code: number, server: string, title: string): Handler {
 export const cases: Case[] = [
   { name: 'a module version with four numbers', publish: (world) => publishVersions(world, ['1.2.3', '1.2.3.1']) },
   {
+    name: 'a module version whose last number is a time in milliseconds',
+    publish: (world) => publishVersions(world, ['1.0.0', '1.0.20260102030405067']),
+  },
+  {
     name: 'a prerelease of a module without its dash',
     publish(world) {
       const wanted = publishVersions(world, ['2.0.0beta1', '2.0.0-beta1'], '2.0.0-beta1');
