@@ -15,20 +15,23 @@ export interface Outcome {
   readonly message: string;
 }
 
-/** Returns an outcome for each registry that a pattern fits. */
-export function findOutcomes(
+/** Returns an outcome for each registry that a pattern fits. Those without the version are left out if another has it. */
+export async function findOutcomes(
   patterns: readonly string[],
   allowances: Allowances,
   browser: Browser,
 ): Promise<Outcome[]> {
-  const finding = patterns.flatMap((pattern) =>
-    allowances.expand(pattern).map(async ({ address, version }) => ({
+  const findAll = async (pattern: string): Promise<Outcome[]> => {
+    const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
       pattern,
       release: `${address} ${version}`,
       ...(await findOutcome(browser, address, version)),
-    })),
-  );
-  return Promise.all(finding);
+    }));
+    const outcomes = await Promise.all(finding);
+    const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');
+    return isListed ? outcomes.filter(({ state }) => state !== 'absent') : outcomes;
+  };
+  return (await Promise.all(patterns.map(findAll))).flat();
 }
 
 /** Asks as a client would. Never rejects, because the change has been made and has to reach the audit log. */

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { type Module, type Provider, parseAddress } from '../address/address.ts';
+import { CLIS, type Module, type Provider, parseAddress } from '../address/address.ts';
 import { HOSTNAME_HINT, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
@@ -55,7 +55,7 @@ export class Allowances {
   async add(patterns: readonly string[], reason: string | undefined, by: string): Promise<void> {
     const unknown = patterns.find((text) => this.expand(text).length === 0);
     if (unknown !== undefined)
-      throw new LarderError('INVALID_ADDRESS', `${parseRelease(unknown).host} is not mirrored here`, {
+      throw new LarderError('INVALID_ADDRESS', `${spell(unknown)} is not mirrored here`, {
         hint: HOSTNAME_HINT,
       });
     const at = new Date().toISOString();
@@ -78,7 +78,10 @@ export class Allowances {
   expand(text: string): { address: Provider | Module; version: Version }[] {
     const { path, version } = parseRelease(text);
     const pattern = new Pattern(text);
-    const hosts = this.registries.filter((host) => pattern.matchesHost(host));
+    // The publisher of a CLI has nothing else.
+    const canHave = (host: string): boolean =>
+      Object.values(CLIS).every((cli) => cli.hostname !== host || cli.path === path.toLowerCase());
+    const hosts = this.registries.filter((host) => pattern.matchesHost(host) && canHave(host));
     return hosts.map((host) => ({ address: parseAddress(`${host}/${path}`), version }));
   }
 }

@@ -6,7 +6,8 @@ import { openStore } from '../support/state.ts';
 const [TERRAFORM, TOFU] = ['registry.terraform.io', 'registry.opentofu.org'];
 const WIDGET = { kind: 'provider', address: `${TERRAFORM}/acme/widget`, version: '1.2.0' } as const;
 
-const open = (files = new MemoryFiles()) => new Allowances([TERRAFORM, TOFU], openStore(files).follow(ALLOWANCES_FILE));
+const open = (files = new MemoryFiles()) =>
+  new Allowances([TERRAFORM, TOFU, 'get.opentofu.org'], openStore(files).follow(ALLOWANCES_FILE));
 
 test('only the named version of the named provider or module is let in', async () => {
   const allowances = open();
@@ -23,6 +24,15 @@ test('only the named version of the named provider or module is let in', async (
     expect(allowances.covers({ ...WIDGET, ...other }), JSON.stringify(other)).toBe(false);
 });
 
+test('a * stands for the publisher of a CLI only where that CLI is named', () => {
+  const hostsOf = (pattern: string) =>
+    open()
+      .expand(pattern)
+      .map(({ address }) => address.hostname);
+  expect(hostsOf('*/acme/widget 1.2.0')).toEqual([TERRAFORM, TOFU]);
+  expect(hostsOf('*/opentofu/tofu 1.11.0')).toContain('get.opentofu.org');
+});
+
 test.for([
   ['*', 'does not name one version'],
   ['*/acme/widget', 'does not name one version'],
@@ -30,7 +40,7 @@ test.for([
   ['*/acme/* 1.2.0', 'does not name one version'],
   ['*/acme 1.2.0', 'does not name one version'],
   ['acme/widget 1.2.0', 'is not a pattern'],
-  ['other.example.test/acme/widget 1.2.0', 'other.example.test is not mirrored here'],
+  ['other.example.test/acme/widget 1.2.0', 'is not mirrored here'],
 ])('%s is refused, and so is what comes with it', async ([pattern = '', message]) => {
   const allowances = open();
   await expect(allowances.add([`${WIDGET.address} 1.2.0`, pattern], undefined, 'ops')).rejects.toThrow(message);
