@@ -6,6 +6,7 @@ import { type Report, serverCommand } from './command.ts';
 import { describeCoverage, describeUnchecked, type NeedOptions, readNeeds, withNeeds } from './needs.ts';
 import { printError, showProgress } from './print.ts';
 import type { Server } from './server.ts';
+import { findTerragruntBypass } from './terragrunt-cache.ts';
 
 /** How often the progress is written where there is no terminal. */
 const LOG_EVERY_MS = 30_000;
@@ -15,7 +16,12 @@ export const gapsCommand = withNeeds(
     'gaps [paths...]',
     'say what would fail if every registry were unreachable now; needs only the role read',
     'larder gaps ./infrastructure --platform linux_amd64',
-    async (server, paths, options) => reportGaps(await askForGaps(server, await readNeeds(paths, options))),
+    async (server, paths, options) => {
+      const needs = await readNeeds(paths, options);
+      const gaps = await askForGaps(server, needs);
+      const { problems, notes } = await findTerragruntBypass(needs.files as readonly { path: string }[]);
+      return reportGaps({ ...gaps, problems: [...gaps.problems, ...problems], notes: [...gaps.notes, ...notes] });
+    },
   ),
 );
 

@@ -1,4 +1,5 @@
-import { quoteForPowerShell, wordForPowerShell, wordForSh } from './quote.ts';
+import { shellWord } from '../text.ts';
+import { quoteForPowerShell, wordForPowerShell } from './quote.ts';
 import type { Connection } from './snippets.ts';
 
 export const SYSTEMS = ['Linux', 'macOS', 'Windows'] as const;
@@ -8,18 +9,23 @@ export type System = (typeof SYSTEMS)[number];
  * Returns the command that connects a machine. With the mirror's own CA, it runs the script only after it has compared
  * that CA with its digest. A token is in a variable, which no process list shows. Without one, the script asks for it.
  */
-export function setupLine(connection: Connection, system: System, token?: string): string {
-  if (system === 'Windows') return lineForPowerShell(connection, token);
-  const { url, authoritySha256 } = connection;
-  const shell = `${token ? `LARDER_TOKEN=${wordForSh(token)} ` : ''}sh`;
-  const script = wordForSh(`${url}/setup.sh`);
-  if (!authoritySha256) return `curl -fsS ${script} | ${shell}\n`;
-  return `curl -fsSk -o larder-ca.pem ${wordForSh(`${url}/ca.pem`)} &&
-echo '${authoritySha256}  larder-ca.pem' | ${system === 'macOS' ? 'shasum -a 256' : 'sha256sum'} -c &&
-curl -fsS --cacert larder-ca.pem ${script} | ${shell}\n`;
+export function setupLine(connection: Connection, system: System): string {
+  return system === 'Windows' ? lineForPowerShell(connection) : `${lineForSh(connection, system, 'larder-ca.pem')}\n`;
 }
 
-function lineForPowerShell({ url, authoritySha256 }: Connection, token: string | undefined): string {
+/** @param file where the CA is saved, as the shell reads it between double quotes */
+function lineForSh(connection: Connection, system: System, file: string): string {
+  const word = file.includes('$') ? `"${file}"` : file;
+  const { url, authoritySha256, token } = connection;
+  const shell = `${token ? `LARDER_TOKEN=${shellWord(token)} ` : ''}sh`;
+  const script = shellWord(`${url}/setup.sh`);
+  if (!authoritySha256) return `curl -fsS ${script} | ${shell}`;
+  return `curl -fsSk -o ${word} ${shellWord(`${url}/ca.pem`)} &&
+echo "${authoritySha256}  ${file}" | ${system === 'macOS' ? 'shasum -a 256' : 'sha256sum'} -c &&
+curl -fsS --cacert ${word} ${script} | ${shell}`;
+}
+
+function lineForPowerShell({ url, authoritySha256, token }: Connection): string {
   const script = wordForPowerShell(`${url}/setup.ps1`);
   const withToken = (command: string): string =>
     token
@@ -31,6 +37,12 @@ function lineForPowerShell({ url, authoritySha256 }: Connection, token: string |
 if ((Get-FileHash larder-ca.pem).Hash -eq '${authoritySha256}') {
   ${withToken(`curl.exe -fsS --ssl-no-revoke --cacert larder-ca.pem ${script} | Out-String | iex`)}
 } else { throw 'larder-ca.pem is not the CA of this mirror' }\n`;
+}
+
+/** Returns the commands that connect a job of any CI system, and install a CLI. */
+export function jobLines(connection: Connection, cli: string): string {
+  const line = lineForSh({ ...connection, token: undefined }, 'Linux', '$larder/mirror-ca.pem');
+  return `larder=$(mktemp -d)\n${line} -s -- --job "$larder" --install ${cli}\n. "$larder/env"\n`;
 }
 
 /** Where a company keeps its copy of Larder's repository. */
@@ -49,7 +61,9 @@ export function gitlabInclude({ url, authoritySha256 }: Connection, cli: string)
   const inputs = { url, install: cli, 'ca-sha256': authoritySha256 };
   return `# .gitlab-ci.yml
 include:
-  - { project: ${REPOSITORY}, file: deploy/gitlab-ci.yml, inputs: ${toYaml(inputs)} }
+  - project: ${REPOSITORY}
+    file: deploy/gitlab-ci.yml
+    inputs: ${toYaml(inputs)}
 plan: { extends: .larder, script: [${cli.split('@')[0]} init] }\n`;
 }
 

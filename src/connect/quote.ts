@@ -3,11 +3,6 @@ export function quoteForSh(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Does the same, but leaves a plain word or URL as it is, for commands that people read. */
-export function wordForSh(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : quoteForSh(text);
-}
-
 /**
  * Returns an expression for PowerShell, in ASCII. PowerShell ends a string at a typographic quotation mark too, and
  * Windows PowerShell may decode a download so that any other character becomes one.

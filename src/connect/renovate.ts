@@ -1,5 +1,5 @@
 /** The presets that lead Renovate to the mirror. */
-import type { Connection } from './snippets.ts';
+import { type Connection, tokenOf } from './snippets.ts';
 
 /** Where each CLI looks for a `source` without a hostname. */
 const DEFAULT_REGISTRIES = { terraform: 'registry.terraform.io', tofu: 'registry.opentofu.org' };
@@ -14,8 +14,9 @@ export function renovate({ url }: Connection, cli: Cli): string {
 }
 
 /** Returns what the configuration of the bot itself needs. A repository cannot allow an internal host. */
-export function renovateBot({ url, needsToken }: Connection): string {
-  const token = needsToken ? ', "token": "YOUR TOKEN"' : '';
+export function renovateBot(connection: Connection): string {
+  const { url, needsToken } = connection;
+  const token = needsToken ? `, "token": "${tokenOf(connection)}"` : '';
   return `{ "hostRules": [{ "matchHost": "${url}/", "allowInternal": true${token} }] }\n`;
 }
 

@@ -1,5 +1,5 @@
 import { CLIS } from '../address/address.ts';
-import { wordForSh } from './quote.ts';
+import { shellWord } from '../text.ts';
 
 /** How clients reach the mirror. */
 export interface Connection {
@@ -25,13 +25,20 @@ export interface Connection {
   readonly authoritySha256?: string | undefined;
   /** Other hostnames that the company's DNS leads to the mirror. */
   readonly mirrorNames?: readonly string[];
+  /** One that the reader of "Connect" has just created. The mirror never sends this field. */
+  readonly token?: string | undefined;
+}
+
+/** Returns what a snippet has in the place of the token. */
+export function tokenOf({ token }: Connection): string {
+  return token ?? 'YOUR TOKEN';
 }
 
 /** Returns the `host` blocks, and a `credentials` block for each registry that needs one. */
 export function hostBlocks(connection: Connection): string {
   const logins = hostLogins(connection);
   const withToken = connection.registries.filter((hostname) => connection.needsToken && !logins.includes(hostname));
-  return hostBlocksOnly(connection) + withToken.map(credentials).join('');
+  return hostBlocksOnly(connection) + withToken.map((hostname) => credentials(connection, hostname)).join('');
 }
 
 /**
@@ -84,14 +91,14 @@ function toHcl(value: unknown, indent = ''): string {
 export function networkMirror(connection: Connection): string {
   const { url, needsToken, hasLogin } = connection;
   const block = installationFrom(connection, 'network_mirror', 'url', `${url}/providers/`);
-  return block + (needsToken && !hasLogin ? credentials(new URL(url).host) : '');
+  return block + (needsToken && !hasLogin ? credentials(connection, new URL(url).host) : '');
 }
 
 /** Returns the block that makes OpenTofu take the mirror for a registry of container images, for providers only. */
 export function ociMirror(connection: Connection): string {
   const { host } = new URL(connection.url);
   const template = `${host}/providers/\${hostname}/\${namespace}/\${type}`;
-  const login = `oci_credentials "${host}" {\n  username = "me"\n  password = "YOUR TOKEN"\n}\n`;
+  const login = `oci_credentials "${host}" {\n  username = "me"\n  password = "${tokenOf(connection)}"\n}\n`;
   const block = installationFrom(connection, 'oci_mirror', 'repository_template', template);
   return block + (connection.needsToken ? login : '');
 }
@@ -111,14 +118,14 @@ function installationFrom({ registries }: Connection, method: string, setting: s
 `;
 }
 
-function credentials(hostname: string): string {
-  return `credentials ${toHcl(hostname)} {\n  token = "YOUR TOKEN"\n}\n`;
+function credentials(connection: Connection, hostname: string): string {
+  return `credentials ${toHcl(hostname)} {\n  token = "${tokenOf(connection)}"\n}\n`;
 }
 
 /** Returns a `~/.gitconfig` for modules whose source is a git repository. */
 export function gitConfig(connection: Connection): string {
   const options = [
-    ...(connection.needsToken ? ['  extraHeader = Authorization: Bearer YOUR TOKEN\n'] : []),
+    ...(connection.needsToken ? [`  extraHeader = Authorization: Bearer ${tokenOf(connection)}\n`] : []),
     ...(connection.hasOwnAuthority ? ['  sslCAInfo = /path/to/larder-ca.pem\n'] : []),
   ];
   return gitRewrites(connection) + (options.length > 0 ? `${gitSection(connection)}\n${options.join('')}` : '');
@@ -169,7 +176,7 @@ function tenvVariables({ url }: Connection): Record<string, string> {
 }
 
 function exportAll(values: Record<string, string>): string {
-  const lines = Object.entries(values).map(([name, value]) => `export ${name}=${wordForSh(value)}\n`);
+  const lines = Object.entries(values).map(([name, value]) => `export ${name}=${shellWord(value)}\n`);
   return lines.join('');
 }
 
@@ -186,19 +193,23 @@ export function mirrorHosts({ url }: Connection): string[] {
 
 /** Returns the blocks for the mirror's own name. `TG_TF_REGISTRY_TOKEN` is no alternative, because it goes to any host. */
 export function terragruntCredentials(connection: Connection): string {
-  return mirrorHosts(connection).map(credentials).join('');
+  return mirrorHosts(connection)
+    .map((hostname) => credentials(connection, hostname))
+    .join('');
 }
 
 /** Returns the commands for tfenv. The token is in a file, because tfenv prints its URL. */
-export function tfenv({ url, needsToken }: Connection): string {
+export function tfenv(connection: Connection): string {
+  const { url, needsToken } = connection;
   const login = `export TFENV_NETRC_PATH=~/.larder-netrc
-(umask 077; echo ${wordForSh(`machine ${new URL(url).hostname} login token password YOUR TOKEN`)} > "$TFENV_NETRC_PATH")\n`;
+(umask 077; echo ${shellWord(`machine ${new URL(url).hostname} login token password ${tokenOf(connection)}`)} > "$TFENV_NETRC_PATH")\n`;
   return exportAll({ TFENV_REMOTE: url }) + (needsToken ? login : '');
 }
 
 /** Returns the variables with which tenv installs the CLIs from here. */
 export function tenv(connection: Connection): string {
-  const login = (tool: string): string => `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="YOUR TOKEN"\n`;
+  const login = (tool: string): string =>
+    `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="${tokenOf(connection)}"\n`;
   return exportAll(tenvVariables(connection)) + (connection.needsToken ? login('TFENV') + login('TOFUENV') : '');
 }
 
@@ -224,13 +235,12 @@ export function declaration({ url, needsToken }: Connection, address: string, ve
 export function trustCommands({ url }: Connection): Record<'Linux' | 'macOS' | 'Windows' | 'Containers', string> {
   const get = `curl -fsSk -o larder-ca.pem ${url}/ca.pem\n`; // -k: it is not trusted yet
   return {
-    Linux: `${get}export SSL_CERT_FILE="$PWD/larder-ca.pem"
-
-# Or for all programs on Debian and Ubuntu:
+    Linux: `${get}
+# On Debian, Ubuntu and Alpine:
 sudo cp larder-ca.pem /usr/local/share/ca-certificates/larder.crt
 sudo update-ca-certificates
 
-# Or for all programs on Fedora and Red Hat:
+# On Fedora and Red Hat:
 sudo cp larder-ca.pem /etc/pki/ca-trust/source/anchors/
 sudo update-ca-trust
 `,

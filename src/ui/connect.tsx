@@ -1,92 +1,93 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { hostBlocks, hostLogins, networkMirror, ociMirror, trustCommands } from '../connect/snippets.ts';
+import { githubStep, gitlabInclude, jobLines, SYSTEMS, setupLine } from '../connect/lines.ts';
+import type { Connection } from '../connect/snippets.ts';
 import { Choice, Snippet } from './components.tsx';
+import { ByHand } from './connect-by-hand.tsx';
+import { OwnTokens } from './own-tokens.tsx';
 import type { PageProps } from './page.ts';
 import { Tools } from './tools.tsx';
 
-const PROGRAMS = { OpenTofu: 'tofu', Terraform: 'terraform' };
-const BLOCKS = { 'host blocks': hostBlocks, network_mirror: networkMirror, oci_mirror: ociMirror };
-const METHODS = Object.keys(BLOCKS) as (keyof typeof BLOCKS)[];
-const SYSTEMS = ['Linux', 'macOS', 'Windows', 'Containers'] as const;
+const JOBS = { 'GitHub Actions': githubStep, GitLab: gitlabInclude, Other: jobLines };
+const CLIS = { OpenTofu: 'tofu', Terraform: 'terraform' };
+const OWN_SYSTEM = navigator.userAgent.includes('Windows')
+  ? 'Windows'
+  : navigator.userAgent.includes('Mac')
+    ? 'macOS'
+    : 'Linux';
 
 /** Says how to use the mirror, to everybody. */
-export function Connect({ connection }: PageProps): VNode {
-  const [client, setClient] = useState<keyof typeof PROGRAMS>('OpenTofu');
-  const [chosen, setMethod] = useState<keyof typeof BLOCKS>('host blocks');
-  const [system, setSystem] = useState(
-    SYSTEMS.find((name) => navigator.userAgent.includes(name.slice(0, 3))) ?? 'Linux',
-  );
-  const { registries, otherServices, needsToken, hasLogin, hasOwnAuthority } = connection;
-  const program = PROGRAMS[client];
-  const methods = METHODS.filter((name) => client === 'OpenTofu' || name !== 'oci_mirror');
-  const method = methods.includes(chosen) ? chosen : 'host blocks';
-  const backends = registries.filter((hostname) => otherServices[hostname]?.['tfe.v2']);
-  const text = BLOCKS[method](connection);
-  const mirrorLogins = needsToken && hasLogin && method === 'network_mirror' ? [new URL(connection.url).host] : [];
-  const logins = method === 'host blocks' ? hostLogins(connection) : mirrorLogins;
+export function Connect(props: PageProps): VNode {
+  const [token, setToken] = useState<string>();
+  const connection = { ...props.connection, token };
   return (
     <>
       <h1>Connect</h1>
       <p class="lead">
-        This mirror serves the providers and modules of {new Intl.ListFormat('en').format(registries)}. What it has
-        fetched stays available while they are not.
+        This mirror serves the providers and modules of {new Intl.ListFormat('en').format(connection.registries)}. What
+        it has fetched stays available while they are not.
       </p>
-      <div class="bar">
-        <Choice name="Client" options={['OpenTofu', 'Terraform']} value={client} onChange={setClient} />
-        <Choice name="Method" options={methods} value={method} onChange={setMethod} />
-      </div>
-
-      <h2>Configure the CLI</h2>
-      <p>
-        Put this into <code>~/.{program}rc</code>, or on Windows into <code>%APPDATA%\{program}.rc</code>
-        {text.includes('YOUR TOKEN') && ', with the token that an operator has given you'}:
-      </p>
-      <Snippet name="CLI configuration" text={text} />
-      {method === 'host blocks' && backends.length > 0 && (
-        <p class="notice warning">
-          The CLI has one token for all services of {backends.join(' and ')}. If you use a <code>cloud</code> block,
-          keep that host's own token. The mirror receives it, too
-          {needsToken && ', and accepts it if an operator has set credentials.forward'}.
-        </p>
-      )}
-      {method === 'oci_mirror' && <p class="note">This needs OpenTofu 1.10 or newer.</p>}
-      {method !== 'host blocks' && (
-        <p class="note">
-          Prefer <code>host</code> blocks where they are possible: a mirror has no modules and no registries with a
-          port, and lock files get the hash of one platform only.
-        </p>
-      )}
-
-      {hasOwnAuthority && (
+      {connection.needsToken && (
         <>
-          <h2>Trust the certificate</h2>
-          <p>
-            It is signed by an authority of the mirror's own. Run this, or <a href="ca.pem">download its certificate</a>
-            .
-          </p>
-          <Choice name="System" options={SYSTEMS} value={system} onChange={setSystem} />
-          <Snippet name={`commands for ${system}`} text={trustCommands(connection)[system]} />
+          <h2>Your token</h2>
+          <OwnTokens onCreated={setToken} />
         </>
       )}
-
-      {logins.length > 0 && (
-        <>
-          <h2>Sign in</h2>
-          <p>
-            The CLI keeps one token for each name, so run the line of each that you use. It ignores these tokens while{' '}
-            <code>TF_CLI_CONFIG_FILE</code> is set.
-          </p>
-          <Snippet name="commands to sign in" text={logins.map((name) => `${program} login ${name}\n`).join('')} />
-        </>
-      )}
-
-      <h2>Install</h2>
-      <p>
-        Run <code>{program} init</code> as always. No configuration, module or lock file has to change.
-      </p>
-
+      <Computer {...connection} />
+      <Job {...props.connection} />
       <Tools connection={connection} />
+      <h2>Without the script</h2>
+      <details>
+        <summary>Configure a CLI by hand</summary>
+        <ByHand connection={connection} initialSystem={OWN_SYSTEM} />
+      </details>
+    </>
+  );
+}
+
+function Computer(connection: Connection): VNode {
+  const [system, setSystem] = useState<(typeof SYSTEMS)[number]>(OWN_SYSTEM);
+  const { needsToken, token, gitHosts } = connection;
+  const [script, dryRun, undo] =
+    system === 'Windows' ? ['setup.ps1', '-DryRun', '-Undo'] : ['setup.sh', '--dry-run', '--undo'];
+  return (
+    <>
+      <h2>Your computer</h2>
+      <Choice name="System" options={SYSTEMS} value={system} onChange={setSystem} />
+      <p>
+        Run this{system === 'Windows' && ' in PowerShell'}.{' '}
+        {needsToken && (token ? 'It contains your new token. ' : 'It asks for your token. ')}
+        Then run <code>init</code> as always, in a new terminal. No configuration, module or lock file has to change.
+      </p>
+      <Snippet name={`command for ${system}`} text={setupLine(connection, system)} />
+      <p class="note">
+        <a href={script}>The script</a> configures OpenTofu, Terraform, {gitHosts.length > 0 && 'git, '}Terragrunt and
+        the version managers, keeps what you have, and checks that the clients arrive here. It has{' '}
+        <a href="#/manual/docs/clients">options</a> such as <code>{dryRun}</code> and <code>{undo}</code>.
+      </p>
+    </>
+  );
+}
+
+function Job(connection: Connection): VNode {
+  const [system, setSystem] = useState<keyof typeof JOBS>('GitHub Actions');
+  const [cli, setCli] = useState<keyof typeof CLIS>('OpenTofu');
+  return (
+    <>
+      <h2>A CI job</h2>
+      <div class="bar">
+        <Choice name="CI system" options={['GitHub Actions', 'GitLab', 'Other']} value={system} onChange={setSystem} />
+        <Choice name="Install" options={['OpenTofu', 'Terraform']} value={cli} onChange={setCli} />
+      </div>
+      <Snippet name="lines for the job" text={JOBS[system](connection, CLIS[cli])} />
+      <p class="note">
+        {system !== 'Other' && "YOUR-ORG/larder is your company's copy of Larder's repository. "}
+        Name a version as in <code>{CLIS[cli]}@1.11.5</code>.{' '}
+        {connection.needsToken &&
+          (system === 'Other'
+            ? "Put the job's OIDC token into LARDER_ID_TOKEN, or another token into LARDER_TOKEN."
+            : 'The job sends its OIDC token, which an operator admits in access.issuers.')}
+      </p>
     </>
   );
 }

@@ -4,8 +4,9 @@ import { renovate, renovateBot } from '../connect/renovate.ts';
 import { type Connection, gitConfig, tenv, terragrunt, terragruntCredentials, tfenv } from '../connect/snippets.ts';
 import { Choice, Snippet } from './components.tsx';
 
-const TOOLS = { git: Git, Terragrunt, Renovate, Trivy, tenv: Tenv, tfenv: Tfenv };
+const TOOLS = { Renovate, Trivy, git: Git, Terragrunt, tenv: Tenv, tfenv: Tfenv };
 type Name = keyof typeof TOOLS;
+const SET_BY_SCRIPT: readonly Name[] = ['git', 'Terragrunt', 'tenv', 'tfenv'];
 
 /** Says how to connect the tools that are used beside the CLIs. */
 export function Tools({ connection }: { connection: Connection }): VNode {
@@ -16,6 +17,7 @@ export function Tools({ connection }: { connection: Connection }): VNode {
     <>
       <h2>Other tools</h2>
       <Choice name="Tool" options={names} value={name} onChange={setName} />
+      {SET_BY_SCRIPT.includes(name) && <p class="note">The set-up script does this for you.</p>}
       <Tool {...connection} />
       <p class="note">
         The manual has <a href="#/manual/docs/clients">more clients, CI systems and containers</a>.
@@ -48,6 +50,10 @@ function Terragrunt(connection: Connection): VNode {
         <code>tfr:///NAMESPACE/NAME/SYSTEM</code>, and set this:
       </p>
       <Snippet name="Terragrunt variables" text={terragrunt(connection)} />
+      <p class="note">
+        With <code>TG_PROVIDER_CACHE=1</code>, use <code>host</code> blocks alone. Beside a <code>network_mirror</code>,
+        Terragrunt asks the public registry for modules{connection.needsToken && ', and sends it your token'}.
+      </p>
       {connection.needsToken && (
         <>
           <p class="notice warning">

@@ -33,13 +33,17 @@ test('a newcomer opens the printed address, pastes what it says and installs', a
     await page.getByRole('button', { name: `Copy ${name}` }).click();
     return page.evaluate<string>('navigator.clipboard.readText()');
   };
-  await page.getByText('Terraform', { exact: true }).click();
-  writeFileSync(join(directory, '.terraformrc'), await copy('CLI configuration'));
-  const [trust = ''] = (await copy('commands for Linux')).split('\n\n');
+  const line = await copy('command for Linux');
   const required_providers = { demo: { source: `${registry.provider('acme/demo')}` } };
   writeFileSync(join(directory, 'main.tf.json'), JSON.stringify({ terraform: { required_providers } }));
-  const env = { PATH: process.env['PATH'], HOME: directory, CHECKPOINT_DISABLE: '1' };
-  const init = start('sh', ['-ec', `${trust}\n${inject('cli')} init`], { cwd: directory, env });
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: directory,
+    CHECKPOINT_DISABLE: '1',
+    HTTPS_PROXY: registry.proxy,
+    NO_PROXY: 'localhost',
+  };
+  const init = start('sh', ['-ec', `${line}. ~/.profile\n${inject('cli')} init`], { cwd: directory, env });
   expect(await init.exited, init.output() + first.output()).toBe(0);
 
   await page.getByRole('link', { name: 'Overview' }).click();
