@@ -25,7 +25,7 @@ export class Issuers {
   private readonly jobTokens: JobTokens;
 
   constructor(configs: readonly IssuerConfig[], client: UpstreamClient, store: StateStore, logger: Logger) {
-    this.jobTokens = new JobTokens(store.files);
+    this.jobTokens = new JobTokens(store);
     const forget = (): void => this.verified.clear(); // their key may be gone
     this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, store, logger, forget) }));
   }

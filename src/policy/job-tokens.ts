@@ -1,10 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { EncryptJWT, errors, jwtDecrypt } from 'jose';
 import { LarderError } from '../errors.ts';
-import type { Files } from '../storage/files.ts';
+import type { State, StateFile } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
 import { TOKEN_PREFIX } from './issued-tokens.ts';
+import { TICKET_KEY_FILE } from './tickets.ts';
 
-const KEY_FILE = 'state/job-token-key';
+export const JOB_TOKEN_KEY_FILE: StateFile<string | undefined> = { ...TICKET_KEY_FILE, path: 'state/job-token-key' };
+
 /** No issued token has a dot. Like those, a job token is never forwarded to a registry. */
 const PREFIX = `${TOKEN_PREFIX}job.`;
 
@@ -18,8 +21,11 @@ export function isJobToken(token: string): boolean {
  */
 export class JobTokens {
   private key: Buffer | undefined;
+  private readonly stored: State<string | undefined>;
 
-  constructor(private readonly files: Files) {}
+  constructor(store: StateStore) {
+    this.stored = store.follow(JOB_TOKEN_KEY_FILE);
+  }
 
   /** @param idToken has been verified @throws STORAGE */
   async issue(idToken: string, expiresAt: Date): Promise<string> {
@@ -43,10 +49,8 @@ export class JobTokens {
 
   /** Returns the key of all replicas, which the first of them creates. @throws STORAGE */
   async readKey(): Promise<Buffer> {
-    const create = (): Promise<string> => this.files.createText(KEY_FILE, randomBytes(32).toString('base64url'));
-    this.key ??= Buffer.from((await this.files.readText(KEY_FILE)) ?? (await create()), 'base64url');
-    if (this.key.length === 32) return this.key;
-    this.key = undefined;
-    throw new LarderError('STORAGE', `${KEY_FILE} is damaged`, { hint: 'remove it, and restart all replicas' });
+    const create = (): string => randomBytes(32).toString('base64url');
+    this.key ??= Buffer.from(await this.stored.readOrCreate(create), 'base64url');
+    return this.key;
   }
 }

@@ -4,6 +4,7 @@ import type { Background } from '../background.ts';
 import { hasCode } from '../errors.ts';
 import type { Parts } from '../mirror/mirrored.ts';
 import { parseDisposable } from '../storage/disposable.ts';
+import { parseStored } from '../storage/state.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
 import { fetchTrees, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
 import type { ModuleSource } from '../upstream/module-source.ts';
@@ -15,6 +16,7 @@ const AGAIN_AFTER_MS = 3_600_000;
 const PATIENCE_MS = 20_000;
 const SAVE_EVERY = 50;
 
+const recordSchema = z.object({ location: z.object({ source: z.looseObject({}).optional() }).optional() });
 const stateSchema = z.object({ withheld: z.array(z.unknown()), pending: z.array(z.string()) });
 
 /**
@@ -120,8 +122,9 @@ export class PrivatePackages {
 
   private async findPrivateRepository(path: string): Promise<string | undefined> {
     const { files, client, packer, git } = this.parts;
-    const record = JSON.parse((await files.readText(path.replace(/tar\.gz$/, 'json'))) ?? '{}');
-    const source: ModuleSource | undefined = record.location?.source;
+    const recordPath = path.replace(/tar\.gz$/, 'json');
+    const record = parseStored(recordPath, recordSchema, (await files.readText(recordPath)) ?? '{}');
+    const source = record.location?.source as ModuleSource | undefined;
     const registry = this.registries.find(({ hostname }) => path.startsWith(`modules/${hostname}/`));
     if (!registry || !source || !('git' in source)) return undefined;
     return packer.work(nameOf(source), async (workspace) => {

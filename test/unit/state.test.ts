@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { PINS_FILE } from '../../src/operations/retention.ts';
 import { SEAL_FILE, Seal } from '../../src/operations/seal.ts';
@@ -8,12 +8,12 @@ import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from '../../src/policy/tickets.ts';
 import { stateProblems } from '../../src/storage/metrics.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { openStore } from '../support/state.ts';
+import { useFakeClock } from './clock.ts';
 
 const SEAL = SEAL_FILE.path;
 const SEALED = '{"sealed":true}';
 
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
+useFakeClock();
 
 const twoSeconds = () => vi.advanceTimersByTimeAsync(2_000);
 

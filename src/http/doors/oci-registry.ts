@@ -34,7 +34,11 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   const find = async (provider: MirroredProvider, path: string): Promise<string> => {
     const file = fileOf(provider, path);
     const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (unwritten.get(file) ?? (await files.readText(file)));
-    if (text) return text;
+    if (text && (path.startsWith('blobs/') || path === `manifests/${digestOf(text)}`)) return text;
+    if (typeof text === 'string') {
+      const hint = `an operator can remove oci/${provider.address}, which is made again`;
+      throw new LarderError('STORAGE', `${file} is damaged`, { hint });
+    }
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
   };
 
