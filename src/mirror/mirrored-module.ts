@@ -1,11 +1,12 @@
-import { hash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
 import * as z from 'zod';
-import type { Module } from '../address/address.ts';
+import { Module } from '../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../address/version.ts';
 import type { Incoming } from '../cache/artifact-cache.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
+import { OPERATOR } from '../policy/client.ts';
 import type { ModuleRecord } from '../storage/catalog.ts';
 import { targetOf } from '../upstream/git/remote.ts';
 import { filesOf } from '../upstream/health.ts';
@@ -26,9 +27,13 @@ interface ModuleRelease {
   readonly isHidden?: boolean | undefined;
   /** Whether a record in a lower-case directory counts for every spelling of the address. */
   readonly anyCase?: boolean | undefined;
+  /** Set when the package is that of another spelling of the address. It counts only while it has this SHA-256. */
+  readonly twinSha256?: string | undefined;
 }
 
 const recordSchema = z.looseObject({ location: z.looseObject({}), package: z.string() });
+/** The searches for a twin that are under way, by the path of the package, so that clients share them. */
+const twinSearches = new Map<string, Promise<string>>();
 const SHA256 = /^[0-9a-f]{64}$/;
 
 /** A version whose package is stored. */
@@ -69,7 +74,67 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const recorded = async (): Promise<ModuleRelease | undefined> =>
       (await this.findStored(version)) ?? this.readRecord(`${version}.json`);
     const release = (await this.withoutOutage(recorded())) ?? (await this.release(version));
-    return this.openPackage(release.package, version);
+    const own = `${this.address.path}/${version}`;
+    const path = release.twinSha256 && !(await this.withoutOutage(this.findStored(version))) ? own : release.package;
+    const download = await this.openPackage(path, version);
+    if (path !== own || download.size !== undefined || this.parts.isSealed()) return download;
+    const open = async (): Promise<Download> => this.openPackage(await this.choosePackage(version, release), version);
+    return { ...download, open: async () => (await open()).open(), store: async () => (await open()).store() };
+  }
+
+  /**
+   * Returns the path of a version's package that is not stored yet. That is the package of its twin, the spelling of the
+   * address that was fetched first, if both have the same bytes. Registries decide whether the case of letters matters,
+   * so only the bytes can tell.
+   */
+  private choosePackage(version: Version, release: ModuleRelease): Promise<string> {
+    const own = `${this.address.path}/${version}`;
+    const choose = async (): Promise<string> => {
+      const twin = await this.findTwin(version).catch((error) => {
+        if (!(error instanceof LarderError)) throw error; // otherwise this spelling is fetched by itself
+      });
+      const isSame = twin && twin.sha256 === (await this.hashPackage(own, version));
+      const path = isSame ? twin.package : own;
+      if (isSame || release.twinSha256)
+        await this.writeRecord(`${version}.json`, {
+          ...release,
+          package: path,
+          twinSha256: isSame ? twin.sha256 : undefined,
+        });
+      return path;
+    };
+    const key = `${this.address.hostname}/${own}`;
+    const search = twinSearches.get(key) ?? choose().finally(() => twinSearches.delete(key));
+    twinSearches.set(key, search);
+    return search;
+  }
+
+  /** Stores the version of the spelling that was fetched first, and returns it; undefined if that is this spelling. */
+  private async findTwin(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
+    const { hostname, path } = this.address;
+    const open = (spelling: string): MirroredModule => {
+      const [namespace = '', name = '', system = ''] = spelling.split('/');
+      return new MirroredModule(this.parts, this.upstream, Module.parse(hostname, namespace, name, system), OPERATOR);
+    };
+    const lowerCase = path.toLowerCase();
+    // Earlier releases have not noted the first spelling.
+    const findFirst = async (): Promise<string> =>
+      lowerCase !== path && (await this.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
+    const key = `spelling ${hostname}/${lowerCase} ${version}`;
+    const { value: first } = await this.parts.metadata.read(key, Number.POSITIVE_INFINITY, findFirst);
+    if (first === path) return undefined;
+    const twin = open(first);
+    const stored = await this.withoutOutage(twin.findStored(version));
+    if (stored) return stored;
+    await (await twin.openPackage(`${first}/${version}`, version)).store();
+    return twin.findStored(version);
+  }
+
+  /** Makes a package only to return its SHA-256. */
+  private async hashPackage(path: string, version: Version): Promise<string> {
+    const digest = createHash('sha256');
+    for await (const chunk of (await this.packWithRetry(path, version, undefined)).body) digest.update(chunk);
+    return digest.digest('hex');
   }
 
   /**
@@ -99,13 +164,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     return this.downloadOf({
       ...place,
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
-      fetch: async (_offset, signal) =>
-        upload ??
-        this.pack(path, name, signal).catch((error) => {
-          // The location may have expired: some are valid for seconds only.
-          if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
-          throw error;
-        }),
+      fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
       hash: (sha256) => sha256,
     });
   }
@@ -178,7 +237,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       const release = await this.readRecord<ModuleRelease>(`${version}.json`, directory);
       if (!release || (directory !== this.directory && !release.anyCase)) continue;
       const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
-      if (stored) return { ...release, sha256: stored.sha256 };
+      if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
+        return { ...release, sha256: stored.sha256 };
     }
   }
 
@@ -234,8 +294,16 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
   }
 
+  /** Makes a package. Asks the registry again if its location has expired: some are valid for seconds only. */
+  private packWithRetry(path: string, name: string, signal: AbortSignal | undefined): Promise<Incoming> {
+    return this.pack(path, name, signal).catch((error) => {
+      if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
+      throw error;
+    });
+  }
+
   /** @param name the version or package that was asked for */
-  private async pack(path: string, name: string, signal: AbortSignal, freshMs?: number) {
+  private async pack(path: string, name: string, signal: AbortSignal | undefined, freshMs?: number) {
     const { client, packer, git } = this.parts;
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
