@@ -261,6 +261,10 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   background.every('probing hosts', CHECK_HOSTS_EVERY_MS, () => upstreamClient.health.check(logger));
   const unstored = new MetadataCache(inMemory(), timing);
+  catalog.onPurge = () => {
+    metadata.forgetAbsent();
+    unstored.forgetAbsent();
+  };
   const discoverServices = async (upstream: Upstream) => {
     const load = () => discover(upstreamClient, upstream);
     const name = `discovery ${upstream.hostname}`;

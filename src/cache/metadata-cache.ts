@@ -100,6 +100,11 @@ export class MetadataCache {
     return answer;
   }
 
+  /** Lets upstreams be asked again for all that they did not have. */
+  forgetAbsent(): void {
+    this.absent.clear();
+  }
+
   /** Returns when any replica has last fetched an answer, in milliseconds since the epoch; 0 when there is none. */
   async findFetchedAt(key: string): Promise<number> {
     return (await this.documents.get<Answer<unknown>>(key, 0))?.fetchedAt ?? 0;

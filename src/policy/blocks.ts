@@ -71,8 +71,14 @@ export class Blocks {
   /** Lifts all of these blocks or none. @throws NOT_FOUND, INVALID_REQUEST, STORAGE */
   async lift(patterns: readonly string[]): Promise<void> {
     await this.state.read();
+    // Reversed, so that a block of the settings wins over a stored one with the same pattern.
+    const blocks = new Map(
+      this.list()
+        .toReversed()
+        .map((block) => [spell(block.pattern), block]),
+    );
     for (const pattern of patterns) {
-      const block = this.list().find((block) => isSame(block.pattern, pattern));
+      const block = blocks.get(spell(pattern));
       if (!block)
         throw new LarderError('NOT_FOUND', `there is no block ${pattern}`, { hint: 'larder block lists them' });
       if (block.source === 'settings') {
@@ -93,10 +99,12 @@ export class Blocks {
 }
 
 function without(blocks: readonly Block[], patterns: readonly string[]): Block[] {
-  return blocks.filter((block) => !patterns.some((pattern) => isSame(block.pattern, pattern)));
+  const spellings = new Set(patterns.map(spell));
+  return blocks.filter((block) => !spellings.has(spell(block.pattern)));
 }
 
-function isSame(one: string, other: string): boolean {
-  const spell = ({ parts, constraints }: Pattern) => `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
-  return spell(new Pattern(one)) === spell(new Pattern(other));
+/** Returns the same text for patterns that differ only in case and spaces. */
+function spell(pattern: string): string {
+  const { parts, constraints } = new Pattern(pattern);
+  return `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
 }

@@ -1,4 +1,5 @@
 /** Rules on the claims of OIDC tokens, for CI jobs and for people. */
+import { wildcardSource } from '../address/wildcards.ts';
 import type { Config } from '../config.ts';
 import type { Grant } from './client.ts';
 
@@ -82,6 +83,5 @@ function* flatten(claims: object, prefix = ''): Generator<[string, string[]]> {
 
 /** In a pattern, `*` stands for any text. */
 function matches(pattern: string, value: string): boolean {
-  const source = pattern.replace(/[.+?^${}()|[\]\\]/g, '\\$&').replace(/\*+/g, '.*');
-  return new RegExp(`^${source}$`).test(value);
+  return new RegExp(`^${wildcardSource(pattern)}$`).test(value);
 }

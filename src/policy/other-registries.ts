@@ -1,4 +1,5 @@
 import { Pattern } from '../address/pattern.ts';
+import { remember } from '../configuration/parser.ts';
 
 /** A pattern that names one registry, while clients can ask others for the same release. */
 export interface Proposal {
@@ -20,14 +21,21 @@ export function proposeAllRegistries(
   existing: readonly string[],
   registries: readonly string[],
 ): Proposal[] {
-  const all = [...texts, ...existing].map((text) => new Pattern(text));
+  // By their paths, so that each is compared only with those that can cover it. Those with a star may cover any.
+  const byPath = new Map<string, Pattern[]>();
+  for (const pattern of [...texts, ...existing].map((text) => new Pattern(text))) {
+    const path = pattern.parts.slice(1).join('/');
+    remember(byPath, path.includes('*') ? '' : path, () => []).push(pattern);
+  }
   const spell = (constraints: string): string => constraints.replace(/\s/g, '').replace(/^=/, '');
   return texts.flatMap((text) => {
     const { parts, constraints } = new Pattern(text);
     const [host = '', ...path] = parts;
     if (!registries.includes(host) || path.every((part) => part === '*')) return [];
+    const starts = ['', ...path.map((_, index) => path.slice(0, index + 1).join('/'))];
+    const candidates = starts.flatMap((start) => byPath.get(start) ?? []);
     const isCovered = (registry: string): boolean =>
-      all.some(
+      candidates.some(
         (other) =>
           other.matches([registry, ...path].join('/')) && ['', spell(constraints)].includes(spell(other.constraints)),
       );

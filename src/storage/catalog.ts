@@ -19,6 +19,8 @@ import {
 } from './listing.ts';
 
 const ROOTS = ['providers', 'modules', 'repositories'];
+/** Is announced like a directory. Releases before 0.4 take it for an empty one. */
+const PURGED = 'catalog/purged';
 const SCAN_EVERY_MS = 300_000;
 /** A store with fewer files costs as little to scan as one directory does. */
 const FEW_FILES = 1_000;
@@ -58,6 +60,8 @@ export interface ModuleRecord {
  * those made by hand when a listing expires. Every asynchronous method throws STORAGE.
  */
 export class Catalog {
+  /** Is called after a purge in any process that shares the store. */
+  onPurge = (): void => {};
   private readonly directories: LRUCache<string, Directory>;
   /** Of every directory with files, once the store has been scanned. */
   private readonly summaries = new Map<string, Summary>();
@@ -95,7 +99,10 @@ export class Catalog {
   ) {
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });
     this.packages = new PackageIndex(files, (path) => this.readText(path));
-    const onChange = (directory: string): void => void this.outdated.set(directory, performance.now());
+    const onChange = (directory: string): void => {
+      if (directory === PURGED) this.onPurge();
+      else this.outdated.set(directory, performance.now());
+    };
     this.changes = new Changes(files, onChange, () => this.expireAll());
   }
 
@@ -236,6 +243,27 @@ export class Catalog {
     await this.files.remove(path);
     this.packages.delete(path);
     this.edit(path, undefined);
+  }
+
+  /** Removes files in their order. Lists each directory once afterwards, where `remove` copies its listing each time. */
+  async removeAll(paths: readonly string[]): Promise<void> {
+    const directories = new Set<string>();
+    for (const path of paths) {
+      const [directory, name] = splitPath(path);
+      await this.files.remove(path);
+      this.packages.delete(path);
+      this.changes.announce(directory);
+      for (const edits of this.walks) edits.push([directory, name, undefined]);
+      this.outdated.set(directory, performance.now());
+      directories.add(directory);
+    }
+    await Promise.all(Array.from(directories, (directory) => this.load(directory).done));
+  }
+
+  /** Calls `onPurge` in this process now, and in the others within two seconds. */
+  announcePurge(): void {
+    this.changes.announce(PURGED);
+    this.onPurge();
   }
 
   /** Moves a file to `damaged/`. */

@@ -3,6 +3,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Pattern } from '../../src/address/pattern.ts';
 import { wildcardSource } from '../../src/address/wildcards.ts';
+import { purge } from '../../src/operations/purge.ts';
+import { Blocks } from '../../src/policy/blocks.ts';
+import { Catalog } from '../../src/storage/catalog.ts';
+import { MemoryFiles } from '../support/memory-files.ts';
 
 test('a pattern may have many stars', () => {
   const pattern = new Pattern(`example.test/${'*a'.repeat(30)}*b/c`);
@@ -17,3 +21,30 @@ test('wildcards match what a plain regular expression matches', () => {
     new RegExp(`^${pattern.replaceAll('*', '[^/]*')}(?:/|$)`).test(name);
   fc.assert(fc.property(text('a1/**'), text('aa1/'), agree), { seed: 1, numRuns: 5_000 });
 });
+
+test('thousands of blocks are proposed and lifted at once', async () => {
+  const patterns = Array.from({ length: 4_000 }, (_, index) => `example.test/acme/p${index} >= 1.0`);
+  const state = {
+    value: patterns.map((pattern) => ({ pattern, reason: 'a', source: 'api' })),
+    read: async () => state.value,
+    update: async (change) => (state.value = change(state.value)),
+  };
+  const config = { policy: { block: [] }, upstreams: { hosts: { 'example.test': {}, 'other.test': {} } } };
+  const blocks = new Blocks(config as never, state as never);
+  expect(blocks.propose(patterns)).toHaveLength(patterns.length);
+  await blocks.lift(patterns.slice(1).map((pattern) => pattern.toUpperCase().replace('>= ', '>=')));
+  expect(blocks.list()).toMatchObject([{ pattern: patterns[0] }]);
+}, 15_000);
+
+test('thousands of versions are purged at once', async () => {
+  const files = new MemoryFiles();
+  const directory = 'providers/example.test/acme/a';
+  for (let index = 0; index < 4_000; index += 1) {
+    const archive = `terraform-provider-a_1.0.${index}_linux_amd64.zip`;
+    for (const name of [archive, `${archive}.h1`, `1.0.${index}.release.json`])
+      files.texts.set(`${directory}/${name}`, 'a');
+  }
+  const catalog = new Catalog(files, 60_000);
+  expect((await purge(catalog, [], { patterns: ['example.test/acme/a > 1.0.0'] })).purged).toHaveLength(3_999);
+  expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([3, 3]);
+}, 15_000);
