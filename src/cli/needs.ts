@@ -1,6 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
+import { remember } from '../configuration/parser.ts';
 import { prepareFiles } from '../configuration/request.ts';
 import { guessName } from '../configuration/warm-list.ts';
 import type { Coverage, Needs } from '../operations/plan.ts';
@@ -62,6 +63,15 @@ export function describeCoverage({ clients, platforms }: Pick<Coverage, 'clients
   return `${platforms.join(', ')} with ${names.join(' and ')}`;
 }
 
+/** How many files are named that have the same problem. */
+const LISTED_FILES = 5;
+
 export function describeUnchecked(problems: readonly Problem[]): string[][] {
-  return describeProblems(problems.map((problem) => ({ ...problem, message: `not checked: ${problem.message}` })));
+  const groups = new Map<string, Problem[]>();
+  for (const problem of problems) remember(groups, problem.message, () => []).push(problem);
+  return [...groups].flatMap(([cause, group]) => {
+    const rows = describeProblems(group.map((problem) => ({ ...problem, message: `not checked: ${cause}` })));
+    const others = rows.length - LISTED_FILES;
+    return others > 1 ? [...rows.slice(0, LISTED_FILES), [`and ${others} more`, 'the same; --json lists them']] : rows;
+  });
 }

@@ -1,25 +1,29 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
-import { type OpenFile, readChunks } from '../storage/files.ts';
-import { findCommit, type Revision, readTrees, type Tree, writeTrees } from '../upstream/git/checkout.ts';
+import { findCommit, type Revision, readTrees, type Tree } from '../upstream/git/checkout.ts';
 import { fetchAll } from '../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
 import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../upstream/git/remote.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
+import { listTreeFiles, type TreeFile } from '../upstream/git/tree-files.ts';
 import { filesOf } from '../upstream/health.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
-import type { Layout } from '../upstream/repack.ts';
 import { createCounter } from '../upstream/unpack.ts';
 import type { Download, Parts } from './mirrored.ts';
 
 /** What the path of a repository may consist of. An encoded slash could lead to one that clients may not have. */
 const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
+
+/** The files of a commit. */
+export interface Checkout extends Omit<Download, 'open'> {
+  /** Call it after `store`. */
+  list(): Promise<TreeFile[]>;
+}
 
 /** A git repository of a configured host, from that host and the store. */
 export class MirroredRepository {
@@ -127,8 +131,8 @@ export class MirroredRepository {
     return streamGit(this.directory, ['cat-file', 'blob', refOf(pointer)]);
   }
 
-  /** Returns the files of a branch, tag or commit as a tar.gz, as a clone with its submodules and Git LFS has them. */
-  async find(ref?: string, signal?: AbortSignal): Promise<Download> {
+  /** Returns the files of a branch, tag or commit, as a clone with its submodules and Git LFS has them. */
+  async find(ref?: string, signal?: AbortSignal): Promise<Checkout> {
     const { packer, isSealed } = this.parts;
     const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
       const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
@@ -141,25 +145,23 @@ export class MirroredRepository {
         signal,
       });
     };
-    const store = async (parts = this.parts): Promise<void> => {
-      await packer.work(this.address, (workspace) => gather(parts, workspace), signal);
+    let trees: readonly Tree[] = [];
+    const load = async (parts: Parts): Promise<void> => {
+      trees = await packer.work(this.address, (workspace) => gather(parts, workspace), signal);
     };
-    const open = async (): Promise<OpenFile> => {
-      const checkOut = async (workspace: Workspace): Promise<Layout> => {
-        await writeTrees(await gather(this.parts, workspace), join(workspace.scratch, 'files'), workspace.signal);
-        return { subdir: '', stripTop: false };
-      };
-      const file = await packer.pack(this.address, checkOut, { signal, background: true });
-      const { size } = await file.stat();
-      return { size, read: (range) => readChunks(file, range, async () => size), close: () => file.close() };
-    };
-    const lack = await store({ ...this.parts, isSealed: () => true }).catch((error: Error) => error);
+    const list = (): Promise<TreeFile[]> =>
+      packer.work(this.address, ({ limits, signal }) => listTreeFiles(trees, createCounter(limits), signal), signal);
+    const lack = await load({ ...this.parts, isSealed: () => true }).catch((error: Error) => error);
     if (lack && isSealed()) {
       if (!hasCode(lack, 'SEALED')) throw lack;
       // With the commit at hand, "not stored" would not tell what is missing.
       if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { cause: lack });
     }
-    return { size: lack ? undefined : 0, sha256: undefined, open, store: () => store() };
+    const store = async (): Promise<void> => {
+      if (!isSealed()) await load(this.parts);
+      else if (lack) throw lack;
+    };
+    return { size: lack ? undefined : 0, sha256: undefined, store, list };
   }
 
   /** Returns a commit that is in the store, and not only on this replica's disk. */
@@ -167,12 +169,13 @@ export class MirroredRepository {
     const { address, directory } = this;
     const { repositories } = this.parts.git;
     await this.restore();
-    const isKnown = existsSync(directory) && (await findCommit(directory, ref));
-    await this.update(isKnown ? [] : [ref]);
-    const commit = await findCommit(directory, ref);
-    if (!commit) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
+    const known = existsSync(directory) ? await findCommit(directory, ref) : undefined;
+    await this.update(known ? [] : [ref]);
+    const found = this.parts.isSealed() && known ? known : await findCommit(directory, ref);
+    if (!found) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
+    const { commit, isTip } = found;
     const tips = isSubmodule ? ['--all'] : ['--branches', '--tags'];
-    if (await runGit(directory, ['rev-list', '--max-count=1', commit, '--not', ...tips])) {
+    if (!isTip && (await runGit(directory, ['rev-list', '--max-count=1', commit, '--not', ...tips]))) {
       if (!isSubmodule)
         throw new LarderError('NOT_FOUND', `no branch or tag of ${address} has ${ref}, so a clone lacks it`);
       await repositories.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));

@@ -43,7 +43,7 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
   for (const [index, { item, neededBy }] of items.entries()) {
     signal.throwIfAborted();
     onProgress?.(`${index} of ${items.length} items checked`);
-    const cause = await findCause(item);
+    const cause = item.isStored ? undefined : await findCause(item);
     if (cause) missing.push({ item: item.name, ...cause, neededBy: [...neededBy] });
     else {
       there.push(item.name);

@@ -68,7 +68,7 @@ async function examine(
   return hash === undefined || isGarbled ? 'unverified' : 'intact';
 }
 
-function find({ path, archive, contents: [content] }: StoredFile, mirror: Mirror): Promise<Download> {
+function find({ path, archive, contents: [content] }: StoredFile, mirror: Mirror): Promise<Omit<Download, 'open'>> {
   if (archive) return mirror.openProvider(archive.provider).findArchive(archive.version, archive.platform);
   if (content?.kind === 'repository') return mirror.openRepository(new URL(`https://${content.address}`)).find();
   const [, hostname = '', namespace = '', name = '', system = '', file = ''] = path.split('/');

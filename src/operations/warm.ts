@@ -11,6 +11,8 @@ interface WarmOptions extends PlanOptions {
   readonly limit: IPolicy;
 }
 
+const UNSEAL = '; run larder seal --off first, or import it';
+
 /** When to try again what failed because an upstream was unreachable. */
 const PAUSES_MS = [10_000, 30_000];
 
@@ -36,16 +38,17 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   const stored = new Set(progress.items.filter(({ state }) => state === 'stored').map(({ item }) => item));
   const items: ItemProgress[] = [];
   progress.items = items;
-  const fetch = async (index: number, { name: item, isNew: isPlanned, find }: Item) => {
+  const fetch = async (index: number, { name: item, isNew: isPlanned, isStored, find }: Item) => {
     if (signal.aborted) return;
     try {
-      const download = await find();
-      await download.store();
-      const isNew = isPlanned || download.size === undefined || stored.has(item);
+      const download = isStored ? undefined : await find();
+      await download?.store();
+      const isNew = isPlanned || (download && download.size === undefined) || stored.has(item);
       if (!signal.aborted) items[index] = { item, state: isNew ? 'stored' : 'present' };
     } catch (error) {
       isUnreachable ||= hasCode(error, 'UPSTREAM_UNREACHABLE');
-      if (!signal.aborted) items[index] = { item, state: 'failed', reason: explain(error) };
+      if (!signal.aborted)
+        items[index] = { item, state: 'failed', reason: explain(error) + (hasCode(error, 'SEALED') ? UNSEAL : '') };
     }
   };
   const planned: Item[] = [];

@@ -8,10 +8,12 @@ export interface Item {
   readonly name: string;
   /** Whether it holds a module. */
   readonly isPackage?: boolean;
+  /** Whether planning has found it in the store, or has put it there. */
+  readonly isStored?: boolean;
   /** Whether planning has stored it. */
   readonly isNew?: boolean;
   /** Rejects when the mirror cannot have it. */
-  find(): Promise<Download>;
+  find(): Promise<Omit<Download, 'open'>>;
 }
 
 /** Is told of each item once. @param neededBy the first root modules that need it, complete when the plan is */

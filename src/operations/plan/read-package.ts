@@ -3,7 +3,9 @@ import type { ConfigFile } from '../../configuration/configuration.ts';
 import type { Parser } from '../../configuration/parser.ts';
 import { isWanted } from '../../configuration/request.ts';
 import { LarderError } from '../../errors.ts';
+import type { Checkout } from '../../mirror/mirrored-repository.ts';
 import type { OpenFile } from '../../storage/files.ts';
+import { readTreeFiles } from '../../upstream/git/tree-files.ts';
 
 const MAX_BYTES = 64 * 2 ** 20;
 /** Unpacking is synchronous, and a slice may grow a thousandfold. */
@@ -30,7 +32,7 @@ export async function readPackage(file: OpenFile, parser: Parser): Promise<Confi
       for (let start = 0; start < chunk.length; start += SLICE_BYTES) {
         const before = bytes;
         archive.write(Buffer.from(chunk.subarray(start, start + SLICE_BYTES)));
-        if (bytes > MAX_BYTES) throw new LarderError('INVALID_REQUEST', 'its files are over the limit of 64 MiB');
+        if (bytes > MAX_BYTES) throw tooLarge();
         await parser.spend(bytes - before);
       }
     }
@@ -41,4 +43,17 @@ export async function readPackage(file: OpenFile, parser: Parser): Promise<Confi
   } finally {
     await file.close();
   }
+}
+
+/** Reads the configuration files of a commit. @throws INVALID_REQUEST past a limit */
+export async function readCheckout(checkout: Checkout, parser: Parser, signal: AbortSignal): Promise<ConfigFile[]> {
+  const wanted = (await checkout.list()).filter(({ path }) => isWanted(path));
+  const bytes = wanted.reduce((sum, { size, path }) => sum + size + path.length, 0);
+  if (bytes > MAX_BYTES) throw tooLarge();
+  await parser.spend(bytes);
+  return readTreeFiles(wanted, signal);
+}
+
+function tooLarge(): LarderError {
+  return new LarderError('INVALID_REQUEST', 'its files are over the limit of 64 MiB');
 }

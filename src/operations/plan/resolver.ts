@@ -7,13 +7,14 @@ import { type Parser, remember } from '../../configuration/parser.ts';
 import { newestModule } from '../../configuration/sources.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
-import type { Offer } from '../../mirror/mirrored.ts';
+import type { Download, Offer } from '../../mirror/mirrored.ts';
+import type { Checkout } from '../../mirror/mirrored-repository.ts';
 import { shellWord } from '../../text.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { parseLocation } from '../../upstream/module-source.ts';
 import { findConflict } from '../lock.ts';
 import { type Item, unavailable } from './findings.ts';
-import { readPackage } from './read-package.ts';
+import { readCheckout, readPackage } from './read-package.ts';
 
 /** The package of a module. */
 export interface Package {
@@ -142,14 +143,24 @@ export class Resolver {
     });
   }
 
-  private async fetch({ name, find }: Item, id: string): Promise<Package> {
+  private async fetch(
+    { name, find }: { name: string; find(): Promise<Download | Checkout> },
+    id: string,
+  ): Promise<Package> {
     try {
       const download = await find();
       await download.store(); // so that others with the same package find it stored
-      const readFiles = async (): Promise<ConfigFile[]> => readPackage(await download.open(), this.parser);
+      const readFiles = async (): Promise<ConfigFile[]> =>
+        'list' in download
+          ? readCheckout(download, this.parser, this.signal)
+          : readPackage(await download.open(), this.parser);
       const readTree = async (): Promise<FileTree> => new FileTree(await remember(this.contents, id, readFiles), name);
       const read = (): Promise<FileTree> => remember(this.trees, `${id} ${name}`, readTree);
-      return { item: { name, isPackage: true, isNew: download.size === undefined, find }, subdir: '', read };
+      return {
+        item: { name, isPackage: true, isStored: true, isNew: download.size === undefined, find },
+        subdir: '',
+        read,
+      };
     } catch (error) {
       return { item: unavailable(name, error), subdir: '' };
     }

@@ -3,9 +3,11 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { LarderError } from '../../errors.ts';
 import { parseLocation } from '../module-source.ts';
+import { readBlobs } from './blobs.ts';
 import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';
 
+const MAX_ATTRIBUTES_BYTES = 2 ** 20;
 const RELATIVE = /^\.\.?\//;
 
 /** A commit in a local repository. */
@@ -21,8 +23,10 @@ export interface Tree {
   /** In the checkout; empty for its top. */
   readonly path: string;
   readonly directory: string;
-  /** Git's index file, which lists them. */
-  readonly index: string;
+  /** Parents precede what is in them. Large files stand in place of their pointers. */
+  readonly entries: readonly Entry[];
+  /** Returns git's index file, which lists them. It is made at the first call, in the scratch directory. */
+  getIndex(): Promise<string>;
 }
 
 interface TreeOptions {
@@ -54,17 +58,24 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
   const index = join(scratch, randomUUID());
   const git: Git = (args, input = '') => runGit(directory, args, { env: { GIT_INDEX_FILE: index }, input, signal });
 
-  const entries: Entry[] = [];
+  let indexing: Promise<string> | undefined;
+  const getIndex = (): Promise<string> => {
+    indexing ??= git(['read-tree', commit]).then(() => index);
+    return indexing;
+  };
+
+  const listed: Entry[] = [];
   const listing = await git(['ls-tree', '-r', '-t', '-l', '-z', commit]);
   for (const [, mode = '', object = '', size, name = ''] of listing.matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/g)) {
     const entry = { mode, object, size: Number(size) || 0, path: name };
     count(entry.size);
-    entries.push(entry);
+    listed.push(entry);
   }
-  await git(['read-tree', commit]);
-  await replacePointers(git, entries, revision, count);
+  const hasLargeFiles = await mentionsLfs(directory, listed, signal);
+  if (hasLargeFiles) await getIndex();
+  const entries = hasLargeFiles ? await replacePointers(git, listed, revision, { count, signal }) : listed;
 
-  const trees = [{ path, directory, index }];
+  const trees: Tree[] = [{ path, directory, entries, getIndex }];
   for (const submodule of await listSubmodules(git, commit, entries)) {
     try {
       const place = posix.join(path, submodule.path);
@@ -83,44 +94,66 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
 export async function writeTrees(trees: readonly Tree[], target: string, signal: AbortSignal): Promise<void> {
   await mkdir(target);
   const top = await realpath(target);
-  for (const { path, directory, index } of trees) {
+  for (const { path, directory, getIndex } of trees) {
     const place = join(top, path);
     if ((await realpath(place)) !== place)
       throw new LarderError('UPSTREAM_INVALID', `the submodule ${path} is behind a link`);
-    const env = { GIT_INDEX_FILE: index, GIT_WORK_TREE: place };
+    const env = { GIT_INDEX_FILE: await getIndex(), GIT_WORK_TREE: place };
     await runGit(directory, ['checkout-index', '--all', '--force'], { env, signal });
   }
 }
 
-/** Returns the commit that a ref means in a clone of a bare repository, where branches are also `origin/NAME`. */
-export async function findCommit(directory: string, ref = 'HEAD'): Promise<string | undefined> {
+/**
+ * Returns the commit that a ref means in a clone of a bare repository, where branches are also `origin/NAME`, and
+ * whether it is known to be the tip of a branch or a tag.
+ */
+export async function findCommit(
+  directory: string,
+  ref = 'HEAD',
+): Promise<{ commit: string; isTip: boolean } | undefined> {
   const branch = ref.replace(/^(?:refs\/)?(?:remotes\/)?origin\//, 'refs/heads/').replace('refs/heads/HEAD', 'HEAD');
-  return (await findObjects(directory, [`${ref}^{commit}`, `${branch}^{commit}`])).find(Boolean);
+  const names = [ref, branch, 'HEAD', `refs/tags/${ref}`, `refs/heads/${ref}`];
+  const [named, inOrigin, ...tips] = await findObjects(
+    directory,
+    names.map((name) => `${name}^{commit}`),
+  );
+  const commit = named ?? inOrigin;
+  return commit === undefined ? undefined : { commit, isTip: tips.includes(commit) };
 }
 
-/** Puts large files into the index in place of their pointers. */
+/** Returns whether the attributes of files may name Git LFS. */
+async function mentionsLfs(directory: string, entries: readonly Entry[], signal: AbortSignal): Promise<boolean> {
+  const files = entries.filter(({ mode, path }) => mode.startsWith('100') && path.endsWith('.gitattributes'));
+  if (files.reduce((bytes, { size }) => bytes + size, 0) > MAX_ATTRIBUTES_BYTES) return true;
+  return (await readBlobs(directory, files, signal)).some((text) => text.includes('lfs'));
+}
+
+/** Puts large files into the index in place of their pointers. Returns the entries with the same change. */
 async function replacePointers(
   git: Git,
   entries: Entry[],
   revision: Revision,
-  count: TreeOptions['count'],
-): Promise<void> {
-  if (!entries.some(({ path }) => path.endsWith('.gitattributes'))) return;
+  { count, signal }: Pick<TreeOptions, 'count' | 'signal'>,
+): Promise<Entry[]> {
   const small = entries.filter(({ mode, size }) => mode.startsWith('100') && size < MAX_POINTER_BYTES);
   const paths = small.map(({ path }) => path).join('\0');
   const fields = (await git(['check-attr', '--cached', '-z', '--stdin', 'filter'], paths)).split('\0');
   const large: (Entry & Pointer)[] = [];
   // The fields are path, attribute and value for each file.
-  for (const entry of small.filter((_, index) => fields[3 * index + 2] === 'lfs')) {
-    const pointer = parsePointer(await git(['cat-file', 'blob', entry.object]));
+  const filtered = small.filter((_, index) => fields[3 * index + 2] === 'lfs');
+  const texts = await readBlobs(revision.directory, filtered, signal);
+  for (const [index, entry] of filtered.entries()) {
+    const pointer = parsePointer(texts[index] ?? '');
     if (pointer) large.push({ ...entry, ...pointer });
   }
-  if (large.length === 0) return;
+  if (large.length === 0) return entries;
   for (const { size } of large) count(size);
   await revision.requireLargeFiles(large);
   const blobs = await findObjects(revision.directory, large.map(refOf));
   const lines = large.map(({ mode, path }, index) => `${mode} ${blobs[index]}\t${path}\0`);
   await git(['update-index', '-z', '--index-info'], lines.join(''));
+  const replaced = new Map(large.map((entry, index) => [entry.path, { ...entry, object: `${blobs[index]}` }]));
+  return entries.map((entry) => replaced.get(entry.path) ?? entry);
 }
 
 /** Lists the submodules that `git submodule update --init` fetches. */
@@ -137,7 +170,7 @@ async function listSubmodules(git: Git, commit: string, entries: Entry[]): Promi
 }
 
 function resolveSubmodule(address: string, parent: URL): URL {
-  const absolute = RELATIVE.test(address) ? new URL(address, parent.href.replace(/\/*$/, '/')).href : address;
+  const absolute = RELATIVE.test(address) ? new URL(address, parent.href.replace(/(?<!\/)\/*$/, '/')).href : address;
   const location = parseLocation(`git::${absolute}`, parent);
   if ('source' in location && 'git' in location.source) return new URL(location.source.git);
   throw new LarderError('UPSTREAM_INVALID', 'its address is not that of a git repository');

@@ -28,7 +28,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
     if (!needsAll) throw error;
     await fetchAll(remote, directory);
   }
-  const commit = await findCommit(directory, name);
+  const commit = (await findCommit(directory, name))?.commit;
   if (!commit)
     throw new LarderError('NOT_FOUND', `git cannot fetch ${ref ?? 'HEAD'} of ${remote}: there is no such commit`);
   return { directory, commit, requireLargeFiles: (pointers) => fetchLargeFiles(remote, directory, pointers) };

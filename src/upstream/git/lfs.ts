@@ -56,7 +56,7 @@ export async function fetchLargeFiles(remote: Remote, directory: string, pointer
 async function* download(remote: Remote, { oid, size }: Pointer): AsyncGenerator<Uint8Array, void> {
   const { client, signal } = remote.options;
   const { target, authorization, upstream } = await remote.connect();
-  const batch = new URL(overHttps(target).href.replace(/(?:\.git)?\/*$/, '.git/info/lfs/objects/batch'));
+  const batch = new URL(overHttps(target).href.replace(/(?:\.git)?(?<!\/)\/*$/, '.git/info/lfs/objects/batch'));
   const credentials: Record<string, string> = authorization && batch.host === target.host ? { authorization } : {};
   const answer = await client.fetch(upstream, batch, {
     method: 'POST',
