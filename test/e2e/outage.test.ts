@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startLarder } from '../support/larder.ts';
-import { type Handler, startRegistry } from '../support/registry.ts';
+import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
@@ -41,19 +41,23 @@ test('forty providers and modules wait for a slow registry side by side', async 
   // With one type they have the same SHA256SUMS, which the registry signs only once.
   const providers = names.map((name) => registry.provider(`${name}/demo`, { platforms: ['linux_amd64'] }));
   for (const name of names) registry.module(`${name}/net/aws`, { '1.0.0': 'https://files.example.test/m.zip' });
-  for (const [asked, paths] of [
-    ['/demo/versions', providers.map((provider) => `/providers/${provider}/index.json`)],
-    ['/demo/1.0.0/download/', providers.map((provider) => `/providers/${provider}/1.0.0.json`)],
-    ['/net/aws/versions', names.map((name) => `/registry/registry.terraform.io/v1/modules/${name}/net/aws/versions`)],
-  ] as const) {
-    // The registry answers none before it has all.
+  // The registry answers none of a kind before it has all. A probe may repeat one of them.
+  const asked = ['/demo/versions', '/demo/1.0.0/download/', '/net/aws/versions'].map((kind) => {
+    const paths = new Set();
     const waiting: (() => void)[] = [];
-    const hold: Handler = (_req, _res, next) => {
-      if (waiting.push(next) === names.length) for (const answer of waiting) answer();
-    };
-    registry.on(asked, hold, names.length);
+    registry.on(kind, (req, _res, next) => {
+      waiting.push(next);
+      if (paths.add(req.url).size === names.length) for (const answer of waiting.splice(0)) answer();
+    });
+    return paths;
+  });
+  for (const paths of [
+    providers.map((provider) => `/providers/${provider}/index.json`),
+    providers.map((provider) => `/providers/${provider}/1.0.0.json`),
+    names.map((name) => `/registry/registry.terraform.io/v1/modules/${name}/net/aws/versions`),
+  ]) {
     const answers = await Promise.all(paths.map((path) => mirror.get(path)));
     expect(new Set(answers.map(({ status }) => status))).toEqual(new Set([200]));
-    expect(waiting).toHaveLength(names.length);
   }
+  expect(asked.map(({ size }) => size)).toEqual([40, 40, 40]);
 });

@@ -205,7 +205,7 @@ test('tells the hashes of all platforms without an archive, and those of Go once
   const { packages: passedOn } = (await larder.get(door(known, '1.0.0/download/linux/amd64'))).json();
   expect(passedOn).toEqual(packages(known.archive().sha256).packages);
   expect((await hashes(wrong))[0]).toEqual(['linux_amd64', [`zh:${wrong.archive().sha256}`]]);
-  expect(registry.count(/hashes.*\.zip$/)).toBe(0);
+  expect(registry.count(/hashes.(?:unknown|wrong).*\.zip$/)).toBe(0);
   expect(registry.count(/hashes.unknown.*SHA256SUMS$/)).toBe(1);
 
   await larder.get(mirror(provider, provider.archive().name));

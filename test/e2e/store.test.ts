@@ -180,7 +180,7 @@ async function download(larder: Larder, provider: PublishedProvider, version?: s
   const { name, bytes } = provider.archive(version, platform);
   const { body } = await larder.get(`/providers/${provider}/${name}`);
   expect(body.equals(bytes)).toBe(true);
-  await expect.poll(() => existsSync(pathIn(larder, provider, version, platform)), { interval: 10 }).toBe(true);
+  await expect.poll(() => existsSync(`${pathIn(larder, provider, version, platform)}.h1`), { interval: 10 }).toBe(true);
 }
 
 function pathIn(larder: Larder, provider: PublishedProvider, version?: string, platform?: string): string {

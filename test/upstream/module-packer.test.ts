@@ -118,7 +118,7 @@ test('includes submodules of submodules, each admitted first', async () => {
   const admitProgram = async (_: unknown, { pathname }: URL) => {
     if (pathname === '/lib/inner.git') throw new LarderError('SEALED', 'not admitted');
   };
-  await expect(pack(git('acme/app.git'), '', { client: { admitProgram } })).rejects.toThrow(
+  await expect(pack(git('acme/app.git'), '', { client: { admitProgram, health: client.health } })).rejects.toThrow(
     'the submodule in: not admitted',
   );
 });

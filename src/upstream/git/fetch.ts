@@ -16,7 +16,7 @@ const LOCAL_REF = /(?:^|-g)[0-9a-f]{4,40}$|(?:^|\/)origin\/|[~^]/i;
 export async function fetchRevision(url: URL, ref: string | undefined, options: RemoteOptions): Promise<Revision> {
   const remote = new Remote(url, options, ref);
   const directory = await mkdtemp(join(options.scratch, 'git-'));
-  await runGit(directory, ['init', '--quiet', '--template=']);
+  await remote.initialize(directory);
   let name = ref;
   try {
     await remote.run(directory, 'fetch', '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');

@@ -63,6 +63,11 @@ export class Remote {
     return this.runWatched(directory, args, { signal: this.options.signal, isDownload: true });
   }
 
+  /** Creates an empty local repository to fetch into. @throws as `run` */
+  async initialize(directory: string): Promise<void> {
+    await this.runOnce(await this.connect(), this.options.signal, directory, ['init', '--quiet', '--template=']);
+  }
+
   /** Returns what `ls-remote` says about HEAD. @param limitMs ends the wait for a silent host @throws as `run` */
   readHead(directory: string, limitMs?: number): Promise<string> {
     const { signal } = this.options;
@@ -181,10 +186,13 @@ export class Remote {
     return new LarderError(code, `git cannot fetch ${ref} of ${this}: ${reason.slice(0, 400)}`, {
       hint: withheld ?? fix?.replace('HOST', url.host),
       // An error with a cause tells that the host gave no answer.
-      cause: code === 'UPSTREAM_UNREACHABLE' && !/returned error: \d/.test(stderr) ? 'no answer' : undefined,
+      cause: code === 'UPSTREAM_UNREACHABLE' && NO_ANSWER.test(stderr) ? 'no answer' : undefined,
     });
   }
 }
+
+/** What curl and ssh say about a host that cannot be reached, and what `streamGit` says at a deadline. */
+const NO_ANSWER = /unable to access(?!.*returned error)|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
 
 const MEANINGS = [
   ['BLOCKED', /^remote: .* is blocked: .*\n.*error: 410/m, undefined], // by another Larder
