@@ -8,6 +8,7 @@ import { GitRepositories } from '../support/git-host.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
+import { openStore } from '../support/state.ts';
 
 const test = testWith('gpg', 'git');
 
@@ -135,7 +136,7 @@ function statusOf({ status, body }) {
  */
 async function expectAnswers(larder, { address, version }) {
   const files = new DiskFiles(larder.store, join(larder.store, 'partial'));
-  const tickets = new Tickets(60_000, { find: () => undefined }, files);
+  const tickets = new Tickets(60_000, { find: () => undefined }, openStore(files));
   for (const row of ROWS) {
     const path = row.list ?? row.version ?? row.repository ?? row.name;
     const ask = (url, token) => {

@@ -7,7 +7,7 @@ import { init } from './terraform.ts';
 
 /** What a replica reads on a timer, and the counts that it writes on one. */
 const PERIODIC =
-  /^(?:GET \w+\/(?:state\/[\w-]+|catalog\/changes)\.json|GET \w+\/state\/probe|LIST \w+\/state\/jobs\/.*|\w+ \w+\/state\/(?:counts-v1|locks)\/.*)$/;
+  /^(?:GET \w+\/(?:state\/[\w-]+|catalog\/changes)\.json|GET \w+\/state\/store-id|LIST \w+\/state\/(?:jobs\/.*)?|\w+ \w+\/state\/(?:counts-v1|locks)\/.*)$/;
 const PATIENT = { timeout: 20_000, interval: 100 };
 
 /** Returns the requests to the bucket for a warm `init` of 10 providers: on a new replica, and again. */
