@@ -96,6 +96,7 @@ import { UpstreamClient } from './upstream/client.ts';
 import { discover, discoveryKey, discoveryUrl } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
 import { SLOW_MS } from './upstream/health.ts';
+import { createLibraryAgents } from './upstream/library-agents.ts';
 import { Packer } from './upstream/module-packer.ts';
 import { hideSecrets, learnSecretPaths } from './upstream/secret-paths.ts';
 import { tlsOptions } from './upstream/trust.ts';
@@ -156,7 +157,7 @@ export async function createBase(config: Config, version: string, logger: Logger
   const files = s3.bucket
     ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
         s3.bucket,
-        s3,
+        { ...s3, createAgents: createLibraryAgents },
         join(config.data, 'cache'),
         scratch,
         logger,

@@ -1,14 +1,24 @@
 import { readFile } from 'node:fs/promises';
+import type { AgentOptions, Agent as HttpAgent } from 'node:http';
+import type { Agent as HttpsAgent } from 'node:https';
 import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/client-s3';
 import type { Config } from '../config.ts';
-import { LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../errors.ts';
+
+export type BucketSettings = Config['s3'] & {
+  /** Creates the agents that follow the egress proxy and the trusted authorities. Without it, the SDK connects directly. */
+  readonly createAgents?: (pool: AgentOptions, timeoutMs: number) => { httpAgent: HttpAgent; httpsAgent: HttpsAgent };
+};
 
 /** Each client that reads an archive has a connection. Few stay open afterwards, because nothing ends an idle one. */
-const POOL = { maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 32 };
+const POOL = { keepAlive: true, maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 32 };
 
 // On Node.js 20, the SDK would write lines of text about its future versions into the log.
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
 
+const CONNECT_MS = 1_500;
+/** Shorter, so that the error names a proxy that is silent. */
+const PROXY_MS = CONNECT_MS - 100;
 /** For large requests, such as a part of an upload. */
 const SLOW_MS = 60_000;
 
@@ -20,13 +30,27 @@ const HINTS: Record<string, string> = {
   PermanentRedirect: 'check s3.region or AWS_REGION',
   'status 404': 'this is no answer of S3; check s3.endpoint, and the gateway or proxy before the bucket',
 };
+const AUTHORITY_HINT = 'name the CA of the bucket, or of your proxy, in NODE_EXTRA_CA_CERTS';
+const GENERAL_HINT = 'check s3 in the configuration, and the credentials for it';
+const UNKNOWN_AUTHORITY = /^UNABLE_TO_|SELF_SIGNED/;
 
 /** Creates the client. What the settings leave out, the SDK finds by itself. */
-export function createBucketClient(settings: Config['s3'], maxAttempts: number): S3 {
+export function createBucketClient(settings: BucketSettings, maxAttempts: number): S3 {
   const { endpoint, pathStyle } = settings;
   const region = settings.region ?? (endpoint && findRegion());
   const credentials = credentialsOf(settings);
+  const agents = settings.createAgents?.(POOL, PROXY_MS) ?? { httpAgent: POOL, httpsAgent: POOL };
+  const requestHandler = {
+    connectionTimeout: CONNECT_MS,
+    requestTimeout: SLOW_MS,
+    throwOnRequestTimeout: true,
+    ...agents,
+  };
+  // The SDK hands these settings to its providers of credentials. That for STS takes the request handler of the client,
+  // that for SSO only this one, and those for the metadata of an instance or container connect directly.
+  const forCredentials = { clientConfig: { requestHandler } };
   return new S3({
+    ...forCredentials,
     maxAttempts,
     ...(endpoint && { endpoint }),
     ...(region && { region }),
@@ -34,13 +58,8 @@ export function createBucketClient(settings: Config['s3'], maxAttempts: number):
     forcePathStyle: pathStyle ?? endpoint !== null,
     requestChecksumCalculation: 'WHEN_REQUIRED', // others than Amazon may not know them
     responseChecksumValidation: 'WHEN_REQUIRED',
-    requestHandler: {
-      connectionTimeout: 1_500,
-      requestTimeout: SLOW_MS,
-      throwOnRequestTimeout: true,
-      httpAgent: POOL,
-      httpsAgent: POOL,
-    },
+    expectContinueHeader: false, // with it, Node.js writes the request line before an agent can address it to a proxy
+    requestHandler,
   });
 }
 
@@ -51,11 +70,13 @@ export function statusOf(error: unknown): number | undefined {
 
 /** Returns an error with the bucket's own code. Its message may name accounts, so it is only the cause, for the log. */
 export function bucketError(bucket: string, cause: unknown): LarderError {
+  if (hasCode(cause, 'UPSTREAM_UNREACHABLE'))
+    return new LarderError('STORAGE', `the bucket ${bucket} failed: ${cause.message}`, { cause, hint: cause.hint });
   if (cause instanceof LarderError) return cause;
   const { Code, code, message } = cause as { Code?: string; code?: string; message: string };
   const status = statusOf(cause);
   const reason = Code ?? code ?? (status ? `status ${status}` : message);
-  const hint = HINTS[reason] ?? 'check s3 in the configuration, and the credentials for it';
+  const hint = HINTS[reason] ?? (UNKNOWN_AUTHORITY.test(reason) ? AUTHORITY_HINT : GENERAL_HINT);
   return new LarderError('STORAGE', `the bucket ${bucket} failed: ${reason}`, { cause, hint });
 }
 

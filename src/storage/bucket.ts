@@ -7,10 +7,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { GetObjectCommand, type GetObjectCommandInput, type S3 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
-import type { Config } from '../config.ts';
 import type { LarderError } from '../errors.ts';
 import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
-import { bucketError, createBucketClient, statusOf } from './bucket-client.ts';
+import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
 import { within } from './guard.ts';
 import { updateText } from './lock.ts';
@@ -35,7 +34,7 @@ export class BucketFiles implements Files {
 
   constructor(
     private readonly bucket: string,
-    private readonly settings: Config['s3'],
+    private readonly settings: BucketSettings,
   ) {
     this.s3 = createBucketClient(settings, 1);
     this.transfers = createBucketClient(settings, 3);

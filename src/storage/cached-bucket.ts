@@ -2,10 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { copyFile, link, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LRUCache } from 'lru-cache';
-import type { Config } from '../config.ts';
 import { hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { BucketFiles } from './bucket.ts';
+import type { BucketSettings } from './bucket-client.ts';
 import { computeSha256, DiskFiles, type FileInfo, hashFile, type OpenFile } from './files.ts';
 import { localCopyBytes } from './metrics.ts';
 
@@ -24,7 +24,7 @@ export class CachedBucket extends BucketFiles {
   /** @param scratch in the same file system as `directory` */
   constructor(
     bucket: string,
-    settings: Config['s3'],
+    settings: BucketSettings,
     directory: string,
     private readonly scratch: string,
     private readonly logger: Logger,
