@@ -55,6 +55,7 @@ upstreams:
     #     archiveHosts: []           # who else gets a login, for files: HOST, or { host, username, token or tokenFile }
     #   url: https://larder.dmz.example   # to be asked instead; credentials and ca are then for it
     #   services: { providers.v1: URL, modules.v1: URL }   # for a stand-in without service discovery
+    #   dates: false                 # for the two public registries: do not ask when versions were published
     #   ca: corp-ca.pem              # trusted in addition to the public authorities
     #   clientCertificate: { cert: client.crt, key: client.key }
     #   privateNetwork: true         # it may be at a private address
@@ -107,6 +108,7 @@ cooldown: null                     # such as 7d: releases are offered only when 
 #   default: 7d
 #   patterns: [{ address: registry.corp.example, age: null }]   # the first that fits counts
 #   allow: ["registry.opentofu.org/hashicorp/random 3.7.2"]     # offered at any age
+#   undated: offer                 # hold: at a registry without dates of publication, what it lists when it is first asked is new
 
 policy:
   block: []                        # { pattern, reason }: refused to all clients, stored or not. Also `larder block`

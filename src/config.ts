@@ -130,6 +130,7 @@ const publisher = (key: string) =>
   });
 
 const registry = upstream.extend({
+  dates: z.boolean().optional(),
   url: standIn.optional(),
   services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
 });
@@ -190,6 +191,7 @@ const cooldown = z.strictObject({
   default: duration.nullable().default(null),
   patterns: z.array(z.strictObject({ address: z.string(), age: duration.nullable() })).default([]),
   allow: z.array(z.string()).default([]),
+  undated: z.enum(['offer', 'hold']).default('offer'),
 });
 
 export const schema = z.strictObject({

@@ -14,6 +14,8 @@ import type { ListedVersion } from '../upstream/version-list.ts';
 export type FirstSeen = Record<Version, number>;
 
 const RECORD = '/first-seen.json';
+/** The key for the time of the first list. Releases before 0.4 do not write it, but keep it. */
+const FIRST_LIST = 'first list';
 const COPIES = 'state/first-seen';
 const COPY_EVERY_MS = 3_600_000;
 const LOOK_AGAIN_MS = 2_000;
@@ -68,9 +70,23 @@ export class FirstSeenRecords {
     const added = listed.filter(({ version }) => seen[version] === undefined);
     const isFromCopy = stored !== undefined && reading.record === 'absent';
     if (added.length === 0 && !unwritten && !isFromCopy) return seen;
+    seen[FIRST_LIST] ??= stored ? await this.findFirstList(directory, seen) : Date.now();
     for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
     await this.write(record, { ...seen }, reading.record);
     return seen;
+  }
+
+  /**
+   * Returns when the first list was noted, in milliseconds since the epoch. For the record of an earlier release, returns
+   * the latest time at which that can have been.
+   * @param dates from `note`
+   */
+  async findFirstList(directory: string, dates: FirstSeen): Promise<number> {
+    const noted = dates[FIRST_LIST];
+    if (noted) return noted;
+    const entry = await this.catalog.find(directory.toLowerCase() + RECORD).catch(() => undefined);
+    const changedAt = Math.min(entry?.modifiedAt || Date.now(), Date.now());
+    return Object.values(dates).reduce((earliest, date) => Math.min(earliest, date || earliest), changedAt);
   }
 
   private async write(record: string, dates: FirstSeen, found: Reading['record']): Promise<void> {

@@ -58,6 +58,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     this.check(version);
     const stored = await this.withoutOutage(this.findStored(version));
     if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
+    if (!stored) await this.checkWithCooldown(version); // its record may be older than the cooldown
     const { location, package: name } = stored ?? (await this.release(version));
     if ('elsewhere' in location) {
       if (this.parts.unsupported === 'pass') return location;
@@ -146,14 +147,16 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
     const path = `${this.address.path}/${name}`;
     if (isVersion(name)) this.check(name);
-    else await this.checkShared(path);
+    else await this.checkShared(path, upload !== undefined);
     return this.openPackage(path, name, upload);
   }
 
   /** Refuses a shared package while a refused version of this module is in it. */
-  private async checkShared(path: string): Promise<void> {
+  private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.listRecords()) {
-      if (record.path === this.placeOf(path).path) this.check(record.version);
+      if (record.path !== this.placeOf(path).path) continue;
+      if (isImport) this.check(record.version);
+      else await this.checkWithCooldown(record.version);
     }
   }
 

@@ -7,7 +7,7 @@ import type { HeadStarts } from '../cache/head-starts.ts';
 import type { Answer, HostState, MetadataCache } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import type { Config } from '../config.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
@@ -22,7 +22,8 @@ import type { Packer } from '../upstream/module-packer.ts';
 import type { Release } from '../upstream/provider-registry.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
-import type { FirstSeen, FirstSeenRecords } from './first-seen.ts';
+import { type Ages, explainMissingDates, readAges } from './cooldown.ts';
+import type { FirstSeenRecords } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
 import type { Repositories } from './repositories.ts';
@@ -85,6 +86,8 @@ export interface Download {
 /** The versions that a client is told about, and those that the policy refuses. */
 export interface Offer extends VersionList {
   readonly withheld: readonly { readonly version: Version; readonly refusal: LarderError }[];
+  /** Why versions are held back although they may be old enough. */
+  readonly missingDates?: LarderError | undefined;
 }
 
 interface Registry<A> {
@@ -148,7 +151,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const answer = await this.listed();
     const isSealed = this.parts.isSealed();
     const available = isSealed ? [] : answer.value.versions;
-    const firstSeen = await this.readFirstSeen(available);
+    const { since: firstSeen, missingDates } = await this.readAges(available, async () => stored);
     const versions = new Map(available.map((listed) => [listed.version, listed]));
     for (const entry of stored) {
       const listed = versions.get(entry.version) ?? entry;
@@ -159,7 +162,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const now = Date.now();
     const withheld = [...versions.keys()].flatMap((version) => {
       const refusal = this.refusal(version, firstSeen[version]);
-      return refusal ? [{ version, refusal }] : [];
+      return refusal ? [{ version, refusal: explainMissingDates(refusal, missingDates) }] : [];
     });
     for (const { version, refusal } of withheld) {
       const heldUntil = this.parts.policy.heldUntil({ ...this.subject, version }, firstSeen[version] ?? 0);
@@ -175,19 +178,21 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       (version) => !isStored.has(version) && (isAdded.has(version) || wasHeld(version)),
     );
     const warnings = [...answer.value.warnings, ...describeWithheld(withheld)];
+    if (missingDates) warnings.push(`${explain(missingDates)}.`);
     if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
     else withheld.push(...readWithheld(this.address, answer.value).filter(({ version }) => !versions.has(version)));
     return {
+      ...(missingDates && { stale: missingDates }),
       ...(this.outage && { stale: this.outage }),
       ...answer,
-      value: { versions: [...versions.values()], warnings, withheld, stored, newcomers },
+      value: { versions: [...versions.values()], warnings, withheld, missingDates, stored, newcomers },
     };
   }
 
   /**
    * Lists the versions for a client that will choose one and download it. During an outage, leaves out new versions that
    * it would choose instead of a stored one, so that an `init` that has succeeded before succeeds again.
-   * @throws as `versions`
+   * @throws as `versions`; UPSTREAM_UNREACHABLE when all versions are held back because their dates cannot be read
    */
   async offer(): Promise<Answer<Offer & News>> {
     const answer = await this.versions();
@@ -197,6 +202,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     if (!this.upstream.forwardsToken && kind !== 'repository')
       this.countUses = (count) => usedLists.note(kind, address, count);
     this.countUses?.(1);
+    if (answer.value.missingDates && answer.value.versions.length === 0) throw answer.value.missingDates;
     const displacing = selectDisplacing(answer.value);
     if (displacing.length === 0) return answer;
     const fileHost = this.parts.client.health.of(await this.relateFileHost(answer.value.stored));
@@ -262,7 +268,9 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   /** Applies all rules to a version, also when its release is known. @throws a refusal of the policy */
   async checkWithCooldown(version: Version): Promise<void> {
     this.check(version);
-    if (this.parts.policy.hasCooldown(`${this.address}`)) await this.find(version);
+    if (!this.client || this.parts.isSealed() || !this.parts.policy.hasCooldown(`${this.address}`)) return;
+    const stored = await this.withoutOutage(this.listStored());
+    if (!stored?.some((each) => each.version === version)) await this.find(version);
   }
 
   /** Applies the rules, except for a cooldown. @throws a refusal of the policy */
@@ -323,10 +331,12 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       // An old list does not say what is missing.
       throw stale ?? new LarderError('NOT_FOUND', `${this.upstream.hostname} does not list ${this.address} ${version}`);
     }
-    const firstSeen = (await this.readFirstSeen(value.versions))[version];
-    const refusal = this.refusal(version, firstSeen);
+    const listStored = async (): Promise<ListedVersion[]> => (await this.withoutOutage(this.listStored())) ?? [];
+    const { since, missingDates } = await this.readAges(value.versions, listStored);
+    const refusal = this.refusal(version, since[version]);
     // Once a version is stored for one platform, it is listed for all.
-    if (refusal && !(await this.listStored()).some((stored) => stored.version === version)) throw refusal;
+    if (refusal && !(await this.listStored()).some((stored) => stored.version === version))
+      throw explainMissingDates(refusal, missingDates);
     return found;
   }
 
@@ -450,8 +460,10 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     return reading.catch(this.rethrow);
   }
 
-  private async readFirstSeen(listed: readonly ListedVersion[]): Promise<FirstSeen> {
-    return this.parts.policy.hasCooldown(`${this.address}`) ? this.parts.firstSeen.note(this.directory, listed) : {};
+  private async readAges(listed: readonly ListedVersion[], listStored: () => Promise<ListedVersion[]>): Promise<Ages> {
+    const { parts, directory, startedAt } = this;
+    if (!parts.policy.hasCooldown(`${this.address}`)) return { since: {} };
+    return readAges(parts, this, { directory, listed, listStored, startedAt });
   }
 }
 

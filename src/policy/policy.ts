@@ -22,7 +22,7 @@ export class Policy {
   /**
    * Returns why the client may not have something: NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN or BLOCKED. Returns undefined
    * when it may. A registry that gets the client's own token has to agree as well.
-   * @param firstSeen when its registry first listed a version that is not stored, in milliseconds since the epoch
+   * @param firstSeen from when the age of a version counts that is not stored, in milliseconds since the epoch
    */
   refusal(client: Client, subject: Subject, firstSeen?: number): LarderError | undefined {
     return (
@@ -42,6 +42,11 @@ export class Policy {
   /** Returns whether any version of the address may have a cooldown. */
   hasCooldown(address: string): boolean {
     return this.rules.ages.some(({ pattern, age }) => age && pattern.matches(address));
+  }
+
+  /** Whether the first list of a registry without dates of publication counts as new. */
+  get holdsUndated(): boolean {
+    return this.rules.holdsUndated;
   }
 
   /** Returns whether all addresses of a registry are mirrored. */

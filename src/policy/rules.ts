@@ -14,6 +14,8 @@ export interface Rules {
   readonly served: ReadonlyMap<string, Pattern[]>;
   /** In milliseconds. The first that covers a version counts. */
   readonly ages: readonly { pattern: Pattern; age: number | null }[];
+  /** Whether the first list of a registry without dates of publication counts as new. */
+  readonly holdsUndated: boolean;
 }
 
 /** Reads settings in which `checkRules` finds no problem. */
@@ -31,6 +33,7 @@ export function readRules(config: Config): Rules {
     registries: new Map(registries),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
     ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),
+    holdsUndated: config.cooldown.undated === 'hold',
   };
 }
 

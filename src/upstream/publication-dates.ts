@@ -26,6 +26,11 @@ export function canBeBackdated({ hostname }: Upstream): boolean {
   return hostname !== TERRAFORM;
 }
 
+/** Says how to do without dates that cannot be read. */
+export function datesHint({ hostname }: Upstream): string {
+  return `to go without dates, an operator can set dates: false for ${hostname}`;
+}
+
 /**
  * Asks a registry that `hasDates`. Versions for which it has no date are left out.
  * @returns undefined when another mirror is asked in its place, and has no dates at all

@@ -28,7 +28,7 @@ function setUp() {
 test('a version that is published while no date can be written is new, and the dates are written later', async () => {
   const { data, scratch, note } = setUp();
   writeFileSync(scratch, '');
-  expect(await note('1.0.0')).toEqual({ '1.0.0': 0 });
+  expect(await note('1.0.0')).toEqual({ '1.0.0': 0, 'first list': expect.any(Number) });
   const before = Date.now();
   const dates = await note('1.0.0', '2.0.0');
   expect(dates['1.0.0']).toBe(0);
@@ -115,5 +115,14 @@ test('a damaged record without a copy holds all versions back until it is remove
   expect((await note('1.0.0'))['1.0.0']).toBeGreaterThan(0);
   expect(store.warnings()).toEqual([expect.stringContaining(`${RECORD} is damaged`)]);
   files.texts.delete(RECORD);
-  expect([await note('1.0.0'), store.warnings()]).toEqual([{ '1.0.0': 0 }, []]);
+  expect([await note('1.0.0'), store.warnings()]).toMatchObject([{ '1.0.0': 0 }, []]);
+});
+
+test('the time of the first list stays when versions are added, also to the record of an earlier release', async () => {
+  const { files, start, first, dates } = await withNewVersion();
+  const noted = await first.records.findFirstList(DIRECTORY, dates);
+  expect(await first.records.findFirstList(DIRECTORY, await first.note('3.0.0'))).toBe(noted);
+  files.texts.set(RECORD, '{"1.0.0":0,"2.0.0":5}');
+  const { records, note } = await start();
+  expect(await records.findFirstList(DIRECTORY, await note('1.0.0', '3.0.0'))).toBe(5);
 });

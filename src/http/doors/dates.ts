@@ -18,7 +18,7 @@ export function dates(openProvider: OpenProvider, openModule: OpenModule, mirror
     const name = /[.:]/.test(first) && parseHostname(first) === hostname ? rest : req.params.name;
     const address = parseAddress([hostname, ...name].join('/'));
     const mirrored = await (address instanceof Module ? openModule(res, address) : openProvider(res, address));
-    const { value, stale } = await mirrored.versions();
+    const { value, stale } = await mirrored.offer();
     const withheld = new Set(value.withheld.map(({ version }) => version));
     const versions = value.versions.map(({ version }) => version).filter((version) => !withheld.has(version));
     const { hasDates, dates } = await mirrors.readDates(mirrored, versions);

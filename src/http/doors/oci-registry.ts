@@ -47,7 +47,9 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
     const text = await find(provider, `manifests/${digest}`);
     const { manifests: [target] = [], layers: [layer] = [] }: Record<string, { digest: string }[]> = JSON.parse(text);
     if (target) await findManifest(provider, params, target.digest);
-    if (layer) provider.check(archiveIn({ ...params, file: await find(provider, `blobs/${layer.digest}`) }).version);
+    if (!layer) return text;
+    const { version } = archiveIn({ ...params, file: await find(provider, `blobs/${layer.digest}`) });
+    await provider.checkWithCooldown(version);
     return text;
   };
 

@@ -29,6 +29,7 @@ import { readAuthorities } from '../../upstream/trust.ts';
 import type { SealState } from '../seal.ts';
 import { checkAuditLog } from './audit-log.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from './checks.ts';
+import { withCooldown } from './cooldown.ts';
 import { connectionSteps, dayOf, ofRegistry } from './hosts.ts';
 import { type Arrival, ofPublicUrl } from './public-url.ts';
 
@@ -117,10 +118,10 @@ function listRemote(dependencies: Dependencies, targets: readonly string[]): Exa
   const remote: Examination[] = [];
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
-    remote.push(ofRegistry(client, upstreams.get(host), own));
+    remote.push(withCooldown(ofRegistry(client, upstreams.get(host), own), config, client, upstreams.get(host)));
   }
   for (const cli of Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname)))
-    remote.push(ofPublisher(dependencies, cli));
+    remote.push(withCooldown(ofPublisher(dependencies, cli), config, client, upstreams.get(cli.hostname)));
   for (const host of gitHosts) {
     const own = repositories.filter((url) => url.host === host);
     remote.push(ofGitHost(dependencies, host, own));

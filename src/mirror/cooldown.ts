@@ -1,0 +1,63 @@
+import type { Version } from '../address/version.ts';
+import { explain, LarderError } from '../errors.ts';
+import { canBeBackdated, datesHint, hasDates } from '../upstream/publication-dates.ts';
+import type { ListedVersion } from '../upstream/version-list.ts';
+import { readDates } from './dates.ts';
+import type { Mirrored, Parts } from './mirrored.ts';
+
+/** From when the age of each version counts. */
+export interface Ages {
+  /** In milliseconds since the epoch. A version with 0 counts as old. */
+  readonly since: Record<Version, number>;
+  /** Why dates of publication are missing, if a version is held back for lack of one. */
+  readonly missingDates?: LarderError | undefined;
+}
+
+interface Question {
+  readonly directory: string;
+  readonly listed: readonly ListedVersion[];
+  readonly listStored: () => Promise<readonly ListedVersion[]>;
+  /** When the client asked, by `performance.now()`. */
+  readonly startedAt: number;
+}
+
+/**
+ * Returns the ages of the listed versions of an address that has a cooldown. A version is at least as old as the list in
+ * which the mirror first saw it, and only its date of publication can make it older. So a missing date never shortens a
+ * cooldown, and dates are looked up only for versions that would otherwise be held back.
+ * @throws STORAGE
+ */
+export async function readAges(parts: Parts, mirrored: Mirrored, question: Question): Promise<Ages> {
+  const { directory, listed, listStored, startedAt } = question;
+  const { policy, firstSeen: records } = parts;
+  const { upstream, subject } = mirrored;
+  const firstSeen = await records.note(directory, listed);
+  if (listed.length === 0 || (!hasDates(upstream) && !policy.holdsUndated)) return { since: firstSeen };
+
+  const firstListAt = await records.findFirstList(directory, firstSeen);
+  const seenAt = (version: Version): number => firstSeen[version] || firstListAt;
+  const isHeld = (version: Version): boolean => policy.heldUntil({ ...subject, version }, seenAt(version)) > Date.now();
+  const held = listed.map(({ version }) => version).filter(isHeld);
+  const since = { ...firstSeen, ...Object.fromEntries(held.map((version) => [version, seenAt(version)])) };
+  // When the mirror has seen a version arrive, it knows better than a date that the publisher can choose.
+  const datable = held.filter((version) => !firstSeen[version] || !canBeBackdated(upstream));
+  if (datable.length === 0 || !hasDates(upstream)) return { since };
+
+  const stored = new Set((await listStored()).map(({ version }) => version));
+  const wanted = datable.filter((version) => !stored.has(version));
+  if (wanted.length === 0) return { since };
+  const canDoWithout = stored.size > 0 || held.length < listed.length;
+  const publication = await readDates(parts, mirrored, { wanted, startedAt, canDoWithout });
+  if (!publication.hasDates) return { since: policy.holdsUndated ? since : firstSeen };
+  const { dates, problem } = publication;
+  for (const version of wanted) since[version] = Math.min(dates[version] ?? seenAt(version), seenAt(version));
+  if (!problem || wanted.every((version) => dates[version])) return { since };
+  const message = `versions of ${mirrored.address} count as new while their dates of publication cannot be read: ${problem}`;
+  return { since, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: datesHint(upstream) }) };
+}
+
+/** Adds to the refusal of a new version that it may not be new at all. */
+export function explainMissingDates(refusal: LarderError, missingDates: LarderError | undefined): LarderError {
+  if (!missingDates || !refusal.message.includes(' held back ')) return refusal;
+  return new LarderError(refusal.code, refusal.message, { hint: explain(missingDates) });
+}
