@@ -131,12 +131,15 @@ export class MirroredRepository {
     return streamGit(this.directory, ['cat-file', 'blob', refOf(pointer)]);
   }
 
-  /** Returns the files of a branch, tag or commit, as a clone with its submodules and Git LFS has them. */
-  async find(ref?: string, signal?: AbortSignal): Promise<Checkout> {
+  /**
+   * Returns the files of a branch, tag or commit, as a clone with its submodules and Git LFS has them.
+   * @param checked collects the repositories that are stored and can be served, for a caller with many refs
+   */
+  async find(ref?: string, signal?: AbortSignal, checked = new Set<string>()): Promise<Checkout> {
     const { packer, isSealed } = this.parts;
     const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
       const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
-        new MirroredRepository(parts, url, this.client).getRevision(ref ?? 'HEAD', isSubmodule);
+        new MirroredRepository(parts, url, this.client).getRevision(ref ?? 'HEAD', isSubmodule, checked);
       return readTrees(this.url, ref, {
         open,
         ...(this.client && { checkSubmodule }),
@@ -165,7 +168,7 @@ export class MirroredRepository {
   }
 
   /** Returns a commit that is in the store, and not only on this replica's disk. */
-  private async getRevision(ref: string, isSubmodule: boolean): Promise<Revision> {
+  private async getRevision(ref: string, isSubmodule: boolean, checked: Set<string>): Promise<Revision> {
     const { address, directory } = this;
     const { repositories } = this.parts.git;
     await this.restore();
@@ -179,10 +182,12 @@ export class MirroredRepository {
       if (!isSubmodule)
         throw new LarderError('NOT_FOUND', `no branch or tag of ${address} has ${ref}, so a clone lacks it`);
       await repositories.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));
+      checked.delete(address);
     }
-    await repositories.save(address);
+    if (!this.parts.isSealed() || !checked.has(address)) await repositories.save(address);
     // Git may read a repository that it refuses to serve, so the first step of a clone is tried, too.
-    await buffer(this.uploadPack(undefined, ''));
+    if (!checked.has(address)) await buffer(this.uploadPack(undefined, ''));
+    checked.add(address);
     if (!this.parts.isSealed()) repositories.markUsed(address, 1_000).catch(() => {}); // warming counts as use
     const requireLargeFiles = async (pointers: readonly Pointer[]): Promise<void> => {
       await this.requireLargeFiles(pointers);

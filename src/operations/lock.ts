@@ -43,11 +43,13 @@ export async function completeLockFile(
   const found: Problem[] = problems.map((problem) => ({ file: path, ...problem }));
   const providers: LockedProvider[] = [];
   let completed = text;
+  let [line, position] = [text.split('\n').length, text.length];
   for (const entry of entries.sort((a, b) => b.start - a.start)) {
     const { provider, version, start } = entry;
     const name = { address: `${provider}`, version };
-    const report = (message: string) =>
-      found.push({ file: path, line: text.slice(0, start).split('\n').length, message });
+    line -= text.slice(start, position).split('\n').length - 1;
+    position = start;
+    const report = (message: string) => found.push({ file: path, line, message });
     try {
       const hashes = await findHashes(entry, options, mirror);
       for (const platform of hashes.unsupported) report(`${provider} ${version} does not exist for ${platform}`);

@@ -12,10 +12,7 @@ interface PackerOptions {
   readonly scratch: string;
   readonly limits: Limits;
   /** Calls the function `repack` in another thread. */
-  readonly repack: (
-    job: RepackJob,
-    options: { signal: AbortSignal; timeoutMs: number; background: boolean },
-  ) => Promise<RepackResult>;
+  readonly repack: (job: RepackJob, options: { signal: AbortSignal; timeoutMs: number }) => Promise<RepackResult>;
   readonly logger: Logger;
 }
 
@@ -34,20 +31,19 @@ export class Packer {
   /**
    * @param name where the files come from, for messages
    * @param fetch puts `archive` or the directory `files` into the workspace
-   * @param background whether no `init` waits for the package
    * @returns an open file that has been removed from its directory; the caller closes it
    * @throws as `work`
    */
   pack(
     name: string,
     fetch: (workspace: Workspace) => Promise<Layout>,
-    { signal, background = false }: { signal: AbortSignal | undefined; background?: boolean },
+    { signal }: { signal: AbortSignal | undefined },
   ): Promise<FileHandle> {
     const { repack, logger } = this.options;
     const make = async (workspace: Workspace): Promise<FileHandle> => {
       const { scratch: directory, limits, signal } = workspace;
       const job = { directory, limits, ...(await fetch(workspace)) };
-      const result = await repack(job, { signal, timeoutMs: limits.time, background }).catch((error) => {
+      const result = await repack(job, { signal, timeoutMs: limits.time }).catch((error) => {
         if (hasCode(error, 'UPSTREAM_INVALID')) return { problem: error.message };
         throw error;
       });

@@ -41,6 +41,7 @@ export class Resolver {
   /** By package, which several modules may share. */
   private readonly contents = new Map<string, Promise<ConfigFile[]>>();
   private readonly trees = new Map<string, Promise<FileTree>>();
+  private readonly checkedRepositories = new Set<string>();
 
   constructor(
     private readonly mirror: Mirror,
@@ -112,7 +113,10 @@ export class Resolver {
     const nameOf = (address: string): string => [address, ref].filter(Boolean).join(' ');
     try {
       const repository = this.mirror.openRepository(url);
-      const item = { name: nameOf(repository.address), find: () => repository.find(ref, this.signal) };
+      const item = {
+        name: nameOf(repository.address),
+        find: () => repository.find(ref, this.signal, this.checkedRepositories),
+      };
       const key = `repository ${item.name}`;
       return { ...(await remember(this.packages, key, () => this.fetch(item, key))), subdir };
     } catch (error) {

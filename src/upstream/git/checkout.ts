@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, realpath } from 'node:fs/promises';
 import { join, posix } from 'node:path';
+import { LRUCache } from 'lru-cache';
 import { LarderError } from '../../errors.ts';
 import { parseLocation } from '../module-source.ts';
 import { readBlobs } from './blobs.ts';
@@ -8,6 +9,8 @@ import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';
 
 const MAX_ATTRIBUTES_BYTES = 2 ** 20;
+/** The objects of `.gitattributes` files that do not name Git LFS. Most tags of a repository have the same. */
+const withoutLfs = new LRUCache<string, true>({ max: 10_000 });
 const RELATIVE = /^\.\.?\//;
 
 /** A commit in a local repository. */
@@ -125,7 +128,10 @@ export async function findCommit(
 async function mentionsLfs(directory: string, entries: readonly Entry[], signal: AbortSignal): Promise<boolean> {
   const files = entries.filter(({ mode, path }) => mode.startsWith('100') && path.endsWith('.gitattributes'));
   if (files.reduce((bytes, { size }) => bytes + size, 0) > MAX_ATTRIBUTES_BYTES) return true;
-  return (await readBlobs(directory, files, signal)).some((text) => text.includes('lfs'));
+  const unknown = files.filter(({ object }) => !withoutLfs.has(object));
+  if ((await readBlobs(directory, unknown, signal)).some((text) => text.includes('lfs'))) return true;
+  for (const { object } of unknown) withoutLfs.set(object, true);
+  return false;
 }
 
 /** Puts large files into the index in place of their pointers. Returns the entries with the same change. */
