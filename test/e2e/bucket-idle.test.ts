@@ -65,5 +65,5 @@ test('an idle replica sends its bucket at most 130 requests a minute, reads no f
     larder.admin('PUT', '/seal', { sealed: false }),
     larder.admin('PUT', '/blocks', { patterns, reason: 'malware' }),
   ]);
-  expect(answers).toMatchObject([{ id: expect.any(String) }, { patterns }, { sealed: false }, { blocks: [{}] }]);
+  expect(answers).toMatchObject([{ job: expect.any(String) }, { patterns }, { sealed: false }, { blocks: [{}] }]);
 });
