@@ -73,6 +73,7 @@ import { ADMIN_TOKEN_FILE, addAdminToken, Clients } from './policy/clients.ts';
 import { IssuedTokens, TOKENS_FILE } from './policy/issued-tokens.ts';
 import { keysFileOf } from './policy/issuer-keys.ts';
 import { Issuers } from './policy/issuers.ts';
+import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
 import { SignIn } from './policy/sign-in.ts';
@@ -215,7 +216,7 @@ export async function createBase(config: Config, version: string, logger: Logger
 function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
     ...[SEAL_FILE, BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
-    ...[ADMIN_TOKEN_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
     ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
   ];
