@@ -5,7 +5,7 @@ import { Command, Option } from 'commander';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { loginInBrowser } from './browser-login.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
-import { print, printError } from './print.ts';
+import { print, printError, printPrompt } from './print.ts';
 import { Server } from './server.ts';
 
 interface LoginOptions {
@@ -94,10 +94,10 @@ async function askForToken(url: string): Promise<{ token: string; expiresAt?: st
   const { isTTY: terminal = false } = process.stdin;
   const hidden = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: process.stdin, output: hidden, terminal });
-  if (terminal) process.stderr.write(`Token for ${url}: `);
+  if (terminal) printPrompt(`Token for ${url}: `);
   const { value: line = '' } = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  if (terminal) process.stderr.write('\n');
+  if (terminal) printError(['']);
   const token = line.trim();
   if (/^[!-~]+$/.test(token)) return { token };
   throw new LarderError('INVALID_REQUEST', token ? 'that is not a token' : 'no token was given', {

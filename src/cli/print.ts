@@ -11,6 +11,11 @@ export function printError(lines: readonly string[]): void {
   if (lines.length > 0) console.error(lines.map(printable).join('\n'));
 }
 
+/** Writes a question to standard error, and leaves its line open for the answer. */
+export function printPrompt(text: string): void {
+  process.stderr.write(printable(text));
+}
+
 /** Replaces the last line of a terminal. */
 export function showProgress(text: string): void {
   const { isTTY, columns } = process.stderr;

@@ -8,10 +8,12 @@ import { type Column, Table } from './table.tsx';
 interface OwnTokensProps {
   /** Gets the secret of each new token. */
   readonly onCreated: (token: string) => void;
+  /** Is called when the last of these tokens is revoked. */
+  readonly onRevoked?: () => void;
 }
 
 /** Lets a person create, see and revoke their own tokens. Tells everybody else how to get a token. */
-export function OwnTokens({ onCreated }: OwnTokensProps): VNode {
+export function OwnTokens(props: OwnTokensProps): VNode {
   const { value: user, error } = useData<User>(isSignedIn() ? 'whoami' : undefined, { isLive: false });
   if (!isSignedIn())
     return (
@@ -20,7 +22,7 @@ export function OwnTokens({ onCreated }: OwnTokensProps): VNode {
       </p>
     );
   if (!user) return <Loading error={error} />;
-  if (user.hasOwnTokens) return <PersonalTokens onCreated={onCreated} />;
+  if (user.hasOwnTokens) return <PersonalTokens {...props} />;
   if (user.isAdmin)
     return (
       <p>
@@ -30,7 +32,7 @@ export function OwnTokens({ onCreated }: OwnTokensProps): VNode {
   return <p>Use the token that you have signed in with. Only a company account can create further ones.</p>;
 }
 
-function PersonalTokens({ onCreated }: OwnTokensProps): VNode {
+function PersonalTokens({ onCreated, onRevoked }: OwnTokensProps): VNode {
   const { value, error, reload } = useData<{ tokens: IssuedToken[]; longestLifetime: string }>('own-tokens');
   const [label, setLabel] = useState('');
   const [patterns, setPatterns] = useState('');
@@ -47,8 +49,10 @@ function PersonalTokens({ onCreated }: OwnTokensProps): VNode {
   const revoke = async (token: IssuedToken): Promise<void> => {
     if (!confirm(`Revoke “${labelOf(token)}”? Whatever uses this token stops working.`)) return;
     await json('DELETE', 'own-tokens', { ids: [token.id] });
-    if (created?.id === token.id) setCreated(undefined);
     reload();
+    if (created?.id !== token.id) return;
+    setCreated(undefined);
+    onRevoked?.();
   };
   const columns: Column<IssuedToken>[] = [
     { name: 'Used for', cell: labelOf },

@@ -125,6 +125,29 @@ test('an operator signs in once for all tabs, creates a token, revokes it and si
   await expect.poll(async () => (await second.get('/admin/status', { headers: withKey })).status).toBe(401);
 });
 
+test('a person signs in from "Connect", creates a token within their addresses, and revokes it', async () => {
+  const page = await openPage(`${publicUrl}/#/connect`);
+  const requested: string[] = [];
+  page.on('request', (request) => requested.push(request.url()));
+  await page.getByRole('link', { name: 'Sign in to get a token' }).click();
+  await page.getByRole('button', { name: 'company account' }).click();
+  await signInAs(page, 'dev');
+  await page.getByLabel('Used for').fill('laptop');
+  await page.getByRole('button', { name: 'Create a token' }).click();
+  const token = `${await page.locator('.secret pre').textContent()}`;
+  expect(await page.locator('.snippet', { hasText: 'setup.sh' }).first().textContent()).toContain(token);
+  expect(await statusesOf(token)).toEqual([200, 200]);
+  expect(await statusesOf(token, '/providers/registry.terraform.io/other/widget/index.json')).toEqual([403, 403]);
+
+  page.once('dialog', (dialog) => dialog.accept());
+  await page.getByRole('button', { name: 'Revoke laptop' }).click();
+  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
+  expect(await page.getByText(token).count()).toBe(0);
+  const logged = readFileSync(audit, 'utf8');
+  expect(logged).toMatch(/"changed","client":"dev@example.test".*"label":"laptop"/);
+  expect([logged, first.output(), ...requested].join()).not.toContain(token);
+});
+
 test('a sign-in lasts below a path, while the replicas answer in turn', async () => {
   const [port, identity] = [await freePort(), inject('identity')];
   const replicas = [first, second].map(({ host }) => `server ${host.replace('localhost', '127.0.0.1')};`);

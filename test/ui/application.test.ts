@@ -11,7 +11,8 @@ import { zip } from '../support/zip.ts';
 const test = testWith('chromium', 'terraform', 'gpg');
 
 const registry = await startRegistry();
-const larder = await startLarder({ registry });
+const cooldown = { patterns: [{ address: '*/acme/fresh', age: '7d' }] };
+const larder = await startLarder({ registry, config: { cooldown, freshness: { versions: '1s' } } });
 
 test('a newcomer opens the printed address, pastes what it says and installs', async () => {
   const directory = temporaryDirectory();
@@ -165,6 +166,25 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   expect(await download()).toBe(200);
 });
 
+test('an operator lets a version in that is held back, and takes that back', async () => {
+  const readVersions = async () => (await larder.admin('GET', `/versions?address=${provider}`)).items;
+  const provider = registry.provider('acme/fresh');
+  await readVersions();
+  registry.provider('acme/fresh', { versions: ['1.0.0', '1.0.1'] });
+  await expect.poll(readVersions).toHaveLength(2);
+  const page = await openPage(`${larder.url}/#token=${LARDER_ADMIN_TOKEN}`);
+  await page.getByRole('link', { name: 'Overview' }).waitFor();
+  await page.goto(`${larder.url}/#/browse/${provider}?version=1.0.1`);
+  await page.getByRole('link', { name: 'Let in…' }).click();
+  await page.getByText('does not cover the same release at registry.opentofu.org').waitFor();
+  await page.getByRole('button', { name: 'Let in' }).click();
+  await page.getByText(`${provider} 1.0.1 is offered`).waitFor();
+  expect((await larder.get(`/providers/${provider}/index.json`)).json().versions).toHaveProperty(['1.0.1']);
+  await page.getByRole('button', { name: 'Take back' }).click();
+  await page.getByText(`${provider} 1.0.1 is new and held back`).waitFor();
+  await page.getByText('No version was let in').waitFor();
+});
+
 test.for([
   ['light', 1280],
   ['dark', 400],
@@ -195,6 +215,7 @@ test.for([
       [`/jobs/${job}`]: 'answered 404',
       '/failures': 'answered 403',
       [`/blocks?pattern=${provider}`]: 'Counted since',
+      [`/cooldown?pattern=${provider} 1.0.1`]: 'Use all registries',
       '/tokens': 'renovate',
       '/seal': 'Not sealed',
     };
