@@ -53,6 +53,7 @@ test('a newcomer opens the printed address, pastes what it says and installs', a
     .toContain('1');
   expect(page.url()).not.toContain(token);
 
+  await page.close(); // or it would ask while no server runs
   first.child.kill();
   await first.exited;
   const second = serve();
@@ -203,7 +204,7 @@ test.for([
     await larder.get('/providers/registry.terraform.io/acme/broken/index.json');
     const pages = {
       '/sign-in': 'Use the token',
-      [`token=${LARDER_ADMIN_TOKEN}`]: 'Configure the CLI',
+      [`token=${LARDER_ADMIN_TOKEN}`]: 'Your computer',
       '/browse': 'acme/demo',
       [`/browse/${provider}`]: 'Signed with the key',
       [`/browse/${await storeModule('wide', WIDE_README)}`]: 'cidr',
