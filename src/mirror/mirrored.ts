@@ -372,7 +372,9 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
       sha256: stored?.sha256,
       open: () => artifacts.open(artifact),
       store: () => artifacts.store(artifact),
-      beginEarly: () => stored || this.parts.isSealed() || artifacts.beginEarly(artifact),
+      beginEarly: () => {
+        if (!stored && !this.outage && !this.parts.isSealed()) artifacts.beginEarly(artifact);
+      },
       link: () => artifacts.link(artifact),
     };
   }
