@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { hasCode, LarderError } from '../../errors.ts';
 import { findCommit, type Revision } from './checkout.ts';
 import { fetchLargeFiles } from './lfs.ts';
+import { MOVES_REFSPEC } from './moves.ts';
 import { runGit } from './process.ts';
 import { Remote, type RemoteOptions } from './remote.ts';
 
@@ -53,6 +54,7 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
     '--prune',
     'origin',
     'refs/heads/*:refs/heads/*',
+    MOVES_REFSPEC,
   );
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
 }

@@ -27,6 +27,8 @@ export interface RemoteOptions {
   readonly scratch: string;
   /** Asked for each repository, submodule and redirect. */
   readonly rightsFor: (url: URL) => Rights;
+  /** Is awaited before anything is fetched from a URL into a local repository. */
+  readonly beforeDownload?: (url: URL, directory: string) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
@@ -87,6 +89,7 @@ export class Remote {
     const { client, scratch } = this.options;
     for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
       const connection = await this.connect();
+      if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const run = (): Promise<string | URL> => this.runOnce(connection, signal, directory, args);
       const probe = async (): Promise<unknown> => {
         client.admit(connection.upstream, connection.target);
