@@ -55,7 +55,9 @@ export async function diagnoseAlone(
 ): Promise<Check[]> {
   const config = loadWithWarnings(file);
   await actForOwnerOf(config.data);
-  const base = await createBase(config, version, createLogger({ ...config.log, level: 'error' }));
+  const logger = createLogger(config.log);
+  logger.silent = true; // the checks say it all
+  const base = await createBase(config, version, logger);
   return diagnose(base, targets).finally(base.close);
 }
 

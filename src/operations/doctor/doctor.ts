@@ -238,12 +238,12 @@ async function checkState({ store }: Dependencies): Outcome {
 }
 
 async function checkDates({ files, store }: Dependencies): Outcome {
-  await store.prove();
+  if (store.failure) return { notChecked: 'state has failed' };
   return `the first-seen dates of ${await checkFirstSeen(files)} addresses can be read`;
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {
-  await store.prove(); // nothing is written where a mount has been
+  if (store.failure) return { notChecked: 'state has failed' }; // nothing is written where a mount has been
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);
