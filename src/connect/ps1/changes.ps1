@@ -94,6 +94,8 @@ function Add-Authority {
 }
 
 function Install-ForUser {
+  $file = Join-Path $CliFolder 'larder.tfrc'
+  if ((Read-Text $file) -match '^(?!# Written by setup)(?s:.)') { throw "$file is your own, and would be replaced. Remove or rename it." }
   $copy = Invoke-Mirror "$Url/setup.ps1" # for -Undo and -Check while the mirror is away
   if ($copy.Status -ne 200) { throw "$Url/setup.ps1 answered $($copy.Reason)" }
   $variables = Get-Variables
@@ -112,7 +114,6 @@ function Install-ForUser {
     Add-Change directory $CliFolder
     New-PrivateDirectory $CliFolder
   }
-  $file = Join-Path $CliFolder 'larder.tfrc'
   $what = "${file}: host blocks$(if ($Token) { ' and the token' })"
   if (Confirm-Change "write $what" "wrote $what") { Write-Own $file (Get-CliConfiguration) }
 
@@ -128,6 +129,9 @@ function Install-ForUser {
 
 # TF_CLI_CONFIG_FILE turns off all other files, so the file for a job begins with what they have.
 function Install-ForJob {
+  if ((Test-Exists $Directory) -and [IO.Directory]::GetFileSystemEntries($Directory) -and -not (Test-Exists (Get-OwnPath before.tfrc))) {
+    throw "$Directory has other files. Give -Job a new directory."
+  }
   $what = "the configuration and the variables into $Directory"
   if (-not (Confirm-Change "write $what" "wrote $what")) { return }
   $file = Get-OwnPath larder.tfrc

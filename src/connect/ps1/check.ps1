@@ -60,6 +60,8 @@ function Test-Answer($output, $number, $request, $registry, $hint) {
     Add-Problem "$request did not reach the mirror. $hint`n$(Format-Indented $output)"
   } elseif ($registry -and $TokenRegistries -notcontains $registry) {
     Write-Line "warning: $request reached the mirror without a token that counts. $registry needs its own: log in there."
+  } elseif ($HasLogin -and -not ($Token -or $Job -or $Check)) {
+    $AwaitingLogin.Add($request) # the person has chosen to sign in afterwards
   } elseif ([Environment]::GetEnvironmentVariable($variable)) {
     Add-Problem "$request reached the mirror without a token that counts. $variable is set, and overrides all files."
   } else {
@@ -113,13 +115,23 @@ function Test-Git($name) {
 
 function Test-Setup {
   $Confirmed = New-Object 'Collections.Generic.List[string]'
+  $AwaitingLogin = New-Object 'Collections.Generic.List[string]'
   Test-TerragruntBypasses
   Test-Terragrunt
   $clis = @('tofu', 'terraform' | Where-Object { Find-Program $_ })
+  $hadFolder = Test-Exists $CliFolder
   foreach ($cli in $clis) { Test-Cli $cli }
+  # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
+  if (-not $hadFolder) { Remove-EmptyDirectory $CliFolder }
   foreach ($name in $GitHosts) { if ((Find-Program git) -and $Direct -notcontains $name) { Test-Git $name } }
 
   if ($Problems.Count) { throw "the check has found problems: $($Problems.Count)" }
+  if ($AwaitingLogin.Count) {
+    Write-Line 'The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:'
+    foreach ($registry in $TokenRegistries) { Write-Line "  tofu login $registry" }
+    Write-Line "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $Url/ and run the line that it shows."
+    return
+  }
   if ($clis) { Write-Line "The mirror at $Url has confirmed $($Confirmed.Count) requests." }
   elseif ($Check) { throw 'not checked: neither tofu nor terraform is installed' }
   else { Write-Line 'not checked: neither tofu nor terraform is installed' }

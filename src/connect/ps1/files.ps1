@@ -70,7 +70,8 @@ function Get-GitConfiguration {
       ForEach-Object { "[url $(Format-ForGit $_)]`n  insteadOf = $(Format-ForGit $_)" }
   })
   $lines += "$GitRewrites$GitSection"
-  if ($Token) { $lines += "  extraHeader = $(Format-ForGit "Authorization: Bearer $Token")" }
+  # The empty value drops the header of an earlier set-up, which git would send as well.
+  if ($Token) { $lines += '  extraHeader =', "  extraHeader = $(Format-ForGit "Authorization: Bearer $Token")" }
   if ($Authority) { $lines += "  sslCAInfo = $(Format-ForGit (Get-OwnPath ca-bundle.pem))", '  schannelCheckRevoke = false' }
   $lines -join "`n"
 }

@@ -1,6 +1,7 @@
 # Messages, quoting, files and programs
 
-function Write-Line($text) { Write-Host ($text -replace '[\x00-\x08\x0b-\x1f\x7f]') }
+# Names of files and the output of clients stay text: no control characters, and no commands for a CI system's log.
+function Write-Line($text) { Write-Host ($text -replace '[\x00-\x08\x0b-\x1f\x7f]' -replace '(?m)^\s*:(?=:)|#(?=#\w*\[)', '$& ') }
 function Add-Problem($text) { Write-Line "problem: $text"; $Problems.Add($text) }
 function Split-Lines($text) { "$text" -split '\r?\n' | Where-Object { $_ } }
 function Format-Indented($text) { (Split-Lines $text | Select-Object -Last 12 | ForEach-Object { "    $_" }) -join "`n" }

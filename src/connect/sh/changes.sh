@@ -76,6 +76,9 @@ write_own_files() {
 }
 
 set_up_home() {
+  for file in "$HOME/.terraform.d/larder.tfrc" "${XDG_CONFIG_HOME:-$HOME/.terraform.d}/opentofu/larder.tfrc"; do
+    if [ -f "$file" ] && ! grep -q '^# Written by setup' "$file"; then fail "$file is your own, and would be replaced. Remove or rename it."; fi
+  done
   # The copy is for --undo and --check while the mirror is away.
   ask /setup.sh
   [ "$status" = 200 ] || fail "$URL/setup.sh answered $(reason)"

@@ -53,6 +53,8 @@ judge() {
     problem "$2 did not reach the mirror. $4$NEWLINE$(indent "$output" | tail -n 12)"
   elif is_listed "$REGISTRIES" "$3" && ! is_listed "$TOKEN_REGISTRIES" "$3"; then
     say "warning: $2 reached the mirror without a token that counts. $3 needs its own: log in there."
+  elif [ -n "$HAS_LOGIN" ] && [ -z "$token$is_job" ] && [ "$action" = setup ]; then
+    awaits_login=yes # the person has chosen to sign in afterwards
   else
     problem "$2 reached the mirror without a token that counts. $(explain_missing_token "$3")"
   fi
@@ -130,17 +132,26 @@ check_git() {
 
 check() {
   mkdir "$scratch/check"
-  confirmed=0
+  confirmed=0 awaits_login=''
   remedy="Run the set-up, and open a new shell after it."
   check_terragrunt_bypasses
   check_terragrunt
   if [ -n "$AUTHORITY" ] && [ "$system" != darwin ] && [ "${SSL_CERT_FILE:-}" != "$directory/ca-bundle.pem" ]; then
     say "note: SSL_CERT_FILE does not name $directory/ca-bundle.pem, so the system has to trust the mirror's CA"
   fi
+  if [ -e "$HOME/.terraform.d" ]; then had_folder=yes; else had_folder=''; fi
   for program in tofu terraform; do if has $program; then check_cli $program; fi; done
+  # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
+  [ -n "$had_folder" ] || rmdir "$HOME/.terraform.d" 2>/dev/null || :
   if has git; then check_git; fi
 
   [ "$problems" = 0 ] || fail "the check has found problems: $problems"
+  if [ -n "$awaits_login" ]; then
+    say "The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:"
+    for registry in $TOKEN_REGISTRIES; do say "  tofu login $registry"; done
+    say "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $URL/ and run the line that it shows."
+    return
+  fi
   if has tofu || has terraform; then say "The mirror at $URL has confirmed $confirmed requests."; return; fi
   say 'not checked: neither tofu nor terraform is installed'
   [ "$action" != check ] || exit 1

@@ -29,7 +29,8 @@ print_git_configuration() {
     done
   done
   printf '%s%s\n' "$GIT_REWRITES" "$GIT_SECTION"
-  if [ -n "$token" ]; then printf '  extraHeader = %s\n' "$(quote_for_git "Authorization: Bearer $token")"; fi
+  # The empty value drops the header of an earlier set-up, which git would send as well.
+  if [ -n "$token" ]; then printf '  extraHeader =\n  extraHeader = %s\n' "$(quote_for_git "Authorization: Bearer $token")"; fi
   if [ -n "$AUTHORITY" ]; then printf '  sslCAInfo = %s\n' "$(quote_for_git "$directory/ca-bundle.pem")"; fi
 }
 

@@ -1,10 +1,14 @@
 # The set-up for one job
 
 set_up_job() {
+  for name in url direct gitconfig env token netrc ca.pem ca-source ca-bundle.pem larder.tfrc bin; do
+    if [ -e "$directory/$name" ] && [ ! -f "$directory/before.tfrc" ]; then fail "$directory/$name would be replaced. Give --job a new directory."; fi
+  done
   announce "write the configuration and the variables into $directory" '' || return 0
   earlier=$(print_job_configuration)
-  write_own_files
+  mkdir -p "$directory"
   write "$directory/before.tfrc" "$earlier"
+  write_own_files
   write "$directory/larder.tfrc" "$earlier$NEWLINE$(print_cli_configuration)"
   # setup-terraform and setup-opentofu overwrite this file when they get a token. Then they had better fail.
   chmod 400 "$directory/larder.tfrc"

@@ -1,6 +1,7 @@
 # Messages, quoting and requests
 
-say() { printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' >&2; }
+# Names of files and the output of clients stay text: no control characters, and no commands for a CI system's log.
+say() { printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' | sed 's/^\([[:space:]]*:\):/\1 :/; s/##\([a-z]*\[\)/# #\1/g' >&2; }
 fail() { say "error: $*"; exit 1; }
 problem() { say "problem: $*"; problems=$((problems + 1)); }
 has() { command -v "$1" >/dev/null 2>&1; }
