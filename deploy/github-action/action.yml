@@ -1,0 +1,52 @@
+name: Connect to Larder
+description: Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror for the rest of the job, and installs a CLI from it.
+
+inputs:
+  url:
+    description: The address of the mirror, such as https://larder.corp.example.
+    required: true
+  install:
+    description: tofu or terraform, with a version such as tofu@1.11.5, or without one for the newest release. By default nothing is installed.
+    default: ""
+  token:
+    description: 'A token for the mirror. By default the job sends its OIDC token, for which it needs "permissions: id-token: write".'
+    default: ""
+  audience:
+    description: The audience of the OIDC token, if access.issuers does not name the mirror's address.
+    default: ""
+  ca-sha256:
+    description: With the mirror's own CA, the SHA-256 of its file ca.pem. The page "Connect" has it.
+    default: ""
+  direct:
+    description: Repositories that git goes on reaching itself, such as github.com/acme. Separate several with spaces.
+    default: ""
+
+runs:
+  using: composite
+  steps:
+    - name: Connect to Larder
+      shell: bash
+      # Inputs reach the script as variables, so that they stay text.
+      env:
+        LARDER_URL: ${{ inputs.url }}
+        LARDER_INSTALL: ${{ inputs.install }}
+        LARDER_TOKEN: ${{ inputs.token }}
+        LARDER_AUDIENCE: ${{ inputs.audience }}
+        LARDER_CA_SHA256: ${{ inputs.ca-sha256 }}
+        LARDER_DIRECT: ${{ inputs.direct }}
+      run: |
+        url=${LARDER_URL%/}
+        case $url in https://?*) ;; *) echo '::error::The input "url" has to begin with https://'; exit 1 ;; esac
+        download=$(mktemp -d "$RUNNER_TEMP/larder-download.XXXXXX")
+        options=(--fail --silent --show-error --globoff --max-time 60 --retry 2)
+        if [ -n "$LARDER_CA_SHA256" ]; then
+          curl "${options[@]}" --insecure --output "$download/ca.pem" "$url/ca.pem"
+          digest=$({ sha256sum 2>/dev/null || shasum -a 256; } <"$download/ca.pem")
+          [ "${digest%% *}" = "$LARDER_CA_SHA256" ] || { echo '::error::The CA of the mirror does not have the digest in "ca-sha256"'; exit 1; }
+          options+=(--cacert "$download/ca.pem")
+        fi
+        curl "${options[@]}" --output "$download/setup.sh" "$url/setup.sh"
+        set -f -- --github
+        if [ -n "$LARDER_INSTALL" ]; then set -- "$@" --install "$LARDER_INSTALL"; fi
+        for prefix in $LARDER_DIRECT; do set -- "$@" --direct "$prefix"; done
+        sh "$download/setup.sh" "$@"

@@ -1,0 +1,47 @@
+# Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror in each job that has "extends: .larder", and installs a
+# CLI from it. The job's image needs sh and curl. A job with a before_script of its own begins that with
+# "!reference [.larder, before_script]". The masked variable LARDER_TOKEN, if there is one, replaces the job's OIDC token.
+spec:
+  inputs:
+    url:
+      description: The address of the mirror, such as https://larder.corp.example, without a slash at the end.
+      regex: ^https://[^"\\$]*[^"\\$/]$
+    install:
+      description: tofu or terraform, with a version such as tofu@1.11.5, or without one for the newest release. By default nothing is installed.
+      default: ""
+    ca-sha256:
+      description: With the mirror's own CA, the SHA-256 of its file ca.pem. The page "Connect" has it.
+      default: ""
+    direct:
+      description: Repositories that git goes on reaching itself, such as github.com/acme. Separate several with spaces.
+      default: ""
+---
+.larder:
+  # For another audience than the mirror's address, repeat this in the job.
+  id_tokens:
+    LARDER_ID_TOKEN:
+      aud: $[[ inputs.url ]]
+  # Inputs reach the script as variables, so that they stay text.
+  variables:
+    LARDER_URL: $[[ inputs.url ]]
+    LARDER_INSTALL: $[[ inputs.install ]]
+    LARDER_CA_SHA256: $[[ inputs.ca-sha256 ]]
+    LARDER_DIRECT: $[[ inputs.direct ]]
+  before_script:
+    - |
+      larder_directory=$(mktemp -d)
+      (
+        set -ef -- --fail --silent --show-error --globoff --max-time 60 --retry 2
+        if [ -n "${LARDER_CA_SHA256:-}" ]; then
+          curl "$@" --insecure --output "$larder_directory/ca.pem" "$LARDER_URL/ca.pem"
+          digest=$({ sha256sum 2>/dev/null || shasum -a 256; } <"$larder_directory/ca.pem")
+          [ "${digest%% *}" = "$LARDER_CA_SHA256" ] || { echo 'The CA of the mirror does not have the digest in "ca-sha256"' >&2; exit 1; }
+          set -- "$@" --cacert "$larder_directory/ca.pem"
+        fi
+        curl "$@" --output "$larder_directory/setup.sh" "$LARDER_URL/setup.sh"
+        set -- --job "$larder_directory/job"
+        if [ -n "${LARDER_INSTALL:-}" ]; then set -- "$@" --install "$LARDER_INSTALL"; fi
+        for prefix in ${LARDER_DIRECT:-}; do set -- "$@" --direct "$prefix"; done
+        sh "$larder_directory/setup.sh" "$@" >/dev/null
+      )
+      . "$larder_directory/job/env"

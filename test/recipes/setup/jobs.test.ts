@@ -1,0 +1,277 @@
+import { createHash } from 'node:crypto';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { expect, inject } from 'vitest';
+import { parse, parseAllDocuments } from 'yaml';
+import { githubStep, gitlabInclude, jobLines } from '../../../src/connect/lines.ts';
+import { publishIssuer } from '../../support/oidc.ts';
+import { listen } from '../../support/proxy.ts';
+import { freePort, testWith } from '../../support/resources.ts';
+import {
+  ca,
+  createMachine,
+  createPath,
+  EVERYTHING,
+  HOMES,
+  installedIn,
+  MAIN_TF,
+  publicHosts,
+  snapshot,
+  startMirror,
+  TOKEN,
+  takeLeaks,
+  upstream,
+  WITH_TOKENS,
+  writeFiles,
+} from './world.ts';
+
+const test = testWith('terraform', 'tofu', 'git', 'gpg', 'curl', 'busybox');
+const DEPLOY = join(import.meta.dirname, '../../../deploy');
+
+const issuer = await publishIssuer(upstream, 'https://ci.example.test');
+await upstream.cli('tofu', ['1.9.1', '1.12.6', '1.13.0-rc1']);
+await upstream.cli('terraform', ['1.11.4']);
+const port = await freePort();
+const url = `https://localhost:${port}`;
+const rules = [{ claims: { repository: 'acme/net' }, name: 'ci:{repository}', roles: ['read', 'admin'] }];
+const access = { ...WITH_TOKENS, issuers: [{ issuer: issuer.issuer, audience: url, ca, rules }] };
+const publisher = { ca, key: join(inject('identity'), 'key.asc') };
+const larder = await startMirror(
+  {
+    access,
+    clis: { 'releases.hashicorp.com': publisher, 'get.opentofu.org': publisher },
+  },
+  {},
+  port,
+);
+const connection = (await larder.get('/connect.json')).json();
+const ask = (path: string, token: string, method = 'GET') =>
+  larder.get(path, { method, headers: { authorization: `Bearer ${token}` } });
+
+/** Larder allows clocks to differ by 30 s, so these tokens count for 15 s. */
+const idTokens: string[] = [];
+async function createIdToken(aud: string, repository = 'acme/net'): Promise<string> {
+  idTokens.unshift(await issuer.sign({ aud, repository, exp: Math.floor(Date.now() / 1_000) - 15 }));
+  return idTokens[0];
+}
+async function waitUntilExpired(): Promise<void> {
+  await expect
+    .poll(async () => `${(await ask('/admin/whoami', idTokens[0])).body}`, { interval: 500, timeout: 30_000 })
+    .toContain('has expired');
+}
+
+/** GitHub's token service: a URL that has a query already, and a bearer token of the runner. */
+const tokenService = await listen(
+  createServer(async (req, res) => {
+    const { searchParams } = new URL(`${req.url}`, 'http://localhost');
+    if (req.headers.authorization !== 'Bearer token-of-the-runner' || !searchParams.has('api-version'))
+      return res.writeHead(401).end();
+    res.end(
+      JSON.stringify({
+        count: 1,
+        value: await createIdToken(searchParams.get('audience') ?? 'https://github.com/acme'),
+      }),
+    );
+  }),
+);
+const OIDC = {
+  ACTIONS_ID_TOKEN_REQUEST_URL: `http://${tokenService}/idtoken?api-version=2.0`,
+  ACTIONS_ID_TOKEN_REQUEST_TOKEN: 'token-of-the-runner',
+};
+
+/** Runs the Action's step as the runner does. Returns its log, and the variables of later steps. */
+async function runAction(machine, inputs: Record<string, string>, variables = {}) {
+  const action = parse(readFileSync(join(DEPLOY, 'github-action/action.yml'), 'utf8'));
+  expect(Object.keys(action.inputs)).toEqual(expect.arrayContaining(Object.keys(inputs)));
+  const [step] = action.runs.steps;
+  const fill = (text: string) =>
+    text.replace(/^\$\{\{ inputs\.(\S+) \}\}$/, (_, name) => inputs[name] ?? action.inputs[name].default);
+  const env = Object.fromEntries(Object.entries(step.env).map(([name, value]) => [name, fill(value)]));
+  const files = { GITHUB_ENV: join(machine.temporary, 'env'), GITHUB_PATH: join(machine.temporary, 'path') };
+  for (const file of Object.values(files)) writeFileSync(file, '');
+  const shell = ['bash', '--noprofile', '--norc', '-eo', 'pipefail'];
+  const result = await machine.run(step.run, { RUNNER_TEMP: machine.temporary, ...files, ...variables, ...env }, shell);
+  const lines = (file: string) => readFileSync(file, 'utf8').split('\n').filter(Boolean);
+  return {
+    ...result,
+    later: Object.fromEntries(lines(files.GITHUB_ENV).map((line) => line.split(/=(.*)/, 2))),
+    paths: lines(files.GITHUB_PATH),
+  };
+}
+
+/** The published CLIs are stand-ins that print their version, so jobs that run `init` use the machine's. */
+const { install: _, ...INPUTS } = parse(githubStep(connection, 'tofu'))[0].with;
+
+testWith('actionlint', 'shellcheck')(
+  'actionlint accepts the step of "Connect", the Action and its script',
+  async () => {
+    const machine = createMachine();
+    cpSync(join(DEPLOY, 'github-action'), join(machine.project, 'action'), { recursive: true });
+    const [step] = parse(githubStep(connection, 'tofu'));
+    const action = parse(readFileSync(join(DEPLOY, 'github-action/action.yml'), 'utf8'));
+    const job = (steps) => ({ 'runs-on': 'ubuntu-latest', steps });
+    // actionlint reads only the inputs of an action, so its steps are checked in a workflow with the same inputs.
+    const inputs = Object.fromEntries(Object.keys(action.inputs).map((name) => [name, { type: 'string' }]));
+    const jobs = { user: job([step, { ...step, uses: './action' }]), action: job(action.runs.steps) };
+    writeFiles(machine.project, {
+      '.github/workflows/plan.yml': JSON.stringify({ on: { workflow_call: { inputs } }, jobs }, null, 2),
+    });
+    expect(await machine.run('git init -q -b main; actionlint')).toEqual({ exitCode: 0, output: '' });
+  },
+);
+
+test('the Action connects later steps, also after the OIDC token has expired', async () => {
+  const machine = createMachine(HOMES.used, {
+    GIT_CONFIG_COUNT: '1',
+    GIT_CONFIG_KEY_0: 'user.email',
+    GIT_CONFIG_VALUE_0: 'ci@example.test',
+  });
+  const before = snapshot(machine.home);
+  const { exitCode, output, later } = await runAction(machine, INPUTS, OIDC);
+  expect([exitCode, output]).toEqual([0, expect.stringContaining('has confirmed 9 requests')]);
+  expect([snapshot(machine.home), snapshot(machine.project)]).toEqual([before, {}]);
+  const token = /^::add-mask::(.+)$/m.exec(output)?.[1] ?? '';
+  for (const secret of [token, idTokens[0]])
+    expect(output.replace(/^::add-mask::.*/m, '') + JSON.stringify(later)).not.toContain(secret);
+
+  writeFiles(machine.project, { 'first/main.tf': MAIN_TF, 'second/main.tf': MAIN_TF });
+  expect(await machine.run('git config user.email; cd first; terraform init', later)).toEqual({
+    exitCode: 0,
+    output: expect.stringMatching(/^ci@example/),
+  });
+  await waitUntilExpired();
+  const replica = await startMirror({ data: larder.data, tls: {}, access });
+  expect((await replica.get('/admin/whoami', { headers: { authorization: `Bearer ${token}` } })).status).toBe(200);
+  const second = await machine.run('cd second; tofu init', later);
+  expect(second.exitCode, second.output).toBe(0);
+  expect([installedIn(join(machine.project, 'second')), takeLeaks()]).toEqual([EVERYTHING, []]);
+
+  const source = publicHosts.module('private.example.test/acme/net/aws', {
+    '1.0.0': 'https://files.example.test/net.zip',
+  });
+  writeFiles(machine.project, { 'main.tf': `module "net" {\n  source = "${source}"\n}\n` });
+  await machine.run('tofu get', later);
+  expect(takeLeaks()).toContain('private.example.test/v1/modules/acme/net/aws/versions Bearer token-of-a-login');
+});
+
+test('the Action installs a CLI from the mirror, and says what a job lacks', async () => {
+  const machine = createMachine();
+  const { output, paths } = await runAction(machine, { ...INPUTS, install: 'tofu', token: TOKEN });
+  expect(output).toContain('installed tofu 1.12.6'); // the newest release
+  expect(output).toContain("tofu's request for modules of registry.opentofu.org did not reach the mirror"); // the check runs this stand-in
+  expect((await machine.run(`${paths[0]}/tofu`)).output).toBe('tofu 1.12.6\n');
+
+  const failureOf = async (inputs, variables = OIDC) => {
+    const { exitCode, output, later } = await runAction(createMachine(), { ...INPUTS, ...inputs }, variables);
+    expect([exitCode, later]).toEqual([1, {}]);
+    return output;
+  };
+  expect(await failureOf({}, {})).toContain('Give the job "permissions: id-token: write"');
+  expect(await failureOf({ audience: 'other' })).toContain(`is not for the audience ${url}`);
+  expect(await failureOf({ 'ca-sha256': createHash('sha256').digest('hex') })).toContain('does not have the digest');
+  expect(await failureOf({ install: 'tofu@$(id)' })).toContain('"$(id)" is no version of tofu');
+  expect(await failureOf({ install: 'tofu@9.9.9' })).toContain('cannot install tofu 9.9.9: 404');
+  expect(takeLeaks()).toEqual([]);
+});
+
+test("GitLab's template connects the job's script, also after the ID token has expired", async () => {
+  const [{ spec }, { '.larder': template }] = parseAllDocuments(
+    readFileSync(join(DEPLOY, 'gitlab-ci.yml'), 'utf8'),
+  ).map((document) => document.toJS());
+  const pipeline = parse(gitlabInclude(connection, 'tofu'));
+  const { install: _, ...inputs } = pipeline.include[0].inputs;
+  expect(Object.keys(spec.inputs)).toEqual(expect.arrayContaining(Object.keys(pipeline.include[0].inputs)));
+  expect(inputs.url).toMatch(new RegExp(spec.inputs.url.regex));
+  const fill = (text: string) =>
+    text.replace(/^\$\[\[ inputs\.(\S+) \]\]$/, (_, name) => inputs[name] ?? spec.inputs[name].default);
+  const variables = Object.fromEntries(Object.entries(template.variables).map(([name, value]) => [name, fill(value)]));
+
+  const machine = createMachine();
+  writeFiles(machine.project, { 'main.tf': MAIN_TF, 'second/main.tf': MAIN_TF });
+  const idToken = await createIdToken(fill(template.id_tokens.LARDER_ID_TOKEN.aud));
+  // The runner gives before_script and script to one shell. This one waits for the test before its second init.
+  const script = [
+    ...template.before_script,
+    '[ -z "$(ls -A ~)" ]', // the home is still empty
+    ...pipeline.plan.script,
+    'until [ -e ../expired ]; do sleep 0.2; done',
+    'cd second',
+    'terraform init',
+  ];
+  const job = machine.run(script.join('\n'), { ...variables, LARDER_ID_TOKEN: idToken }, ['busybox', 'sh', '-e']);
+  await waitUntilExpired();
+  writeFiles(machine.root, { expired: '' });
+  const { exitCode, output } = await job;
+  expect(exitCode, output).toBe(0);
+  expect(output).not.toMatch(/larder_job|eyJ/);
+  expect([installedIn(join(machine.project, 'second')), takeLeaks()]).toEqual([EVERYTHING, []]);
+});
+
+test("any other job installs a CLI with BusyBox's unzip, and gets the variables printed", async () => {
+  const programs = [
+    'bash',
+    'sh',
+    'curl',
+    'busybox',
+    'cat',
+    'sed',
+    'tr',
+    'cut',
+    'sort',
+    'uname',
+    'mktemp',
+    'mkdir',
+    'rm',
+    'mv',
+    'chmod',
+    'sha256sum',
+  ];
+  const machine = createMachine({}, { PATH: createPath(programs), LARDER_TOKEN: TOKEN });
+  const { exitCode, output } = await machine.run(`${jobLines(connection, 'terraform@1.11.4 --no-check')}terraform`);
+  expect([exitCode, output]).toEqual([
+    0,
+    expect.stringMatching(/^export TF_CLI_CONFIG_FILE=.*^terraform 1\.11\.4\n$/ms),
+  ]);
+  expect(output).not.toContain('laptop#1');
+  expect([snapshot(machine.home), snapshot(machine.project)]).toEqual([{}, {}]);
+});
+
+test("a job's token only reads, has no successor, and is given for nothing but an OIDC token that counts", async () => {
+  const exchange = (token: string) => ask('/setup/token', token, 'POST');
+  const idToken = await createIdToken(url);
+  const { token } = (await exchange(idToken)).json();
+  expect((await ask('/admin/whoami', idToken)).json()).toMatchObject({ name: 'ci:acme/net', isAdmin: true });
+  expect((await ask('/admin/whoami', token)).json()).toMatchObject({ name: 'ci:acme/net', isAdmin: false });
+  const refused = [
+    token,
+    TOKEN,
+    '',
+    await createIdToken(url, 'stranger/net'),
+    await issuer.sign({ aud: url, repository: 'acme/net', exp: 1 }),
+  ];
+  for (const other of refused) expect((await exchange(other)).status).toBe(401);
+  expect((await ask('/admin/whoami', `${token.slice(0, -8)}AAAAAAAA`)).status).toBe(401);
+  expect(larder.output()).not.toContain(token);
+});
+
+test("a job's token ends with its lifetime, and with the rule that admitted the job", async () => {
+  const withRules = (rules, more = {}) => ({
+    anonymous: 'none',
+    issuers: [{ issuer: issuer.issuer, audience: url, ca, rules }],
+    ...more,
+  });
+  const { token } = (await ask('/setup/token', await createIdToken(url), 'POST')).json();
+  const stricter = await startMirror({
+    data: larder.data,
+    tls: {},
+    access: withRules([{ claims: { repository: 'acme/other' } }], { jobTokens: { lifetime: '1s' } }),
+  });
+  const askStricter = async (path: string, token: string, method = 'GET') =>
+    (await stricter.get(path, { method, headers: { authorization: `Bearer ${token}` } })).json();
+  expect((await askStricter('/admin/whoami', token)).errors[0]).toContain('no rule admits');
+  const short = await askStricter('/setup/token', await createIdToken(url, 'acme/other'), 'POST');
+  await expect
+    .poll(async () => (await askStricter('/admin/whoami', short.token)).errors)
+    .toEqual(["the job's token has expired"]);
+});
