@@ -1,9 +1,11 @@
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { type App, createApp } from '../app.ts';
 import type { Config } from '../config.ts';
-import { hostBlocks } from '../connect/snippets.ts';
+import { setupLine } from '../connect/lines.ts';
 import { LarderError } from '../errors.ts';
 import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
@@ -43,10 +45,14 @@ export async function runServer(file: string | undefined, version: string): Prom
 function welcome(config: Config, port: number, own: App['adminToken']): string {
   const url = config.publicUrl ?? `https://localhost:${port}`;
   const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE.path}.\n` : '';
-  const trust = `\nTrust the certificate; the page says how on other systems:\n\nexport SSL_CERT_FILE=${resolve(config.data, 'tls/ca.pem')}\n`;
+  const authority = config.tls.mode === 'selfsigned' && readFileSync(resolve(config.data, 'tls/ca.pem'));
+  const connection = {
+    ...connectionTo(url, config),
+    authoritySha256: authority ? hash('sha256', authority) : undefined,
+  };
   return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
 ${place}
-Put this into ~/.tofurc or ~/.terraformrc:
+This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs:
 
-${hostBlocks(connectionTo(url, config))}${config.tls.mode === 'selfsigned' ? trust : ''}`;
+${setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux')}`;
 }
