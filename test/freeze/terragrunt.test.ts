@@ -174,6 +174,16 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     },
     ['tf:a', 'tf:b'],
   ],
+  [
+    'files of Windows, with a byte order mark, are read',
+    {
+      [STACK]: `\uFEFF${unit('a', '"../u/"')}`.replaceAll('\n', '\r\n'),
+      'u/terragrunt.hcl': `\uFEFFinclude {\n\tpath = "../../../b.hcl"\n}\n${INCLUDE}`.replaceAll('\n', '\r\n'),
+      'b.hcl': absent,
+      'root.hcl': '',
+    },
+    ['tofu:absent/aws 1.0.0'],
+  ],
   ['tfr:// needs no version', { [UNIT]: source('"tfr:///acme/absent/aws"') }, ['tofu:absent/aws']],
   [
     'find_in_parent_folders finds directories',
