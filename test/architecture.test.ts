@@ -31,7 +31,7 @@ test('imports go one way', () => {
 });
 
 test('only cli/print.ts writes to a terminal, so that all text of strangers is escaped', () => {
-  const own = ['cli/print.ts', 'cli/lock.ts', 'cli/login.ts', 'cli/run-server.ts', 'upgrade/commands.ts']; // a lock file; fixed texts
+  const own = ['cli/print.ts', 'cli/lock.ts', 'cli/run-server.ts', 'upgrade/commands.ts']; // a lock file; fixed texts
   const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'));
   const writes = (name: string) =>
     /\bconsole[.[]|\bprocess\.std\w+\.write/.test(readFileSync(join(source, name), 'utf8'));

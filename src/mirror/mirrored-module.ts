@@ -182,7 +182,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       await catalog.remove(place.path); // an unverified copy
       await catalog.writeText(place.hashPath, sha256);
     }
-    const record = { location: { subdir }, package: name, anyCase };
+    const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
+    const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
     await catalog.writeText(`${this.directory}/${version}.json`, JSON.stringify(record));
   }
 

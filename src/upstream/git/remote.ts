@@ -198,7 +198,7 @@ export class Remote {
 const NO_ANSWER = /unable to access(?!.*returned error)|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
 
 const MEANINGS = [
-  ['BLOCKED', /^remote: .* is blocked: .*\n.*error: 410/m, undefined], // by another Larder
+  ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
   [
     'UPSTREAM_REFUSED',
     /could not read Username|Authentication failed|error: 40[13]|Permission denied|Host key verif/,
