@@ -6,12 +6,14 @@ import { type Client, OPERATOR } from '../policy/client.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../upstream/git/checkout.ts';
 import { fetchAll } from '../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../upstream/git/lfs.ts';
+import { listMoves, MOVES, noteMove } from '../upstream/git/moves.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../upstream/git/process.ts';
 import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../upstream/git/remote.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
 import { listTreeFiles, type TreeFile } from '../upstream/git/tree-files.ts';
 import { filesOf } from '../upstream/health.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
+import { hideSecrets } from '../upstream/secret-paths.ts';
 import { createCounter } from '../upstream/unpack.ts';
 import type { Download, Parts } from './mirrored.ts';
 
@@ -103,13 +105,42 @@ export class MirroredRepository {
   }
 
   /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
-  answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
+  async *answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
+    await this.checkMoves();
     this.parts.git.repositories.markUsed(this.address).catch(() => {}); // the disk may be full
-    return this.uploadPack(body, protocol);
+    yield* this.uploadPack(body, protocol);
+  }
+
+  /** Replaces a damaged bundle without asking the host. @throws as `Repositories.repair` */
+  repair(): Promise<void> {
+    return this.parts.git.repositories.repair(this.address);
+  }
+
+  /** Asks the host for everything and stores it, however fresh the mirror is. @throws as `update` */
+  async fetchAgain(): Promise<void> {
+    if (this.parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed');
+    await this.fetch(fetchAll);
+    await this.parts.git.repositories.save(this.address);
+  }
+
+  /** Applies the policy to the other addresses that the content came from. @throws a refusal of the policy */
+  private async checkMoves(): Promise<void> {
+    const { client, parts } = this;
+    if (!client) return;
+    for (const { address, isPublic } of await listMoves(this.directory)) {
+      const subject = { kind: 'repository', address } as const;
+      const refusal = isPublic
+        ? parts.policy.refusalIfMirrored(client, subject)
+        : parts.policy.refusal(client, subject);
+      if (!refusal) continue;
+      const message = `${this.address} has moved to ${address}, and ${refusal.message}`;
+      throw new LarderError(refusal.code, message, { hint: refusal.hint });
+    }
   }
 
   private uploadPack(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
-    const settings = ['allowFilter=true', 'allowAnySHA1InWant=true', 'hideRefs=refs/lfs', 'hideRefs=refs/commits'];
+    const hidden = ['refs/lfs', 'refs/commits', `!${MOVES}`].map((prefix) => `hideRefs=${prefix}`);
+    const settings = ['allowFilter=true', 'allowAnySHA1InWant=true', ...hidden];
     const options = settings.flatMap((setting) => ['-c', `uploadpack.${setting}`]);
     const args = [...options, 'upload-pack', '--stateless-rpc', ...(body ? [] : ['--advertise-refs']), '.'];
     return streamGit(this.directory, args, { input: body ?? '', env: { GIT_PROTOCOL: protocol } });
@@ -118,6 +149,7 @@ export class MirroredRepository {
   /** Fetches the files of Git LFS that the mirror lacks. @throws as `update` */
   async requireLargeFiles(pointers: readonly Pointer[]): Promise<void> {
     await this.update();
+    await this.checkMoves();
     if (await this.has(pointers.map(refOf))) return;
     if (this.parts.isSealed())
       throw new LarderError('SEALED', `the mirror is sealed and lacks a Git LFS file of ${this.address}`);
@@ -125,6 +157,7 @@ export class MirroredRepository {
       await remote.requireRefs(directory); // follows a rename
       await fetchLargeFiles(remote, directory, pointers);
     });
+    await this.checkMoves();
   }
 
   readLargeFile(pointer: Pointer): AsyncIterable<Buffer> {
@@ -174,6 +207,7 @@ export class MirroredRepository {
     await this.restore();
     const known = existsSync(directory) ? await findCommit(directory, ref) : undefined;
     await this.update(known ? [] : [ref]);
+    await this.checkMoves();
     const found = this.parts.isSealed() && known ? known : await findCommit(directory, ref);
     if (!found) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
     const { commit, isTip } = found;
@@ -213,11 +247,17 @@ export class MirroredRepository {
       const withheld = `it gets credentials only if git.${url.host}.serve names it`;
       return { privateNetwork: !refusal, withheld: refusal && withheld };
     };
+    const beforeDownload = async (url: URL, directory: string): Promise<void> => {
+      const address = url.host + hideSecrets(addressOf(url).slice(url.host.length), url.host);
+      if (address.toLowerCase() === this.address.toLowerCase()) return;
+      await noteMove(directory, { address, isPublic: rightsFor(url).withheld !== undefined });
+    };
     const options = {
       hosts,
       client,
       scratch: repositories.scratch,
       rightsFor,
+      beforeDownload,
       signal: AbortSignal.timeout(LONGEST_GIT_MS),
     };
     const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives

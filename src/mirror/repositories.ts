@@ -10,8 +10,9 @@ import type { Logger } from '../logger.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storageError } from '../storage/files.ts';
+import { withLock } from '../storage/lock.ts';
 import type { Redis } from '../storage/redis.ts';
-import { fingerprint, listRefs, readBundle, writeBundle } from '../upstream/git/bundle.ts';
+import { checkBundle, fingerprint, listRefs, readBundle, writeBundle } from '../upstream/git/bundle.ts';
 import { GitError, runGit } from '../upstream/git/process.ts';
 
 const NOTE = 'bundle.json';
@@ -105,14 +106,37 @@ export class Repositories {
     if (!(await this.isSaved(address))) await this.inTurn(address, () => this.write(address));
   }
 
+  /**
+   * Replaces a bundle that does not match its hash by one from the mirror, and keeps a copy of it in `damaged/`.
+   * @throws INTEGRITY when this replica has no intact mirror with all that the bundle had
+   */
+  repair(address: string): Promise<void> {
+    const { files, catalog } = this.store;
+    const path = pathOf(address);
+    const repair = async (confirm: () => void): Promise<void> => {
+      const [entry, hash] = await Promise.all([catalog.confirm(path), this.findSha256(address)]);
+      if (!entry) return; // it has been purged
+      await this.withFile(async (file) => {
+        await this.download(address, file);
+        if (hash !== undefined && (await hashFile(file)) !== hash) await files.add(file, `damaged/${path}`);
+      });
+      const [notedHash, notedSize] = (await this.readNote(address))?.bundle.split(' ') ?? [];
+      const isCurrent = hash === undefined ? notedSize === `${entry.size}` : notedHash === hash;
+      if (!isCurrent) await this.load(address);
+      await this.replace(address, confirm);
+    };
+    return this.inTurn(address, () => this.withLease(address, repair));
+  }
+
   /** Writes the hash again: the time of that small file is when the repository was used. */
   async markUsed(address: string, everyMs = MARK_EVERY_MS): Promise<void> {
     const { catalog } = this.store;
     const path = `${pathOf(address)}.sha256`;
     const entry = await catalog.find(path);
     if (!entry || Date.now() - entry.modifiedAt < everyMs) return;
-    const mark = async (): Promise<void> => {
+    const mark = async (confirm: () => void): Promise<void> => {
       const hash = await this.findSha256(address);
+      confirm();
       if (hash) await catalog.writeText(path, hash);
     };
     await this.inTurn(address, () => this.withLease(address, mark));
@@ -172,8 +196,7 @@ export class Repositories {
     const bundle = `${hash} ${entry.size}`;
     if (bundle === note?.bundle) return;
     await this.withFile(async (file) => {
-      const stored = await this.openBundle(address);
-      await writeFile(file, stored.read()).finally(() => stored.close());
+      await this.download(address, file);
       // A replica may have died between writing the bundle and its hash. Git's own checksums decide then.
       const isIntact = (await hashFile(file)) === hash;
       const isNewer = isIntact && note !== undefined && note.refs === fingerprint(await listRefs(directory));
@@ -181,7 +204,7 @@ export class Repositories {
         if (isIntact || !(cause instanceof GitError)) throw cause;
         throw new LarderError('INTEGRITY', `${path} is damaged in the store`, {
           cause,
-          hint: 'warm or import it again',
+          hint: 'run larder verify on a replica that has served it, or warm or import it again',
         });
       });
       await this.writeNote(address, { bundle, refs: isIntact ? fingerprint(refs) : '' });
@@ -191,18 +214,36 @@ export class Repositories {
   /** Does the work of `save`. Takes in what another replica has stored meanwhile, so that nothing of that is lost. */
   private async write(address: string): Promise<void> {
     if (await this.isSaved(address)) return;
-    const [path, directory] = [pathOf(address), this.directoryOf(address)];
-    const replace = async (file: string): Promise<void> => {
+    await this.withLease(address, async (confirm) => {
       await this.load(address).catch(ignoreDamage);
-      if (await this.isSaved(address)) return;
+      if (!(await this.isSaved(address))) await this.replace(address, confirm);
+    });
+  }
+
+  /** Stores a bundle of the mirror. An earlier one stays unless git can read the new one. @throws INTEGRITY */
+  private replace(address: string, confirmLease: () => void): Promise<void> {
+    const [path, directory] = [pathOf(address), this.directoryOf(address)];
+    const { artifacts, catalog } = this.store;
+    const refuse = (cause: unknown): never => {
+      if (!(cause instanceof GitError)) throw cause;
+      const hint = "remove it from git/ in this replica's data directory";
+      throw new LarderError('INTEGRITY', `the local clone of ${address} is damaged`, { cause, hint });
+    };
+    return this.withFile(async (file) => {
       const refs = await listRefs(directory);
       await writeBundle(directory, refs, file);
+      if (await catalog.find(path)) await checkBundle(file).catch(refuse);
       const [hash, { size }] = await Promise.all([hashFile(file), stat(file)]);
-      await this.store.artifacts.add(file, path, size);
-      await this.store.catalog.writeText(`${path}.sha256`, hash);
+      confirmLease();
+      await artifacts.add(file, path, size);
+      await catalog.writeText(`${path}.sha256`, hash);
       await this.writeNote(address, { bundle: `${hash} ${size}`, refs: fingerprint(refs) });
-    };
-    await this.withLease(address, () => this.withFile(replace));
+    });
+  }
+
+  private async download(address: string, file: string): Promise<void> {
+    const stored = await this.openBundle(address);
+    await writeFile(file, stored.read()).finally(() => stored.close());
   }
 
   /** Calls a function that writes to the mirror. A new mirror appears only when the function succeeds. */
@@ -262,8 +303,10 @@ export class Repositories {
     }
   }
 
-  private async withLease(address: string, work: () => Promise<void>): Promise<void> {
-    const { redis } = this.store;
+  /** Takes a lock in the store, which also holds without Redis. Replicas of 0.3 heed only the lease in Redis. */
+  private async withLease(address: string, locked: (confirm: () => void) => Promise<void>): Promise<void> {
+    const { redis, files } = this.store;
+    const work = (): Promise<void> => withLock(files, pathOf(address), locked, PATIENCE_MS);
     if (!redis) return work();
     for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline; await delay(200)) {
       const endLease = await redis.lease(pathOf(address));

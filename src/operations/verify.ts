@@ -11,7 +11,7 @@ interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
   readonly signal: AbortSignal;
 }
 
-/** Reads every stored archive, package and bundle again. Moves what is damaged to `damaged/` and fetches it again. */
+/** Reads every stored archive, package and bundle again. Keeps what is damaged in `damaged/` and replaces it. */
 export async function verify(job: Job, options: VerifyOptions): Promise<void> {
   options.catalog.expireAll();
   const stored = await listStoredFiles(options.catalog);
@@ -43,13 +43,33 @@ async function verifyFile(file: StoredFile, heal: boolean, options: VerifyOption
   if (state === 'damaged' && !file.archive) state = await examine(file, options); // it may just have been replaced
   if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
   if (!heal) throw new Error(`it is ${state}`);
-  // A package or bundle without a hash may be arriving, and get it any moment.
+  if (file.contents[0]?.kind === 'repository') return repairBundle(file, file.contents[0].address, state, options);
+  // A package without a hash may be arriving, and get it any moment.
   if (state === 'damaged' || file.archive) await catalog.remove(file.hashPath);
   if (state === 'damaged') await catalog.setAside(file.path);
   try {
     await (await find(file, mirror)).store();
   } catch (error) {
     throw new Error(`it is ${state} and cannot be fetched again: ${explain(error)}`);
+  }
+  return 'stored';
+}
+
+/** Leaves the bundle in place until there is a good one: replicas remove their clones of a repository that is gone. */
+async function repairBundle(
+  { hashPath }: StoredFile,
+  address: string,
+  state: 'damaged' | 'unverified',
+  { catalog, mirror }: VerifyOptions,
+): Promise<'stored'> {
+  const repository = mirror.openRepository(new URL(`https://${address}`));
+  try {
+    await repository.repair();
+  } catch (withoutHost) {
+    await catalog.remove(hashPath); // so that neither an export nor an import takes the bundle for intact
+    await repository.fetchAgain().catch((error) => {
+      throw new Error(`it is ${state} and cannot be fetched again: ${explain(error)}; ${explain(withoutHost)}`);
+    });
   }
   return 'stored';
 }
@@ -68,9 +88,8 @@ async function examine(
   return hash === undefined || isGarbled ? 'unverified' : 'intact';
 }
 
-function find({ path, archive, contents: [content] }: StoredFile, mirror: Mirror): Promise<Omit<Download, 'open'>> {
+function find({ path, archive }: StoredFile, mirror: Mirror): Promise<Omit<Download, 'open'>> {
   if (archive) return mirror.openProvider(archive.provider).findArchive(archive.version, archive.platform);
-  if (content?.kind === 'repository') return mirror.openRepository(new URL(`https://${content.address}`)).find();
   const [, hostname = '', namespace = '', name = '', system = '', file = ''] = path.split('/');
   const module = Module.parse(hostname, namespace, name, system);
   return mirror.openModule(module).findPackage(file.replace('.tar.gz', ''));

@@ -11,6 +11,8 @@ import { narrowGrant } from './own-tokens.ts';
 export const TOKEN_PREFIX = 'larder_';
 
 const MAX_TOKENS = 10_000;
+/** So many tokens stay in the file after they have expired, because the clock that says so may be wrong. */
+const KEPT_EXPIRED = 1_000;
 /** A further sign-in of the same person ends their oldest one. */
 const MAX_SIGN_INS_OF_ONE = 20;
 const MAX_OWN_TOKENS = 20;
@@ -216,7 +218,7 @@ export class IssuedTokens {
         });
       }
       revoked = valid.filter((entry) => names.some((name) => isNamed(entry, name)));
-      return valid.filter((entry) => !revoked.includes(entry));
+      return entries.filter((entry) => !names.some((name) => isNamed(entry, name)));
     });
     return revoked.map(describe);
   }
@@ -266,11 +268,18 @@ function listOwned(entries: readonly Entry[], session: string): Entry[] {
   return others.filter((entry) => (entry.owner ?? entry.person) === person);
 }
 
-/** Adds an entry, and drops those that have expired. @throws INVALID_REQUEST */
+/**
+ * Adds an entry. Drops the codes that have expired, but at most one expired token, and only when there are many.
+ * @throws INVALID_REQUEST
+ */
 function add(entries: readonly Entry[], added: Entry): Entry[] {
-  const all = [...entries.filter(isValid), added];
-  const ended = all.filter(({ person }) => person && person === added.person).slice(0, -MAX_SIGN_INS_OF_ONE);
-  if (all.length - ended.length <= MAX_TOKENS) return all.filter((entry) => !ended.includes(entry));
+  const all = [...entries.filter((entry) => !entry.code || isValid(entry)), added];
+  const valid = all.filter(isValid);
+  const ended = valid.filter(({ person }) => person && person === added.person).slice(0, -MAX_SIGN_INS_OF_ONE);
+  const expired = all.filter((entry) => !isValid(entry));
+  expired.sort((a, b) => Date.parse(a.expiresAt) - Date.parse(b.expiresAt));
+  const dropped = new Set([...ended, ...expired.slice(0, expired.length > KEPT_EXPIRED ? 1 : 0)]);
+  if (valid.length - ended.length <= MAX_TOKENS) return all.filter((entry) => !dropped.has(entry));
   throw new LarderError('INVALID_REQUEST', `the mirror is at its limit of ${MAX_TOKENS} tokens`, {
     hint: 'an operator can revoke some, or shorten access.login.lifetime',
   });

@@ -33,6 +33,11 @@ export class Policy {
     );
   }
 
+  /** Like `refusal`, for a repository that `serve` need not name: a public one that a served one has moved to. */
+  refusalIfMirrored(client: Client, subject: Subject): LarderError | undefined {
+    return this.notGranted(client, subject) ?? this.blocked(subject);
+  }
+
   /** Returns when the cooldown of a version ends, in milliseconds since the epoch. */
   heldUntil(subject: Subject, firstSeen: number): number {
     const age = this.rules.ages.find(({ pattern }) => pattern.covers(subject))?.age;

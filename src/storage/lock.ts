@@ -6,43 +6,90 @@ import type { FileInfo, Files } from './files.ts';
 const LOCKS = 'state/locks';
 /** An older lock file was left by a process that died. */
 const EXPIRES_MS = 20_000;
-/** A write begins within this time or not at all, so that it ends before the lock expires. */
+/** A write begins within this time after the lock file was written, or not at all, so that it ends before the lock expires. */
 const WRITE_WITHIN_MS = 10_000;
+const RENEW_EVERY_MS = 3_000;
 const LONGEST_WAIT_MS = 25_000;
 
 /**
  * Reads a file, changes it and writes it, while no other caller in any process does. Returns the new text.
- *
- * Each caller writes a lock file of its own and then lists them all. It goes on if its file is the only one. Of two
- * callers, at least the later one sees the other, so this needs neither Redis nor conditional writes.
  * @param change is called once, with undefined when there is no such file
  * @throws STORAGE, and what `change` throws
  */
-export async function updateText(
+export function updateText(files: Files, path: string, change: (text: string | undefined) => string): Promise<string> {
+  return withLock(files, path, async (confirm) => {
+    const before = await files.readText(path);
+    const after = change(before);
+    confirm();
+    if (after !== before) await files.writeText(path, after);
+    return after;
+  });
+}
+
+/**
+ * Calls a function while no other caller in any process has the lock of a path.
+ *
+ * Each caller writes a lock file of its own and then lists them all. It goes on if its file is the only one. Of two
+ * callers, at least the later one sees the other, so this needs neither Redis nor conditional writes.
+ * @param work calls `confirm` before it writes, which throws if the lock may have expired
+ * @throws STORAGE, and what `work` throws
+ */
+export async function withLock<T>(
   files: Files,
   path: string,
-  change: (text: string | undefined) => string,
-): Promise<string> {
+  work: (confirm: () => void) => Promise<T>,
+  longestWaitMs: number = LONGEST_WAIT_MS,
+): Promise<T> {
   const prefix = `${LOCKS}/${createHash('sha256').update(path).digest('hex').slice(0, 16)}`;
-  const deadline = performance.now() + LONGEST_WAIT_MS;
+  const deadline = performance.now() + longestWaitMs;
   for (let attempt = 1; performance.now() < deadline; attempt += 1) {
     const lock = `${prefix}-${randomUUID()}`;
     const lockedAt = performance.now();
     try {
       await files.writeText(lock, path);
-      if (await isOnlyLock(files, lock, prefix)) {
-        const before = await files.readText(path);
-        const after = change(before);
-        if (performance.now() - lockedAt > WRITE_WITHIN_MS) break;
-        if (after !== before) await files.writeText(path, after);
-        return after;
-      }
+      if (await isOnlyLock(files, lock, prefix)) return await hold(files, path, lock, lockedAt, work);
     } finally {
       await files.remove(lock).catch(() => {}); // it expires
     }
     await delay(Math.random() * Math.min(20 * 2 ** attempt, 1_000));
   }
-  throw new LarderError('STORAGE', `${path} was not changed, because the store is busy or slow`, { hint: 'try again' });
+  throw busy(path);
+}
+
+/** Writes a lock file again and again while a function works, so that it does not expire. */
+async function hold<T>(
+  files: Files,
+  path: string,
+  lock: string,
+  lockedAt: number,
+  work: (confirm: () => void) => Promise<T>,
+): Promise<T> {
+  let renewedAt = lockedAt;
+  let renewing: Promise<void> = Promise.resolve();
+  const isHeld = (): boolean => performance.now() - renewedAt <= WRITE_WITHIN_MS;
+  const renew = async (): Promise<void> => {
+    const startedAt = performance.now();
+    if (!isHeld()) return;
+    await files.writeText(lock, path);
+    if (isHeld()) renewedAt = startedAt; // after a longer gap, another caller may have had the lock
+  };
+  const timer = setInterval(() => {
+    renewing = renewing.then(renew).catch(() => {}); // `confirm` tells
+  }, RENEW_EVERY_MS);
+  try {
+    return await work(() => {
+      if (!isHeld()) throw busy(path);
+    });
+  } finally {
+    clearInterval(timer);
+    await renewing;
+  }
+}
+
+function busy(path: string): LarderError {
+  return new LarderError('STORAGE', `${path} was not changed, because the store is busy or slow`, {
+    hint: 'try again',
+  });
 }
 
 /** Removes expired locks on the way. Compares the store's times only, because the clocks of replicas may differ. */

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { GitRepositories, movedTo } from '../support/git-host.ts';
@@ -175,6 +175,70 @@ test('a damaged note in a local mirror stops neither the start nor a clone', asy
   writeFileSync(join(larder.data, 'git/github.com/acme%2Fnoted.git/bundle.json'), '{"bun');
   await larder.restart();
   expect(await listRefs(larder, 'noted')).toBe(refs);
+});
+
+test('verify replaces a damaged bundle from a good clone, and a damaged clone replaces no bundle', async () => {
+  repositories.commit('acme/flipped.git', { 'main.tf': '# first' }, 'v1');
+  const larder = await startLarder({ registry, config });
+  const refs = await listRefs(larder, 'flipped');
+  const bundle = join(larder.data, 'repositories/github.com/acme/flipped.bundle');
+  const flip = (file: string): Buffer => {
+    const bytes = readFileSync(file);
+    bytes[bytes.length - 25] ^= 1;
+    writeFileSync(file, bytes);
+    return bytes;
+  };
+  const verify = async () => {
+    const { job } = await larder.admin('POST', '/verify');
+    await expect.poll(async () => (await larder.admin('GET', `/jobs/${job}`)).state, { timeout: 20_000 }).toBe('done');
+    return (await larder.admin('GET', `/jobs/${job}`)).items;
+  };
+  const removeClones = () => rmSync(join(larder.data, 'git'), { recursive: true });
+  await seal(larder);
+  const damaged = flip(bundle);
+  expect(await verify()).toMatchObject([{ state: 'stored' }]);
+  expect(readFileSync(bundle.replace('repositories', 'damaged/repositories'))).toEqual(damaged);
+  removeClones();
+  expect(await listRefs(larder, 'flipped')).toBe(refs);
+
+  // Without a clone here, the bundle stays: another replica may have one, and would remove it.
+  removeClones();
+  flip(bundle);
+  expect(await verify()).toMatchObject([{ state: 'failed', reason: expect.stringContaining('sealed') }]);
+  expect(existsSync(bundle)).toBe(true);
+  await larder.admin('PUT', '/seal', { sealed: false });
+  expect(await verify()).toMatchObject([{ state: 'stored' }]);
+
+  const good = readFileSync(bundle);
+  const packs = join(larder.data, 'git/github.com/acme%2Fflipped.git/objects/pack');
+  for (const name of readdirSync(packs)) if (name.endsWith('.pack')) flip(join(packs, name));
+  atHost('flipped', 'tag', 'v2');
+  await listRefs(larder, 'flipped');
+  expect(larder.output()).toContain('a repository could not be stored');
+  expect(readFileSync(bundle)).toEqual(good);
+}, 60_000);
+
+test('a client needs the right to each address that a repository came from, also at a new replica', async () => {
+  repositories.commit('other/moved.git', { 'main.tf': '' }, 'v1');
+  registry.on('github.com/acme/moved', movedTo('/other/moved.git'));
+  const tokens = [
+    { name: 'team', token: 'token-of-team', addresses: ['github.com/acme/*'] },
+    { name: 'both', token: 'token-of-both', addresses: ['github.com/acme/*', 'github.com/other/*'] },
+  ];
+  const larder = await startLarder({ registry, config: { ...config, access: { anonymous: 'none', tokens } } });
+  const statuses = () =>
+    Promise.all(
+      tokens.map(async ({ token }) => {
+        const path = '/git/github.com/acme/moved/info/refs?service=git-upload-pack';
+        return (await larder.get(path, { headers: { authorization: `Bearer ${token}` } })).status;
+      }),
+    );
+  expect(await statuses()).toEqual([403, 200]);
+  await seal(larder);
+  rmSync(join(larder.data, 'git'), { recursive: true });
+  expect(await statuses()).toEqual([403, 200]);
+  await larder.admin('PUT', '/blocks', { patterns: ['github.com/other/moved'], reason: 'leaks keys' });
+  expect(await statuses()).toEqual([403, 410]);
 });
 
 test('a repository that does not fit into the store is served, but is a gap', async () => {

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { mkdir, rm } from 'node:fs/promises';
 import { findObjects, runGit } from './process.ts';
 
 /** The object of each ref. HEAD comes first and the default branch second: a bundle has no other way to name that. */
@@ -22,6 +23,21 @@ export function fingerprint(refs: Refs): string {
 export async function writeBundle(directory: string, refs: Refs, file: string): Promise<void> {
   const input = `${[...refs.keys()].join('\n')}\n`;
   await runGit(directory, ['-c', 'pack.threads=1', 'bundle', 'create', '--quiet', file, '--stdin'], { input });
+}
+
+/**
+ * Reads a bundle into an empty repository beside it. Git writes a bundle of damaged objects without noticing.
+ * @throws GitError when it is damaged or incomplete
+ */
+export async function checkBundle(file: string): Promise<void> {
+  const directory = `${file}.git`;
+  try {
+    await mkdir(directory);
+    await runGit(directory, ['init', '--quiet', '--template=']);
+    await readBundle(directory, file, true);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }
 
 /**
