@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, inject } from 'vitest';
+import { gaps, warm } from '../support/freeze.ts';
 import { startLarder } from '../support/larder.ts';
 import { type Handler, type PublishedProvider, startRegistry, status, wrongBit } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
@@ -218,7 +219,12 @@ test('tells the hashes of all platforms without an archive, and those of Go once
   amendPackages(noZip, () => ({ download_url, shasum, shasums_url: null, signing_keys: null }));
   const path = mirror(noZip, noZip.archive().name);
   expect(`${(await larder.get(path)).body}`).toBe('no zip');
-  await expect.poll(() => existsSync(join(larder.data, `${path}.h1`))).toBe(true);
+  await expect.poll(() => larder.output()).toContain('is no zip archive');
+  const needs = { providers: [`${noZip}`], platforms: ['linux_amd64'] };
+  expect((await warm(larder, needs)).items).toMatchObject([
+    { state: 'failed', reason: expect.stringContaining('is no zip archive') },
+  ]);
+  expect((await gaps(larder, needs)).missing).toHaveLength(1);
   expect(await hashes(noZip)).toEqual([['linux_amd64', [`zh:${shasum}`]]]);
 });
 
