@@ -48,6 +48,7 @@ import { info, storedLimit } from './metrics.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { Mirrors } from './mirror/mirror.ts';
 import type { Mirrored, Parts } from './mirror/mirrored.ts';
+import { OuterBlocks } from './mirror/outer-blocks.ts';
 import { REFRESH_EVERY_MS, Refresher } from './mirror/refresher.ts';
 import { Repositories } from './mirror/repositories.ts';
 import { Upstreams } from './mirror/upstreams.ts';
@@ -70,6 +71,7 @@ import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
 import { OPERATOR } from './policy/client.ts';
 import { ADMIN_TOKEN_FILE, addAdminToken, Clients } from './policy/clients.ts';
+import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from './policy/inherited-blocks.ts';
 import { IssuedTokens, TOKENS_FILE } from './policy/issued-tokens.ts';
 import { keysFileOf } from './policy/issuer-keys.ts';
 import { Issuers } from './policy/issuers.ts';
@@ -127,7 +129,7 @@ export interface App {
   readonly background: Background;
   readonly jobs: Jobs;
   readonly schedules: Schedules;
-  /** Begins to refresh lists and to follow releases. A command that runs without a server does not. */
+  /** Begins to refresh lists, and to follow releases and the blocks of outer mirrors. A command that runs without a server does not. */
   refreshAhead(): void;
   /** The token in the store, when the configuration has none for operators. */
   readonly adminToken: { readonly token: string; readonly isNew: boolean } | undefined;
@@ -215,7 +217,7 @@ export async function createBase(config: Config, version: string, logger: Logger
 /** Lists the files that `doctor` checks, also without a server. */
 function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
-    ...[SEAL_FILE, BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
+    ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
     ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
     ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
@@ -240,12 +242,25 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const pins = store.follow(PINS_FILE);
   const blocks = store.follow(BLOCKS_FILE);
+  const passedBlocks = store.follow(INHERITED_BLOCKS_FILE);
   await store.start(background);
-  // Nothing can be served without these two. Without the others, only what needs them is refused.
-  for (const state of [sealState, blocks]) if (!state.isKnown) await state.read();
+  // Nothing can be served without these three. Without the others, only what needs them is refused.
+  for (const state of [sealState, blocks, passedBlocks]) if (!state.isKnown) await state.read();
   const rules = readRules(config);
   const allowances = new Allowances([...rules.registries.keys()], store.follow(ALLOWANCES_FILE));
-  const policy = new Policy(rules, new Blocks(config, blocks), allowances);
+  const inherited = new InheritedBlocks(passedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
+  const policy = new Policy(rules, new Blocks(config, blocks, inherited), allowances);
+  const outerBlocks = new OuterBlocks({
+    config,
+    upstreams,
+    client: upstreamClient,
+    inherited,
+    isSealed,
+    onChange: (host, changes) => {
+      logger.info('the blocks of the outer mirror have changed', { host, ...changes });
+      app.locals.audit.recordInherited(host, changes);
+    },
+  });
   const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
   await catalog.start(background);
   const firstSeen = new FirstSeenRecords(catalog, store);
@@ -274,7 +289,9 @@ export async function createApp(config: Config, version: string, logger: Logger)
     const hosts = upstreamClient.health.of(name);
     const key = discoveryKey(upstream);
     const cache = hideSecrets(key) === key ? metadata : unstored; // the services repeat a secret in the configured URL
-    return (await cache.read(key, discovery, load, { hosts })).value;
+    const { value: services } = await cache.read(key, discovery, load, { hosts });
+    outerBlocks.noteServices(upstream.hostname, services);
+    return services;
   };
 
   const usedLists = new UsedLists(documents);
@@ -357,6 +374,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const refreshAhead = (): void => {
     background.every('sharing which lists are used', SHARE_USED_LISTS_EVERY_MS, () => usedLists.share(), 0);
     background.every('refreshing lists', REFRESH_EVERY_MS, () => refresher.run());
+    outerBlocks.start(background);
   };
 
   const traffic = new Traffic(files, logger);
@@ -368,6 +386,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const app = express().disable('x-powered-by').disable('etag');
   const addresses = new ClientAddresses(config.trustedProxies);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
+  jobs.onEnd = (job) => app.locals.audit.recordJob(job);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);
   const { router: healthRoutes, leave } = health(store, config, isSealed, background);
   app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
@@ -385,10 +404,10 @@ export async function createApp(config: Config, version: string, logger: Logger)
     ...sealRoutes(seal),
     ...tokenRoutes(issued, config),
     ...linkRoutes(tickets),
-    ...blockRoutes(policy.blocks),
+    ...blockRoutes(policy.blocks, access),
     ...allowanceRoutes(allowances, browser, Object.keys(config.upstreams.hosts)),
     ...pinRoutes(pins),
-    ...repositoryRoutes(mirror, repositories),
+    ...repositoryRoutes(transfer.sealed, repositories),
     ...fileRoutes(transfer),
     ...uploadRoutes(transfer, scratch),
   ];

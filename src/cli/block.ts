@@ -27,11 +27,7 @@ export const blockCommand: Command = serverCommand<Options>(
     if (options.dryRun)
       return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
     const value = { ...(await send(server, patterns, options)), usage, proposals };
-    const rows = value.blocks.map(({ pattern, reason, source, by, at = '' }) => [
-      pattern,
-      source === 'settings' ? 'blocked in the settings' : `blocked by ${by} on ${at.slice(0, 10)}`,
-      reason,
-    ]);
+    const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
     const isChanged = patterns.length > 0 || undefined;
     return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']], notes, isChanged };
   },
@@ -39,6 +35,13 @@ export const blockCommand: Command = serverCommand<Options>(
   .option('--reason <text>', 'what users are told')
   .option('--dry-run', 'only show who has downloaded what would be blocked')
   .option('--remove', 'lift the blocks with these patterns');
+
+function describeOrigin({ source, by, at, origin }: Block): string {
+  if (source === 'settings') return 'blocked in the settings';
+  return ['blocked', by && `by ${by}`, origin && `at ${origin}`, at && `on ${at.slice(0, 10)}`]
+    .filter(Boolean)
+    .join(' ');
+}
 
 function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<{ blocks: Block[] }> {
   if (patterns.length === 0 && (remove || reason))

@@ -40,9 +40,15 @@ export class ExportReader {
     return new ExportReader(root, manifest, new Set([...found, ...expected].sort()), sha256 !== undefined);
   }
 
+  /** Returns what the manifest says about a file that is left out, because an earlier export has carried it. */
+  findEarlier(path: string): NonNullable<Manifest['earlier']>[string] | undefined {
+    return this.paths.has(path) ? undefined : this.manifest.earlier?.[path];
+  }
+
   /** Returns the SHA-256 of a file. @throws NOT_FOUND, INTEGRITY */
   async verify(path: string): Promise<string> {
-    const [listed, actual] = [this.manifest.files[path], await hashFile(join(this.root, path))];
+    const listed = this.manifest.files[path] ?? this.manifest.earlier?.[path]?.sha256;
+    const actual = await hashFile(join(this.root, path));
     if (!actual) throw new LarderError('NOT_FOUND', `the export lists ${path} and lacks it`, { hint: AGAIN });
     if (listed === undefined && this.isStrict)
       throw new LarderError('INTEGRITY', `${MANIFEST_FILE} does not list ${path}`);

@@ -8,6 +8,7 @@ import { upgradeExportedPath } from '../upgrade/exports.ts';
 import { carry, reportCarried, type State } from './carry.ts';
 import { hasStored, serverCommand } from './command.ts';
 import { archiveAt, ExportReader, moduleAt } from './export-reader.ts';
+import { importBlocks } from './import-blocks.ts';
 import type { Server } from './server.ts';
 
 interface ImportOptions {
@@ -20,6 +21,9 @@ const ARTIFACT = /\.(?:zip|tar\.gz|bundle)$/;
 const MODULE_RECORD = /^modules(?:\/[^/]+){4}\/\d+\.[^/]+\.json$/;
 const PACKAGE = /^modules(?:\/[^/]+){5}\.tar\.gz$/;
 const BUNDLE = /^repositories\/[\w.~+@%:/[\]-]+\.bundle$/;
+/** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
+const UNPACKED = /^(?:[^/]+\/){3}\d+\.\d[^/]*\/[a-z\d]+_[a-z\d]+$|^(?:[^/]+\/)?terraform-provider-[^/]+_v\d[^/]*$/;
+const SKIPPED_UNPACKED = 'it is skipped: an unpacked provider cannot be verified; import the zip of its release';
 
 export const importCommand = serverCommand<ImportOptions>(
   'import <directory>',
@@ -28,16 +32,21 @@ export const importCommand = serverCommand<ImportOptions>(
   async (server, [directory = ''], options) => {
     const reader = await ExportReader.open(directory, options.sha256);
     const importer = new Importer(server, reader, options);
-    const items: ItemProgress[] = [];
-    for (const path of reader.paths)
-      if (MODULE_RECORD.test(path)) items.push(await carry(path, () => importer.addVersion(path)));
-    for (const path of reader.paths)
-      if (ARTIFACT.test(path) && !importer.packages.has(path)) items.push(await carry(path, () => importer.add(path)));
+    // First, because a version whose block has been lifted may come with the same export.
+    const blocks = await importBlocks(server, reader.manifest, options.dryRun);
+    const items = await importer.addAll();
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
-    if (items.length === 0)
+    if (items.length === 0 && !reader.manifest.blocks)
       throw new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
-    return { ...reportCarried(items, [], options.dryRun), isChanged: !options.dryRun && hasStored(items) };
+    const report = reportCarried(items, blocks.problems, options.dryRun);
+    return {
+      ...report,
+      value: { ...(report.value as object), blocks: blocks.changes },
+      rows: [...blocks.rows, ...report.rows],
+      notes: blocks.notes,
+      isChanged: !options.dryRun && (hasStored(items) || blocks.rows.length > 0),
+    };
   },
 )
   .option('--sha256 <hex>', 'of its larder-export.json; nothing is taken that this does not list')
@@ -46,7 +55,9 @@ export const importCommand = serverCommand<ImportOptions>(
 
 class Importer {
   /** The paths that the records of modules have named so far. */
-  readonly packages = new Set<string>();
+  private readonly packages = new Set<string>();
+  /** The route at which the mirror has each item, by path. */
+  private readonly targets = new Map<string, string>();
 
   constructor(
     private readonly server: Server,
@@ -54,23 +65,90 @@ class Importer {
     private readonly options: ImportOptions,
   ) {}
 
+  async addAll(): Promise<ItemProgress[]> {
+    const { paths, manifest } = this.reader;
+    const items: ItemProgress[] = [];
+    for (const path of paths) if (MODULE_RECORD.test(path)) items.push(await carry(path, () => this.addVersion(path)));
+    for (const path of paths) {
+      if (ARTIFACT.test(path) && !this.packages.has(path)) items.push(await carry(path, () => this.add(path)));
+      else if (UNPACKED.test(path)) items.push({ item: path, state: 'failed', reason: SKIPPED_UNPACKED });
+    }
+    const checked = hasStored(items) && !this.options.dryRun ? await this.confirmAll(items) : items;
+    for (const path of Object.keys(manifest.earlier ?? {})) {
+      const isItem = MODULE_RECORD.test(path) || (ARTIFACT.test(path) && !path.startsWith('modules/'));
+      if (!isItem || paths.has(path)) continue;
+      checked.push(await carry(path, () => this.requireEarlier(path)));
+    }
+    return checked;
+  }
+
+  /** Looks for each item again, because later ones may have taken its room. */
+  private async confirmAll(items: readonly ItemProgress[]): Promise<ItemProgress[]> {
+    const checked: ItemProgress[] = [];
+    for (const progress of items) {
+      const { item, state } = progress;
+      const target = this.targets.get(item);
+      const confirm = async (target: string): Promise<State> => {
+        if (await this.findTag(target)) return state as State;
+        throw new LarderError('STORAGE', 'it was removed again to make room', { hint: 'raise limits.disk' });
+      };
+      checked.push(target && state !== 'failed' ? await carry(item, () => confirm(target)) : progress);
+    }
+    return checked;
+  }
+
+  /** Checks that the mirror has what this export leaves out. What is blocked cannot be checked, and no client misses it. */
+  private async requireEarlier(path: string): Promise<State> {
+    const isThere = await this.hasEarlier(path).catch((error) => hasCode(error, 'BLOCKED') || Promise.reject(error));
+    if (isThere) return 'present';
+    throw this.skipped(path);
+  }
+
+  private async hasEarlier(path: string): Promise<boolean> {
+    if (BUNDLE.test(path)) {
+      const names = this.reader.manifest.refs?.[path] ?? [];
+      const target = `/admin/files/${path.replace(/bundle$/, 'refs')}`;
+      return (await this.server.json<{ isStored: boolean }>(target, 'POST', { names })).isStored;
+    }
+    if (MODULE_RECORD.test(path)) {
+      const { module, version } = moduleAt(path);
+      return Boolean(await this.findTag(`/admin/packages/${module}/${version}.tar.gz`));
+    }
+    const tag = await this.findTag(`/admin/files/providers/${path}`);
+    if (tag && tag !== `"${this.reader.findEarlier(path)?.sha256}"`) throw otherBytes();
+    return tag !== undefined;
+  }
+
+  private skipped(path: string): LarderError {
+    const at = this.reader.findEarlier(path)?.at;
+    const transfer = at ? `the export of ${at}` : 'an earlier export';
+    return new LarderError('NOT_FOUND', `the mirror lacks it, and it was in ${transfer}`, {
+      hint: 'import that one, or export again with --since the last one that arrived',
+    });
+  }
+
   /** Imports the record of a module, and then its package. */
-  async addVersion(path: string): Promise<State> {
+  private async addVersion(path: string): Promise<State> {
     const { module, version } = moduleAt(path);
     const { record, packagePath } = await this.reader.readVersion(path);
     this.packages.add(packagePath);
-    await this.reader.verify(packagePath);
-    const isStored = (): Promise<unknown> => this.findTag(`/admin/packages/${module}/${version}.tar.gz`);
+    const isLeftOut = this.reader.findEarlier(packagePath) !== undefined;
+    if (!isLeftOut) await this.reader.verify(packagePath);
+    const target = `/admin/packages/${module}/${version}.tar.gz`;
+    this.targets.set(path, target);
+    const isStored = (): Promise<unknown> => this.findTag(target);
     if (await isStored()) return 'present';
     if (this.options.dryRun) return 'stored';
     await this.server.json(`/admin/files/modules/${module}/${version}.json`, 'PUT', record);
     // Modules may share a package.
-    if (!(await isStored())) await this.upload(packagePath, `/admin/files/${upgradeExportedPath(packagePath)}`);
+    if (await isStored()) return 'stored';
+    if (isLeftOut) throw this.skipped(packagePath);
+    await this.upload(packagePath, `/admin/files/${upgradeExportedPath(packagePath)}`);
     return 'stored';
   }
 
   /** Imports an archive, a bundle, or a package that has no record. */
-  add(path: string): Promise<State> {
+  private add(path: string): Promise<State> {
     if (BUNDLE.test(path)) return this.addRepository(path);
     return PACKAGE.test(path) ? this.addPackage(path) : this.addArchive(path);
   }
@@ -81,9 +159,10 @@ class Importer {
     const { provider, version } = archive;
     const target = `${provider}/${archiveName(archive)}`;
     const [sha256, release] = [await this.reader.verify(path), await this.reader.findRelease(path, archive)];
+    this.targets.set(path, `/admin/files/providers/${target}`);
     const tag = await this.findTag(`/admin/files/providers/${target}`);
     if (tag === `"${sha256}"`) return 'present';
-    if (tag) throw new LarderError('INTEGRITY', 'the mirror has it with other bytes', { hint: 'purge those first' });
+    if (tag) throw otherBytes();
     if (this.options.dryRun) return 'stored';
     if (release) await this.server.json(`/admin/files/providers/${provider}/${version}.release.json`, 'PUT', release);
     await this.upload(path, `/admin/files/providers/${target}`).catch((error) => {
@@ -100,6 +179,7 @@ class Importer {
       throw new LarderError('NOT_FOUND', 'it is skipped: no intact record names it');
     const { module, version } = moduleAt(path);
     const target = `/admin/packages/${module}/${version}.tar.gz`;
+    this.targets.set(path, target);
     if (await this.findTag(target)) return 'present';
     this.requireTrust('it has no record');
     if (!this.options.dryRun) await this.upload(path, `${target}?sha256=${sha256}`);
@@ -108,6 +188,7 @@ class Importer {
 
   private async addRepository(path: string): Promise<State> {
     const target = `/admin/files/${path}`;
+    this.targets.set(path, target);
     const [sha256, tag] = [await this.reader.verify(path), await this.findTag(target)];
     if (tag === `"${sha256}"`) return 'present';
     if (this.options.dryRun) return 'stored';
@@ -135,4 +216,8 @@ class Importer {
     const { body } = await this.server.send(target, { method: 'PUT', headers, body: createReadStream(file) });
     await body.dump();
   }
+}
+
+function otherBytes(): LarderError {
+  return new LarderError('INTEGRITY', 'the mirror has it with other bytes', { hint: 'purge those first' });
 }

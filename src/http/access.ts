@@ -1,4 +1,5 @@
 import type { IncomingMessage } from 'node:http';
+import { hostname } from 'node:os';
 import { unescape as decodePath } from 'node:querystring';
 import type { Request, RequestHandler, Response } from 'express';
 import type { Config } from '../config.ts';
@@ -41,6 +42,12 @@ export class Access {
   /** Returns the URL of the mirror, without a slash at the end. */
   origin(req: Request): string {
     return this.config.publicUrl ?? `https://${req.headers.host}`;
+  }
+
+  /** Returns what other mirrors call this one. A command without a server has only the name of its machine. */
+  name(req: Request): string {
+    const url = URL.parse(this.origin(req));
+    return url && url.hostname !== '127.0.0.1' ? url.host : hostname();
   }
 
   /** Returns the services for a discovery document with which the CLIs sign people in. */

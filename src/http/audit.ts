@@ -2,8 +2,10 @@ import { appendFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
+import type { Job } from '../operations/jobs.ts';
 import type { Usage } from '../operations/usage.ts';
 import type { Client } from '../policy/client.ts';
+import type { BlockChanges } from '../policy/inherited-blocks.ts';
 import type { ClientAddresses } from './client-address.ts';
 
 type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };
@@ -31,8 +33,20 @@ export class Audit {
     if (this.file) this.append(this.file, 'downloaded', req, client, { [kind]: address, version });
   }
 
-  recordChange(req: Request, client: Client): void {
-    if (this.file) this.append(this.file, 'changed', req, client, { body: req.body });
+  recordChange(req: Request, client: Client, details: object): void {
+    if (this.file) this.append(this.file, 'changed', req, client, details);
+  }
+
+  /** Is called for each job that has run to its end, whether an operator, a schedule or `warm.follow` has started it. */
+  recordJob({ id, operation, name, items, problems }: Job): void {
+    const stored = items.filter(({ state }) => state === 'stored').map(({ item }) => item);
+    const failures = items.filter(({ state }) => state === 'failed').length + problems.length;
+    if (this.file) this.appendLine(this.file, 'job ended', { job: id, operation, name, stored, failures });
+  }
+
+  /** Is called when the blocks of the mirror that is asked for a host have changed. */
+  recordInherited(host: string, changes: BlockChanges): void {
+    if (this.file) this.appendLine(this.file, 'blocks inherited', { host, ...changes });
   }
 
   recordSignIn(req: Request, name: string): void {
@@ -45,7 +59,11 @@ export class Audit {
 
   private append(file: string, event: string, req: Request, { name }: Pick<Client, 'name'>, details: object): void {
     const request = { address: this.addresses.of(req), method: req.method, path: pathOf(req) };
-    this.unwritten += `${JSON.stringify({ time: new Date(), event, client: name, ...request, ...details })}\n`;
+    this.appendLine(file, event, { client: name, ...request, ...details });
+  }
+
+  private appendLine(file: string, event: string, details: object): void {
+    this.unwritten += `${JSON.stringify({ time: new Date(), event, ...details })}\n`;
     this.writing ??= this.write(file);
   }
 

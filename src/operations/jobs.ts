@@ -72,6 +72,8 @@ const needsSchema = z.looseObject({});
 export class Jobs {
   /** Those that run here. */
   private readonly own = new Map<string, Job | undefined>();
+  /** Is called when a job has run to its end here. */
+  onEnd = (_job: Job): void => {};
   /** Aborts when this process is about to end. */
   readonly stopping = new AbortController();
 
@@ -185,6 +187,7 @@ export class Jobs {
     } finally {
       cancelling.abort();
     }
+    this.onEnd({ ...job, name: nameOf({ ...job, state: 'done' }) });
     const isComplete = job.items.every(({ state }) => state === 'present' || state === 'stored');
     if (isComplete && job.problems.length === 0) await this.files.remove(`${NEEDS}/${id}.json`);
     await this.files.remove(`${RUNNING}/${id}`);

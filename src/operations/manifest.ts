@@ -4,22 +4,35 @@ import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
+import { blockListSchema } from '../policy/block-list.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import { computeSha256 } from '../storage/files.ts';
 import { decodeText } from '../text.ts';
 
 export const MANIFEST_FILE = 'larder-export.json';
 const FORMAT = 2;
+/** Of an export that leaves out what earlier ones had. Releases before 0.4 refuse it, because they would not check that. */
+const FORMAT_SINCE = 3;
 
 /** What operating systems keep at the top of a disk. */
 const OF_THE_SYSTEM = /^(?:[.$]|lost\+found$|System Volume Information$)/;
 
+const exportedPath = z.string().regex(/^(?!(?:.*\/)?\.\.?\/)[^\\]+$/);
+
 const manifestSchema = z.object({
-  format: z.literal(FORMAT),
+  format: z.literal([FORMAT, FORMAT_SINCE]),
   /** The SHA-256 of each file that `import` reads, by its path. */
-  files: z.record(z.string().regex(/^(?!(?:.*\/)?\.\.?\/)[^\\]+$/), z.string()),
+  files: z.record(exportedPath, z.string()),
   /** Why something that was asked for is not in the export, by its name. */
   absent: z.record(z.string(), z.string()),
+  /** The blocks at the time of the export, and that time. Missing before 0.4. */
+  blocks: blockListSchema.optional(),
+  /** The time of the export that `--since` has named. */
+  since: z.iso.datetime().optional(),
+  /** The files that are left out, by path, each with the time of the export that had it. */
+  earlier: z.record(exportedPath, z.object({ sha256: z.string(), at: z.iso.datetime().optional() })).optional(),
+  /** The refs and their objects in each bundle, by path. A mirror writes its own bundles, so their SHA-256 tells nothing. */
+  refs: z.record(exportedPath, z.array(z.string())).optional(),
 });
 export type Manifest = Omit<z.infer<typeof manifestSchema>, 'format'>;
 
@@ -35,13 +48,15 @@ export function parseManifest(root: string, bytes: Buffer | undefined): Manifest
   const manifest = parseDisposable(manifestSchema, text);
   if (manifest) return manifest;
   const { format = 0 } = parseDisposable(z.object({ format: z.number() }), text) ?? {};
-  if (format > FORMAT)
+  if (format > FORMAT_SINCE)
     throw new LarderError('INVALID_REQUEST', `${file} has the format ${format}`, { hint: 'use a later Larder' });
   throw new LarderError('INVALID_REQUEST', `${file} is damaged`, { hint: 'remove it, and export again' });
 }
 
-export function writeManifest(root: string, { files, absent }: Manifest): Promise<void> {
-  return writeWhole(join(root, MANIFEST_FILE), `${JSON.stringify({ format: FORMAT, absent, files }, null, 2)}\n`);
+export function writeManifest(root: string, { files, absent, blocks, since, earlier, refs }: Manifest): Promise<void> {
+  const format = Object.keys(earlier ?? {}).length > 0 ? FORMAT_SINCE : FORMAT;
+  const text = JSON.stringify({ format, since, absent, blocks, files, earlier, refs }, null, 2);
+  return writeWhole(join(root, MANIFEST_FILE), `${text}\n`);
 }
 
 /** Writes a file so that its name never stands for a part of it. */
@@ -51,11 +66,15 @@ export async function writeWhole(file: string, text: string): Promise<void> {
   await rename(`${file}.partial`, file);
 }
 
-/** Lists the paths below the directories of an export, without the `._` files that macOS adds. */
+/** Lists the paths in an export, without the `._` files that macOS adds. */
 export async function listPaths(root: string): Promise<string[]> {
   const paths: string[] = [];
   for (const top of await readdir(root, { withFileTypes: true })) {
-    if (top.isFile() || OF_THE_SYSTEM.test(top.name)) continue;
+    if (OF_THE_SYSTEM.test(top.name)) continue;
+    if (top.isFile()) {
+      paths.push(top.name);
+      continue;
+    }
     for (const name of await readdir(join(root, top.name), { recursive: true }))
       paths.push(`${top.name}/${name.replaceAll(sep, '/')}`);
   }

@@ -3,6 +3,8 @@ import { Pattern, type Subject } from '../address/pattern.ts';
 import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
+import { type BlockList, overlap, type PassedBlock, spell } from './block-list.ts';
+import type { InheritedBlocks } from './inherited-blocks.ts';
 import { type Proposal, proposeAllRegistries } from './other-registries.ts';
 import { checkBlock } from './rules.ts';
 
@@ -15,6 +17,8 @@ export interface Block {
   readonly by?: string | undefined;
   /** In ISO 8601. */
   readonly at?: string | undefined;
+  /** The mirror at which it was made, if that is another one. */
+  readonly origin?: string | undefined;
 }
 
 export const BLOCKS_FILE: StateFile<readonly Block[]> = {
@@ -31,22 +35,51 @@ export const BLOCKS_FILE: StateFile<readonly Block[]> = {
   initial: [],
 };
 
-/** What no client may have: the blocks of the settings, and those that operators have added to the store. */
+/** What no client may have: the blocks of the settings, those that operators have added, and those of other mirrors. */
 export class Blocks {
   private stored: readonly Block[] | undefined;
-  private parsed: readonly (readonly [Pattern, Block])[] = [];
+  private passed: readonly PassedBlock[] | undefined;
+  private parsed: readonly (readonly [Pattern, Block, host?: string | undefined])[] = [];
 
   constructor(
     private readonly config: Config,
     private readonly state: State<readonly Block[]>,
+    readonly inherited: InheritedBlocks,
   ) {}
 
+  /** Lists a block once, even if it has come by several ways. */
   list(): Block[] {
-    return this.read().map(([, block]) => block);
+    const blocks = this.read().map(([, block]) => block);
+    const keyOf = ({ pattern, reason, source, origin }: Block) => JSON.stringify([pattern, reason, source, origin]);
+    return [...new Map(blocks.map((block) => [keyOf(block), block])).values()];
   }
 
   find(subject: Subject): Block | undefined {
-    return this.read().find(([pattern]) => pattern.covers(subject))?.[1];
+    const isAt = (host: string | undefined): boolean => !host || `${subject.address}/`.startsWith(`${host}/`);
+    return this.read().find(([pattern, , host]) => isAt(host) && pattern.covers(subject))?.[1];
+  }
+
+  /** Lists the blocks in force for an export. @param origin the name of this mirror */
+  pass(origin: string): BlockList {
+    const { mirror } = this.inherited;
+    const own = this.listOwn().map(
+      ({ pattern, reason, by, at }): PassedBlock => ({ pattern, reason: toLine(reason), by, at, origin, via: [] }),
+    );
+    const blocks = [...own, ...this.inherited.list()].map((block) => ({ ...block, via: [...block.via, mirror] }));
+    return { mirror, at: new Date().toISOString(), blocks };
+  }
+
+  /** Lists the blocks of one host for a client that may read these addresses, without the names of operators. */
+  passTo(addresses: readonly Pattern[], host: string, origin: string): BlockList {
+    const list = this.pass(origin);
+    const concerns = (block: PassedBlock): boolean => {
+      const pattern = new Pattern(block.pattern);
+      return (
+        (block.host ?? host) === host && pattern.matchesHost(host) && addresses.some((one) => overlap(one, pattern))
+      );
+    };
+    const blocks = list.blocks.filter(concerns).map(({ by: _by, ...block }) => block);
+    return { ...list, blocks, addresses: addresses.map(({ text }) => text) };
   }
 
   /** Finds the patterns that would leave the same release at other registries unblocked. @throws INVALID_ADDRESS */
@@ -57,7 +90,13 @@ export class Blocks {
 
   /** Returns a function that tells whether the blocks are still the same. */
   watch(): () => boolean {
-    return this.state.watch();
+    const [hasSameOwn, hasSameInherited] = [this.state.watch(), this.inherited.watch()];
+    return () => hasSameOwn() && hasSameInherited();
+  }
+
+  /** Reads the blocks that are stored now. @throws STORAGE */
+  async refresh(): Promise<void> {
+    await Promise.all([this.state.read(), this.inherited.refresh()]);
   }
 
   /** Adds blocks, or replaces their reason. @throws INVALID_ADDRESS, STORAGE */
@@ -70,7 +109,7 @@ export class Blocks {
 
   /** Lifts all of these blocks or none. @throws NOT_FOUND, INVALID_REQUEST, STORAGE */
   async lift(patterns: readonly string[]): Promise<void> {
-    await this.state.read();
+    await this.refresh();
     // Reversed, so that a block of the settings wins over a stored one with the same pattern.
     const blocks = new Map(
       this.list()
@@ -86,14 +125,26 @@ export class Blocks {
         throw new LarderError('INVALID_REQUEST', `${pattern} is blocked in the settings`, { hint });
       }
     }
+    await this.inherited.lift(patterns);
     await this.state.update((blocks) => without(blocks, patterns));
   }
 
-  private read(): Blocks['parsed'] {
-    if (this.stored === this.state.value) return this.parsed;
+  private listOwn(): Block[] {
     const configured = this.config.policy.block.map((block): Block => ({ ...block, source: 'settings' }));
-    this.parsed = [...configured, ...this.state.value].map((block) => [new Pattern(block.pattern), block]);
+    return [...configured, ...this.state.value];
+  }
+
+  private read(): Blocks['parsed'] {
+    const passed = this.inherited.list();
+    if (this.stored === this.state.value && this.passed === passed) return this.parsed;
+    this.parsed = [
+      ...this.listOwn().map((block) => [new Pattern(block.pattern), block] as const),
+      ...passed.map(
+        ({ host, via: _via, ...block }) => [new Pattern(block.pattern), { ...block, source: 'api' }, host] as const,
+      ),
+    ];
     this.stored = this.state.value;
+    this.passed = passed;
     return this.parsed;
   }
 }
@@ -103,8 +154,7 @@ function without(blocks: readonly Block[], patterns: readonly string[]): Block[]
   return blocks.filter((block) => !spellings.has(spell(block.pattern)));
 }
 
-/** Returns the same text for patterns that differ only in case and spaces. */
-function spell(pattern: string): string {
-  const { parts, constraints } = new Pattern(pattern);
-  return `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
+/** A reason that was edited by hand must not make other mirrors refuse the whole list. */
+function toLine(reason: string): string {
+  return reason.replace(/\p{Cc}/gu, ' ').slice(0, 500);
 }

@@ -56,6 +56,11 @@ export class StateStore {
     return state as State<T>;
   }
 
+  /** Undefined before `start`, and for a new store that is full. */
+  get storeId(): string | undefined {
+    return this.id;
+  }
+
   /** Gives a new store its ID, and begins to follow the files. Call `prove` before anything is written to the store. */
   async start(background: Background): Promise<void> {
     try {

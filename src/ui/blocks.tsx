@@ -35,14 +35,16 @@ export function Blocks(): VNode {
     {
       name: 'Added by',
       type: 'number',
-      cell: ({ by, at }) =>
-        at ? (
-          <>
-            {by}, <Time iso={at} />
-          </>
-        ) : (
-          'the settings'
-        ),
+      cell: ({ by, at, origin }) => (
+        <>
+          {[by, origin].filter(Boolean).join(' at ') || 'the settings'}
+          {at && (
+            <>
+              , <Time iso={at} />
+            </>
+          )}
+        </>
+      ),
     },
     {
       name: 'Actions',
@@ -87,7 +89,7 @@ export function Blocks(): VNode {
         <FilteredTable
           columns={columns}
           items={value.blocks}
-          keyOf={({ pattern, reason }) => `${pattern} ${reason}`}
+          keyOf={({ pattern, reason, origin }) => `${pattern} ${reason} ${origin}`}
           empty="Nothing is blocked."
         />
       )}

@@ -161,6 +161,7 @@ function scanRoutes(jobs: Jobs): Route[] {
       ...common,
       method: 'delete',
       summary: 'Cancel the running verify jobs',
+      isChange: true,
       handle: async () => {
         const all = await list();
         for (const { id, state } of all) if (state === 'running') await jobs.cancel(id);

@@ -128,6 +128,7 @@ function releaseRoutes({ sealed }: FileParts): Route[] {
       method: 'put',
       path: RELEASE,
       summary: 'Store SHA256SUMS with signature and keys, as in 0.1',
+      isChange: 'without body',
       role: 'admin',
       body: releaseFiles,
       answer: uploaded.extend({ provider: z.string(), what: z.string() }),

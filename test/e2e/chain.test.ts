@@ -4,7 +4,7 @@ import { expect, inject } from 'vitest';
 import { parse } from 'yaml';
 import { OWN_PLATFORM } from '../differential/case.ts';
 import { gaps, needsIn, shortNames, warm, writeFiles } from '../support/freeze.ts';
-import { GitRepositories } from '../support/git-host.ts';
+import { GitRepositories, movedTo } from '../support/git-host.ts';
 import { Larder, startLarder } from '../support/larder.ts';
 import { startDeadEnd, startProxy } from '../support/proxy.ts';
 import { startRegistry, wrongBit } from '../support/registry.ts';
@@ -15,6 +15,7 @@ import { zip } from '../support/zip.ts';
 const test = testWith('terraform', 'gpg', 'git');
 
 const [OUTER_TOKEN, TOKEN] = ['token-of-the-inner-mirror', 'token-of-ci'];
+const TEAM = { name: 'team', token: 'token-of-a-team', addresses: ['github.com/team/*'] };
 const API = '/registry/registry.terraform.io/v1';
 const ca = join(inject('identity'), 'ca.pem');
 const publisher = { ca, key: join(inject('identity'), 'key.asc') };
@@ -46,7 +47,12 @@ for (const host of Object.keys(settings.clis)) settings.clis[host] = { ...dmz, .
 const inner = await startLarder({
   registry,
   env: { HTTPS_PROXY: deadEnd, SSL_CERT_FILE: ca },
-  config: { ...settings, access: accessFor(TOKEN), log: { level: 'debug' }, modules: { limits: { unpacked: '1MB' } } },
+  config: {
+    ...settings,
+    access: { anonymous: 'none', tokens: [{ name: 'client', token: TOKEN }, TEAM] },
+    log: { level: 'debug' },
+    modules: { limits: { unpacked: '1MB' } },
+  },
 });
 
 function accessFor(token: string): object {
@@ -197,6 +203,15 @@ test('a block of the outer mirror reaches the clients of the inner one with its 
   expect(JSON.stringify(job.items)).toContain('deletes volumes');
 });
 
+test('a repository that has moved needs the right to its new address at the inner mirror, too', async () => {
+  repositories.commit('other/net.git', { 'main.tf': '' }, 'v1');
+  registry.on('github.com/team/net', movedTo('/other/net.git'));
+  const path = '/git/github.com/team/net.git/info/refs?service=git-upload-pack';
+  const { status, body } = await inner.get(path, { headers: { authorization: `Bearer ${TEAM.token}` } });
+  expect(`${status} ${body}`).toMatch(/^403 .*has moved to github.com\/other\/net, and team may not read/);
+  expect(await answerTo(path)).toMatch(/^200 .*refs\/tags\/v1/s);
+});
+
 test('a sealed outer mirror passes on what it has stored, and says why it has no more', async () => {
   const kept = registry.provider('acme/kept', { versions: ['1.0.0', '2.0.0'] });
   await warm(outer, { providers: [`${kept} 1.0.0`] });
@@ -256,3 +271,37 @@ test('a loop is found at once, and a mirror that is asked by the name of a regis
   expect(body.equals(provider.archive().bytes), `${body}`).toBe(true);
   expect(registry.count(/named.*\.zip$/)).toBe(1);
 });
+
+// The last one, because servers that a test restarts end with it.
+test('a block of the outer mirror covers what the inner one has stored, also while the outer one is away', async () => {
+  const provider = registry.provider('recalled/one');
+  repositories.commit('recalled/net.git', { 'main.tf': '' });
+  const paths = [
+    `/providers/${provider}/${provider.archive().name}`,
+    '/git/github.com/recalled/net.git/info/refs?service=git-upload-pack',
+  ];
+  const statuses = () => Promise.all(paths.map(async (path) => (await get(path)).status));
+  await warm(inner, { providers: [`${provider}`], platforms: ['linux_amd64'] });
+  expect(await statuses()).toEqual([200, 200]);
+
+  const patterns = ['*/recalled/one 1.0.0', 'github.com/recalled/net'];
+  await outer.admin('PUT', '/blocks', { patterns, reason: 'leaks keys' });
+  await expect.poll(statuses, { timeout: 20_000 }).toEqual([410, 410]);
+  const listed = (await inner.admin('GET', '/blocks')).blocks.filter(({ reason }) => reason === 'leaks keys');
+  expect(listed).toMatchObject(patterns.map((pattern) => ({ pattern, origin: outer.host })));
+  expect((await outer.get('/registry/github.com/blocks')).status).toBe(401);
+
+  await outer.stop();
+  await inner.restart();
+  expect(await statuses()).toEqual([410, 410]);
+  await expect
+    .poll(async () => `${(await inner.admin('GET', '/status')).warnings}`, { timeout: 20_000 })
+    .toContain('reading the blocks of github.com at the outer mirror failed');
+  await inner.admin('DELETE', '/blocks', { patterns: patterns.slice(0, 1) });
+  expect(await statuses()).toEqual([200, 410]);
+
+  await outer.start();
+  await outer.admin('DELETE', '/blocks', { patterns: patterns.slice(1) });
+  await inner.restart(); // it asks at once
+  await expect.poll(statuses, { timeout: 20_000 }).toEqual([200, 200]);
+}, 90_000);

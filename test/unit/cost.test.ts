@@ -5,6 +5,7 @@ import { Pattern } from '../../src/address/pattern.ts';
 import { wildcardSource } from '../../src/address/wildcards.ts';
 import { purge } from '../../src/operations/purge.ts';
 import { Blocks } from '../../src/policy/blocks.ts';
+import { InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 
@@ -30,7 +31,8 @@ test('thousands of blocks are proposed and lifted at once', async () => {
     update: async (change) => (state.value = change(state.value)),
   };
   const config = { policy: { block: [] }, upstreams: { hosts: { 'example.test': {}, 'other.test': {} } } };
-  const blocks = new Blocks(config as never, state as never);
+  const inherited = new InheritedBlocks({ value: {}, read: async () => ({}) } as never, 'a-b');
+  const blocks = new Blocks(config as never, state as never, inherited);
   expect(blocks.propose(patterns)).toHaveLength(patterns.length);
   await blocks.lift(patterns.slice(1).map((pattern) => pattern.toUpperCase().replace('>= ', '>=')));
   expect(blocks.list()).toMatchObject([{ pattern: patterns[0] }]);

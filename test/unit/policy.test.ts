@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
 import { createClient, OPERATOR } from '../../src/policy/client.ts';
+import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { Policy } from '../../src/policy/policy.ts';
 import { readRules } from '../../src/policy/rules.ts';
 import { loadConfig } from '../../src/settings/load.ts';
@@ -47,9 +48,14 @@ afterEach(() => void vi.useRealTimers());
 async function open(files = new MemoryFiles()) {
   const store = openStore(files);
   const [blocks, allowed] = [store.follow(BLOCKS_FILE), store.follow(ALLOWANCES_FILE)];
-  await Promise.allSettled([blocks.read(), allowed.read()]);
+  const passed = store.follow(INHERITED_BLOCKS_FILE);
+  await Promise.allSettled([blocks.read(), allowed.read(), passed.read()]);
   const allowances = new Allowances(['a.example'], allowed);
-  return { policy: new Policy(readRules(config), new Blocks(config, blocks), allowances), blocks, allowances };
+  return {
+    policy: new Policy(readRules(config), new Blocks(config, blocks, new InheritedBlocks(passed, 'a-b')), allowances),
+    blocks,
+    allowances,
+  };
 }
 
 function subjectOf(text: string) {

@@ -18,7 +18,10 @@ export function admin(routes: readonly Route[]): Router {
 function respond({ run, isChange, answer, status }: Route): RequestHandler {
   return async (req, res) => {
     const value = await run({ query: req.query, body: req.body, req, res });
-    if (isChange && res.statusCode < 400) req.app.locals.audit.recordChange(req, clientOf(res));
+    if (isChange && res.statusCode < 400) {
+      const { job } = (value ?? {}) as { job?: string };
+      req.app.locals.audit.recordChange(req, clientOf(res), { body: isChange === true ? req.body : undefined, job });
+    }
     if (!isJson(answer) || res.writableEnded) return;
     // A slow handler may have sent white space to keep the connection open.
     if (res.headersSent) res.end(JSON.stringify(value));

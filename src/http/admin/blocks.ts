@@ -1,7 +1,8 @@
 import * as z from 'zod';
 import { blockReason } from '../../config.ts';
+import { blockListSchema, passedBlockSchema } from '../../policy/block-list.ts';
 import type { Blocks } from '../../policy/blocks.ts';
-import { clientOf } from '../access.ts';
+import { type Access, clientOf } from '../access.ts';
 import { proposalQuery, proposals } from './proposals.ts';
 import { type Route, route } from './route.ts';
 
@@ -12,10 +13,11 @@ const block = z.object({
   source: z.enum(['settings', 'api']),
   by: z.string().optional(),
   at: z.string().optional(),
+  origin: z.string().optional().describe('The mirror at which it was made, if that is another one'),
 });
 const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.array(block) }) } as const;
 
-export function blockRoutes(blocks: Blocks): Route[] {
+export function blockRoutes(blocks: Blocks, access: Access): Route[] {
   return [
     route({
       ...common,
@@ -49,6 +51,32 @@ export function blockRoutes(blocks: Blocks): Route[] {
         await blocks.lift(body.patterns);
         return { blocks: blocks.list() };
       },
+    }),
+    route({
+      method: 'get',
+      path: '/files/blocks.json',
+      summary: 'Export the blocks',
+      role: 'admin',
+      answer: blockListSchema,
+      handle: async ({ req }) => {
+        await blocks.refresh(); // another replica may have changed them a moment ago
+        return blocks.pass(access.name(req));
+      },
+    }),
+    route({
+      method: 'put',
+      path: '/files/blocks.json',
+      summary: 'Import the blocks of another mirror, in place of those that it has sent before',
+      role: 'admin',
+      body: blockListSchema.extend({ dryRun: z.boolean().optional().describe('Change nothing') }),
+      isChange: true,
+      answer: z.object({
+        added: z.array(passedBlockSchema),
+        lifted: z.array(passedBlockSchema),
+        ignored: z.enum(['own', 'older']).optional().describe('This mirror wrote the list, or has a later one'),
+        previous: z.string().optional().describe('The time of the latest list of that mirror that came before'),
+      }),
+      handle: ({ body }) => blocks.inherited.takeFromExport(body, body.dryRun),
     }),
   ];
 }

@@ -27,6 +27,7 @@ export function lockRoutes(mirror: Mirror): Route[] {
       method: 'post',
       path: '/lock',
       summary: 'Add the missing hashes to a lock file',
+      isChange: 'without body',
       role: 'admin',
       body: request,
       answer: z.object({ text: z.string(), problems, providers: z.array(provider) }),

@@ -52,6 +52,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       method: 'post',
       path: '/warm',
       summary: 'Start a job that fetches what is needed',
+      isChange: 'without body',
       role: 'admin',
       body: needs,
       status: 202,

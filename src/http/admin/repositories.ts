@@ -1,17 +1,19 @@
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
+import { hasCode } from '../../errors.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
+import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
 import type { Repositories } from '../../mirror/repositories.ts';
 import { repositoryIn } from '../doors/git.ts';
 import { type Route, route } from './route.ts';
 
 const BUNDLE = '/files/repositories/:hostname/*path.bundle';
 
-/** Carries git repositories from one mirror to another. */
-export function repositoryRoutes({ openRepository }: Mirror, repositories: Repositories): Route[] {
+/** Carries git repositories from one mirror to another. @param sealed a mirror that asks no upstream */
+export function repositoryRoutes(sealed: Mirror, repositories: Repositories): Route[] {
   // The inventory writes a space as `%20`, which clients encode once more.
-  const addressIn = ({ hostname, path }: { hostname: string; path: string[] }): string =>
-    openRepository(repositoryIn({ hostname, path: path.map((part) => part.replaceAll('%20', ' ')) })).address;
+  const open = ({ hostname, path }: { hostname: string; path: string[] }): MirroredRepository =>
+    sealed.openRepository(repositoryIn({ hostname, path: path.map((part) => part.replaceAll('%20', ' ')) }));
   return [
     route({
       method: 'get',
@@ -20,7 +22,7 @@ export function repositoryRoutes({ openRepository }: Mirror, repositories: Repos
       role: 'admin',
       answer: 'application/octet-stream',
       handle: async ({ params, req, res }) => {
-        const address = addressIn(params);
+        const { address } = open(params);
         const sha256 = await repositories.findSha256(address);
         const file = await repositories.openBundle(address);
         if (sha256) res.set('ETag', `"${sha256}"`);
@@ -45,8 +47,26 @@ export function repositoryRoutes({ openRepository }: Mirror, repositories: Repos
       body: 'application/octet-stream',
       answer: z.object({}),
       handle: async ({ params, req }) => {
-        await repositories.importBundle(addressIn(params), req);
+        await repositories.importBundle(open(params).address, req);
         return {};
+      },
+    }),
+    route({
+      method: 'post',
+      path: '/files/repositories/:hostname/*path.refs',
+      summary: 'Ask whether a stored git repository has these refs and objects',
+      role: 'admin',
+      body: z.strictObject({ names: z.array(z.string().regex(/^(?:refs\/\S+|[\da-f]{40,64})$/)) }),
+      answer: z.object({ isStored: z.boolean() }),
+      handle: async ({ params, body }) => {
+        const repository = open(params);
+        try {
+          await repository.update(body.names);
+          return { isStored: (await repositories.findSha256(repository.address)) !== undefined };
+        } catch (error) {
+          if (!hasCode(error, 'SEALED')) throw error;
+          return { isStored: false };
+        }
       },
     }),
   ];

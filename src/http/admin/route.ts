@@ -20,8 +20,11 @@ export interface Route {
   readonly answer: Content;
   /** 200 by default. */
   readonly status?: number;
-  /** Whether it changes what clients get. Such requests are written to the audit log, with their body. */
-  readonly isChange?: boolean;
+  /**
+   * Whether it changes what clients get or what is stored. Such requests are written to the audit log, with their body
+   * unless that is large or has the files of users.
+   */
+  readonly isChange?: boolean | 'without body';
   /** Whether `run` gets the body as bytes, whatever its type is. */
   readonly takesBytes?: boolean;
   /** Checks the query and the body, and returns the answer. */

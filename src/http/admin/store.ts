@@ -79,6 +79,7 @@ export function storeRoutes(
       method: 'post',
       path: '/verify',
       summary: 'Start a job that checks every stored file',
+      isChange: true,
       role: 'admin',
       status: 202,
       body: z.object({ heal: z.boolean().default(true).describe('Replace what is damaged') }).prefault({}),

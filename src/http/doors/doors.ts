@@ -9,6 +9,7 @@ import type { UpstreamClient } from '../../upstream/client.ts';
 import { handleVia } from '../../upstream/via.ts';
 import { type Access, clientOf } from '../access.ts';
 import type { OpenModule, OpenProvider } from '../params.ts';
+import { blockList } from './blocks.ts';
 import { cliReleases } from './cli-releases.ts';
 import { dates } from './dates.ts';
 import { git } from './git.ts';
@@ -53,6 +54,7 @@ export function listDoors({ mirrors, policy, access, files, upstreamClient }: Do
 export function doors(parts: DoorParts): Router {
   const { access, upstreams, defaultRegistry } = parts;
   const all = Router();
+  all.use('/registry/:hostname/blocks', blockList(parts.policy.blocks, upstreams, access));
   for (const [path, door] of Object.entries(listDoors(parts))) all.use(path, door);
   return Router()
     .use((req, _res, next) => handleVia(req.headers.via, next))

@@ -1,0 +1,91 @@
+import type { Background } from '../background.ts';
+import { type Config, readToken } from '../config.ts';
+import { hasCode, LarderError } from '../errors.ts';
+import { blockListSchema } from '../policy/block-list.ts';
+import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import type { Services } from '../upstream/discovery.ts';
+import { gitUpstream } from '../upstream/git/remote.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { Upstreams } from './upstreams.ts';
+
+/** A shorter `freshness.versions` counts, down to the shortest pause. */
+const LONGEST_PAUSE_MS = 10_000;
+const SHORTEST_PAUSE_MS = 1_000;
+/** How long an upstream that has never sent a list is left alone after it has refused to. */
+const NO_LARDER_MS = 600_000;
+
+interface Options {
+  readonly config: Config;
+  readonly upstreams: Upstreams;
+  readonly client: UpstreamClient;
+  readonly inherited: InheritedBlocks;
+  readonly isSealed: () => boolean;
+  readonly onChange: (host: string, changes: BlockChanges) => void;
+}
+
+/**
+ * Follows the blocks of the Larders that this one asks in place of a host. They are kept in the store, so they hold while
+ * the outer mirror is away: only a list without a block lifts it.
+ */
+export class OuterBlocks {
+  /** The root URL of the Larder that service discovery has led to, by registry. */
+  private readonly discovered = new Map<string, string | undefined>();
+  /** By host, as `performance.now()`. */
+  private readonly quietUntil = new Map<string, number>();
+
+  constructor(private readonly options: Options) {}
+
+  start(background: Background): void {
+    const { freshness, upstreams, clis, git } = this.options.config;
+    const pauseMs = Math.max(SHORTEST_PAUSE_MS, Math.min(LONGEST_PAUSE_MS, freshness.versions));
+    for (const host of Object.keys({ ...clis, ...upstreams.hosts, ...git }))
+      background.every(`reading the blocks of ${host} at the outer mirror`, pauseMs, () => this.follow(host), 0);
+  }
+
+  /** Learns whether a Larder answers for a registry, as it may by DNS or by `services`. */
+  noteServices(host: string, services: Services): void {
+    const base = services['providers.v1'] ?? services['modules.v1'] ?? '';
+    const [, root, named] = /^(.+)\/registry\/([^/]+)\/v1\/(?:providers|modules)\/$/.exec(base) ?? [];
+    this.discovered.set(host, named === host ? root : undefined);
+  }
+
+  /** Asks for the blocks of a host, if a Larder may be its upstream. @throws what the client throws, STORAGE */
+  async follow(host: string): Promise<void> {
+    const { client, inherited, isSealed, onChange } = this.options;
+    const outer = this.findOuter(host);
+    if (!outer || isSealed() || performance.now() < (this.quietUntil.get(host) ?? 0)) return;
+    const known = inherited.listOfUpstream(host);
+    const url = new URL(`${outer.root}/registry/${host}/blocks`);
+    const ask = async () => {
+      const { data } = blockListSchema.safeParse((await client.getJson(outer.upstream, url)).json);
+      if (data) return data;
+      throw new LarderError('UPSTREAM_INVALID', `${url.host} does not answer with a list of blocks`);
+    };
+    const list = await ask().catch((error) => {
+      // It is some other program, or a Larder before 0.4.
+      const isNoSender = !known || (known.length === 0 && hasCode(error, 'NOT_FOUND'));
+      if (!isNoSender) throw error;
+      if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'SEALED'))
+        this.quietUntil.set(host, performance.now() + NO_LARDER_MS);
+    });
+    if (!list) return;
+    const changes = await inherited.takeFromUpstream(host, list);
+    if (changes.added.length + changes.lifted.length > 0) onChange(host, changes);
+  }
+
+  private findOuter(host: string): { root: string; upstream: Upstream } | undefined {
+    const { upstreams, config } = this.options;
+    const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
+    const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|\/+$/, '');
+    // Without a client there is no token for a registry that gets the client's own. It is asked for each of them anyway.
+    if (upstream && root && !upstream.forwardsToken) return { root, upstream };
+    const git = config.git[host];
+    if (!git?.url?.endsWith(`/git/${host}`)) return undefined;
+    const asGit = gitUpstream(host, git, { privateNetwork: true, withheld: undefined });
+    return {
+      root: git.url.slice(0, -`/git/${host}`.length),
+      upstream: { ...asGit, token: () => readToken(git, host) },
+    };
+  }
+}

@@ -1,0 +1,61 @@
+/** The form in which blocks go from one mirror to another: in the manifest of an export, and along a chain. */
+import * as z from 'zod';
+import { Pattern } from '../address/pattern.ts';
+import { wildcardSource } from '../address/wildcards.ts';
+import { textAcceptedBy } from '../storage/state.ts';
+
+/** A block that has passed more mirrors than this is going round in a circle. */
+export const MAX_HOPS = 16;
+
+const line = (longest: number): z.ZodString =>
+  z
+    .string()
+    .max(longest)
+    .regex(/^\P{Cc}*$/u, 'expected one line');
+
+/** Identifies a mirror: the part before the hyphen its store, the rest where it runs, which tells a copy of the store. */
+const mirrorId = z.string().regex(/^\w{1,64}-\w{1,64}$/);
+
+export const passedBlockSchema = z.object({
+  pattern: textAcceptedBy((text) => new Pattern(text)),
+  reason: line(500),
+  by: z.string().optional(),
+  at: line(40).optional(),
+  /** The name of the mirror at which it was made. */
+  origin: line(300),
+  /** The mirrors that it has passed, the origin first. */
+  via: z.array(mirrorId),
+  /** The only host that it applies to, because it came from the upstream of that host. */
+  host: line(300).optional(),
+});
+export type PassedBlock = z.infer<typeof passedBlockSchema>;
+
+/** All blocks that are in force at a mirror. One that an earlier list had and this one lacks has been lifted. */
+export const blockListSchema = z.object({
+  mirror: mirrorId,
+  /** By the clock of that mirror. */
+  at: z.iso.datetime(),
+  blocks: z.array(passedBlockSchema),
+  /** Patterns. If there are any, the list has only the blocks that overlap them. */
+  addresses: z.array(textAcceptedBy((text) => new Pattern(text))).optional(),
+});
+export type BlockList = z.infer<typeof blockListSchema>;
+
+/** Returns the same text for patterns that differ only in case and spaces. */
+export function spell(pattern: string): string {
+  const { parts, constraints } = new Pattern(pattern);
+  return `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
+}
+
+/** Returns whether an address may fit both patterns. Two parts with stars count as overlapping. */
+export function overlap(one: Pattern, other: Pattern): boolean {
+  return one.parts.every((part, index) => {
+    const otherPart = other.parts[index] ?? '*';
+    if (!part.includes('*')) return fits(otherPart, part);
+    return otherPart.includes('*') || fits(part, otherPart);
+  });
+}
+
+function fits(wildcards: string, text: string): boolean {
+  return new RegExp(`^${wildcardSource(wildcards)}$`).test(text);
+}

@@ -1,0 +1,162 @@
+import { hash } from 'node:crypto';
+import { hostname } from 'node:os';
+import { resolve } from 'node:path';
+import * as z from 'zod';
+import { Pattern } from '../address/pattern.ts';
+import type { State, StateFile } from '../storage/state.ts';
+import { type BlockList, MAX_HOPS, overlap, type PassedBlock, passedBlockSchema, spell } from './block-list.ts';
+
+/** An export that is dated later than this, in milliseconds from now, was written with a wrong clock. */
+const LARGEST_SKEW_MS = 86_400_000;
+
+const inheritedBlock = passedBlockSchema.extend({
+  /** Set when an operator has lifted it here. It stays, or the next list would bring it back. */
+  isLifted: z.literal(true).optional(),
+});
+type InheritedBlock = z.infer<typeof inheritedBlock>;
+
+/** By where they come from: `export STORE` or `upstream HOST`. */
+const sourcesSchema = z.record(
+  z.string(),
+  z.object({ exportedAt: z.iso.datetime().optional(), blocks: z.array(inheritedBlock) }),
+);
+type Sources = z.infer<typeof sourcesSchema>;
+
+export const INHERITED_BLOCKS_FILE: StateFile<Sources> = {
+  path: 'state/inherited-blocks.json',
+  schema: sourcesSchema,
+  initial: {},
+};
+
+export interface BlockChanges {
+  readonly added: readonly PassedBlock[];
+  readonly lifted: readonly PassedBlock[];
+}
+
+export interface ImportedBlocks extends BlockChanges {
+  /** Why nothing was taken: this mirror wrote the export, or it has imported a later one. */
+  readonly ignored?: 'own' | 'older' | undefined;
+  /** The time of the latest export of that mirror that was imported before. */
+  readonly previous?: string | undefined;
+}
+
+/** The blocks of other mirrors. They hold until that mirror, or an operator here, lifts them. */
+export class InheritedBlocks {
+  private listed: { readonly of: Sources; readonly blocks: readonly PassedBlock[] } | undefined;
+
+  /** @param mirror the ID of this mirror */
+  constructor(
+    private readonly state: State<Sources>,
+    readonly mirror: string,
+  ) {}
+
+  /** Lists those in force. The list stays the same object until they change. */
+  list(): readonly PassedBlock[] {
+    const { value } = this.state;
+    if (this.listed?.of !== value)
+      this.listed = { of: value, blocks: Object.values(value).flatMap(({ blocks }) => inForce(blocks)) };
+    return this.listed.blocks;
+  }
+
+  /** @throws STORAGE */
+  async refresh(): Promise<void> {
+    await this.state.read();
+  }
+
+  watch(): () => boolean {
+    return this.state.watch();
+  }
+
+  /** Lists those in force from the upstream of a host; undefined when it has never sent a list. */
+  listOfUpstream(host: string): PassedBlock[] | undefined {
+    const source = this.state.value[`upstream ${host}`];
+    return source && inForce(source.blocks);
+  }
+
+  /** Takes the list of the mirror that is asked for a host. Its blocks apply to that host alone. @throws STORAGE */
+  async takeFromUpstream(host: string, list: BlockList): Promise<BlockChanges> {
+    const key = `upstream ${host}`;
+    const scoped = { ...list, blocks: list.blocks.map((block) => ({ ...block, host })) };
+    const known = this.state.value[key]?.blocks;
+    let changes: BlockChanges = { added: [], lifted: [] };
+    if (known && isSame(known, this.merge(known, scoped))) return changes; // without a lock, because this is polled
+    await this.state.update((sources) => {
+      const before = sources[key]?.blocks ?? [];
+      const blocks = this.merge(before, scoped);
+      changes = compare(before, blocks);
+      return { ...sources, [key]: { blocks } };
+    });
+    return changes;
+  }
+
+  /** Takes the list in an export, unless a later export of the same mirror has been imported. @throws STORAGE */
+  async takeFromExport(list: BlockList, isDryRun = false): Promise<ImportedBlocks> {
+    let result: ImportedBlocks = { added: [], lifted: [], ignored: 'own' };
+    if (list.mirror === this.mirror) return result;
+    const key = `export ${list.mirror.split('-')[0]}`;
+    const take = (sources: Sources): Sources => {
+      const { exportedAt: previous, blocks: before = [] } = sources[key] ?? {};
+      const previousMs = Date.parse(previous ?? '');
+      if (Date.parse(list.at) < previousMs && previousMs < Date.now() + LARGEST_SKEW_MS) {
+        result = { added: [], lifted: [], ignored: 'older', previous };
+        return sources;
+      }
+      const blocks = this.merge(before, list);
+      result = { ...compare(before, blocks), previous };
+      return { ...sources, [key]: { exportedAt: list.at, blocks } };
+    };
+    if (isDryRun) take(await this.state.read());
+    else await this.state.update(take);
+    return result;
+  }
+
+  /** Lifts the blocks with these patterns here, until their origin makes them anew. @throws STORAGE */
+  async lift(patterns: readonly string[]): Promise<void> {
+    const spellings = new Set(patterns.map(spell));
+    const isMeant = ({ pattern }: PassedBlock): boolean => spellings.has(spell(pattern));
+    if (!this.list().some(isMeant)) return;
+    const mark = (block: InheritedBlock): InheritedBlock => (isMeant(block) ? { ...block, isLifted: true } : block);
+    await this.state.update((sources) =>
+      Object.fromEntries(
+        Object.entries(sources).map(([key, source]) => [key, { ...source, blocks: source.blocks.map(mark) }]),
+      ),
+    );
+  }
+
+  private merge(before: readonly InheritedBlock[], { blocks, addresses }: BlockList): InheritedBlock[] {
+    const lifted = new Set(before.filter(({ isLifted }) => isLifted).map(keyOf));
+    const taken = blocks
+      .filter(({ via }) => !via.includes(this.mirror) && via.length <= MAX_HOPS)
+      .map((block): InheritedBlock => (lifted.has(keyOf(block)) ? { ...block, isLifted: true } : block));
+    // A list says nothing about what this mirror's token may no longer read.
+    const told = addresses?.map((text) => new Pattern(text));
+    const untold = told && before.filter(({ pattern }) => !told.some((one) => overlap(one, new Pattern(pattern))));
+    return [...(untold ?? []), ...taken];
+  }
+}
+
+/** Returns the ID of a mirror. @param data its data directory */
+export function mirrorIdOf(storeId: string, data: string): string {
+  return [storeId, `${hostname()} ${resolve(data)}`].map((text) => hash('sha256', text).slice(0, 16)).join('-');
+}
+
+function inForce(blocks: readonly InheritedBlock[]): PassedBlock[] {
+  return blocks.filter(({ isLifted }) => !isLifted);
+}
+
+/** Without the origin and the way, which differ between the replicas of a mirror. */
+function keyOf({ pattern, reason, at, host }: PassedBlock): string {
+  return JSON.stringify([pattern, reason, at, host]);
+}
+
+function isSame(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): boolean {
+  return before.map(keyOf).join() === after.map(keyOf).join();
+}
+
+function compare(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): BlockChanges {
+  const [keys, patterns] = [new Set(before.map(keyOf)), new Set(after.map(({ pattern }) => pattern))];
+  return {
+    added: inForce(after).filter((block) => !keys.has(keyOf(block))),
+    lifted: inForce(before).filter(({ pattern }) => !patterns.has(pattern)),
+  };
+}

@@ -1,0 +1,117 @@
+import { cpSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject } from 'vitest';
+import { publishModule, warm, writeFiles } from '../support/freeze.ts';
+import { GitRepositories } from '../support/git-host.ts';
+import { type Larder, startLarder } from '../support/larder.ts';
+import { startRegistry } from '../support/registry.ts';
+import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { init } from '../support/terraform.ts';
+
+const test = testWith('terraform', 'gpg', 'git');
+
+const BLOCK = { patterns: ['*/acme/widget 1.1.0'], reason: 'deletes volumes' };
+const MANIFEST = 'larder-export.json';
+
+const registry = await startRegistry();
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+registry.on(' github.com/', repositories.serve);
+const config = { git: { 'github.com': { ca: join(inject('identity'), 'ca.pem') } }, freshness: { versions: '0s' } };
+const audit = join(temporaryDirectory(), 'audit.log');
+const [outer, inner, forgetful] = await Promise.all([
+  startLarder({ registry, config: { ...config, log: { audit } } }),
+  startLarder({ registry, config: { ...config, log: { audit }, sealed: true } }),
+  startLarder({ registry, config: { ...config, limits: { disk: '1MB' } } }),
+]);
+
+async function run(larder: Larder, exitCode: number, ...args: string[]): Promise<string> {
+  const result = await larder.command(args);
+  expect(result.exitCode, result.output).toBe(exitCode);
+  return result.output;
+}
+
+async function store(needs: object): Promise<void> {
+  const { items } = await warm(outer, { platforms: ['linux_amd64'], client: 'terraform', ...needs });
+  expect(items.filter(({ state }) => state === 'failed')).toEqual([]);
+}
+
+function listArchives(directory: string): string[] {
+  const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  return paths.flatMap((path) => /[^/]*\.(?:zip|tar\.gz|bundle)$/.exec(path) ?? []).sort();
+}
+
+/** Expects `init` to choose this version at both mirrors, and to write the same lock file. */
+async function expectBothChoose(version: string): Promise<void> {
+  const needs = { providers: ['acme/widget', 'acme/gadget'], modules: ['acme/net/aws'] };
+  const runs = await Promise.all([outer, inner].map((larder) => init({ door: 'host', larder, ...needs })));
+  for (const { exitCode, output } of runs) expect(exitCode, output).toBe(0);
+  expect(runs[0].lock).toMatch(new RegExp(`acme/widget" {\\s+version += "${version}"`));
+  expect(runs[1].lock).toBe(runs[0].lock);
+}
+
+test('three weekly exports carry a new release, a block and its end', { timeout: 180_000 }, async () => {
+  const [first, second, third] = [temporaryDirectory(), temporaryDirectory(), temporaryDirectory()];
+  registry.provider('acme/widget', { versions: ['1.0.0', '1.1.0'] });
+  registry.provider('acme/gadget');
+  publishModule(registry, 'acme/net/aws', { '1.0.0': { 'main.tf': '' } });
+  repositories.commit('acme/leaf.git', { 'main.tf': '' }, 'v1');
+  await store({
+    providers: ['acme/widget 1.0.0', 'acme/widget 1.1.0', 'acme/gadget'],
+    modules: ['acme/net/aws', 'github.com/acme/leaf?ref=v1'],
+  });
+  await run(outer, 0, 'export', first);
+  expect(await run(inner, 0, 'import', first)).toBe('5 stored\n');
+  await expectBothChoose('1.1.0');
+
+  registry.provider('acme/gadget', { versions: ['1.0.0', '2.0.0'] });
+  repositories.commit('acme/leaf.git', { 'b.tf': '' }, 'v2');
+  await store({ providers: ['acme/gadget 2.0.0'], modules: ['github.com/acme/leaf?ref=v2'] });
+  await outer.admin('PUT', '/blocks', BLOCK);
+  expect(await run(outer, 0, 'export', second, '--since', join(first, MANIFEST))).toContain(
+    'has the block in its place',
+  );
+  expect(listArchives(second)).toEqual(['leaf.bundle', 'terraform-provider-gadget_2.0.0_linux_amd64.zip']);
+  expect(await run(inner, 0, 'import', second)).toBe(
+    `*/acme/widget 1.1.0  is blocked, as at ${outer.host}: deletes volumes\n2 stored, 4 present\n`,
+  );
+  await expectBothChoose('1.0.0');
+
+  await outer.admin('DELETE', '/blocks', { patterns: BLOCK.patterns });
+  await run(outer, 0, 'export', third, '--since', second);
+  expect(listArchives(third)).toEqual([]);
+  expect(await run(inner, 0, 'import', third)).toMatch(/1\.1\.0 +is no longer blocked.*\n6 present\n$/);
+  await expectBothChoose('1.1.0');
+
+  await run(forgetful, 0, 'import', first);
+  const { at } = JSON.parse(readFileSync(join(second, MANIFEST), 'utf8')).blocks;
+  const skipped = await run(forgetful, 1, 'import', third);
+  for (const name of ['gadget_2.0.0_linux_amd64.zip', 'leaf.bundle'])
+    expect(skipped).toMatch(new RegExp(`${name} +the mirror lacks it, and it was in the export of ${at}`));
+  expect(skipped).toContain('4 present, 2 failed');
+
+  // Copied over each other, they are one network mirror.
+  cpSync(second, first, { recursive: true });
+  const index = readFileSync(join(first, 'registry.terraform.io/acme/gadget/index.json'), 'utf8');
+  expect(Object.keys(JSON.parse(index).versions).sort()).toEqual(['1.0.0', '2.0.0']);
+
+  const lines = readFileSync(audit, 'utf8');
+  for (const path of ['1.0.0.release.json', 'aws/1.0.0.json', 'blocks.json'])
+    expect(lines).toMatch(new RegExp(`"event":"changed".*"method":"PUT","path":"/admin/files/[^"]*${path}"`));
+  const [, job] = /"event":"changed".*"path":"\/admin\/warm","job":"([\w-]+)"/.exec(lines) ?? [];
+  expect(lines).toMatch(new RegExp(`"event":"job ended","job":"${job}".*acme/widget 1.1.0 linux_amd64`));
+});
+
+test('an import names what had to make room again, and what it cannot take', { timeout: 60_000 }, async () => {
+  const providers = ['one', 'two', 'three'].map((type) => `${registry.provider(`large/${type}`, { size: 400_000 })}`);
+  await store({ providers });
+  const unpacked = 'registry.terraform.io/acme/unpacked/1.0.0/linux_amd64';
+  const directory = writeFiles({ [`${unpacked}/terraform-provider-unpacked_v1.0.0`]: '', 'loose.zip': '' });
+  await run(outer, 0, 'export', directory, 'registry.terraform.io/large');
+  const output = await run(forgetful, 1, 'import', directory);
+  expect(output).toMatch(/large\/one\/.*it was removed again to make room.*limits.disk/);
+  expect(output).toMatch(new RegExp(`${unpacked} +it is skipped: an unpacked provider`));
+  expect(output).toMatch(/loose.zip +it is skipped/);
+  expect(output).toContain('3 failed, 2 stored');
+  expect(await run(outer, 2, 'export', directory, '--since', join(directory, 'loose.zip'))).toContain('is no manifest');
+});
