@@ -210,6 +210,7 @@ export async function createBase(config: Config, version: string, logger: Logger
       await client.close();
       await workers.close();
       redis?.close();
+      if ('close' in files) files.close();
     },
   };
 }

@@ -31,6 +31,7 @@ export class BucketFiles implements Files {
   private readonly transfers: S3;
   /** Resolves to why the bucket is down, if it is. */
   private outage: Promise<LarderError | undefined> | undefined;
+  private isClosed = false;
 
   constructor(
     private readonly bucket: string,
@@ -38,6 +39,11 @@ export class BucketFiles implements Files {
   ) {
     this.s3 = createBucketClient(settings, 1);
     this.transfers = createBucketClient(settings, 3);
+  }
+
+  /** Stops asking whether the bucket is back. These requests would keep a command from ending. */
+  close(): void {
+    this.isClosed = true;
   }
 
   async size(path: string): Promise<number | undefined> {
@@ -204,7 +210,7 @@ export class BucketFiles implements Files {
   /** Ends the outage as soon as the bucket answers. */
   private async probe(): Promise<undefined> {
     const get: Call<unknown> = (options) => this.getText('state/probe', undefined, options);
-    while (await callWithRetries(get, SILENCE_MS).then(() => false, isUnavailable)) {
+    while (!this.isClosed && (await callWithRetries(get, SILENCE_MS).then(() => false, isUnavailable))) {
       await delay(PROBE_EVERY_MS, undefined, { ref: false });
     }
     this.outage = undefined;

@@ -57,7 +57,8 @@ function followProxy(agent: HttpAgent, protocol: string, connections: Connection
     if (!proxy) return connectDirectly({ ...options, ...(protocol === 'https:' && connections.trust()) }, done);
     // A failure arrives as the error of a socket, as without a proxy. Libraries stop their timers only when they get one.
     const fail = (error: Error): void => {
-      const socket = new Socket().on('error', () => {});
+      const ignore = (): void => {};
+      const socket = Object.assign(new Socket().on('error', ignore), { _write: ignore, _writev: ignore });
       done(null, socket);
       setImmediate(() => socket.destroy(error));
     };
