@@ -6,10 +6,10 @@ import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
-import { CLI_ARCHIVE } from './fixtures/contents.ts';
-import { expectInit, HOSTS, unpack } from './fixtures/open.ts';
+import { CLI_ARCHIVE, REPOSITORY } from './fixtures/contents.ts';
+import { clone, expectInit, HOSTS, unpack } from './fixtures/open.ts';
 
-const test = testWith('terraform', 'minio');
+const test = testWith('terraform', 'git', 'minio');
 vi.setConfig({ testTimeout: 60_000 });
 
 const GADGET = 'registry.terraform.io/acme/gadget/terraform-provider-gadget_1.0.0';
@@ -44,6 +44,14 @@ test('an export of 0.2 is imported, and without a manifest its records tell what
   const { exitCode, output } = await larder.command(['import', directory]);
   expect(exitCode).toBe(1);
   for (const path of lost) expect(output).toContain(`lists ${path} and lacks it`);
+});
+
+test('an export of 0.3 is imported with its repository', async () => {
+  const root = unpack('0.3-disk');
+  const larder = await startSealed({ clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
+  expect(await larder.command(['import', join(root, 'export')])).toEqual({ exitCode: 0, output: '8 stored\n' });
+  await expectInit(larder, root);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
 });
 
 test('the manifest of 0.1 tells what is lost or changed, and nothing is exported into its directory', async () => {

@@ -27,9 +27,12 @@ function expectAccepted(examples: readonly string[]): void {
   for (const example of examples) expect.soft(() => load(example), example).not.toThrow();
 }
 
-test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples'])('the settings of %s are accepted', (name) => {
-  expectAccepted(readFileSync(join(import.meta.dirname, `fixtures/settings/${name}.yaml`), 'utf8').split(/^---\n/m));
-});
+test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples', '0.3-default'])(
+  'the settings of %s are accepted',
+  (name) => {
+    expectAccepted(readFileSync(join(import.meta.dirname, `fixtures/settings/${name}.yaml`), 'utf8').split(/^---\n/m));
+  },
+);
 
 test('so are the examples in the manual', () => {
   const pages = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));

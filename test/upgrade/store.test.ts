@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -5,15 +6,18 @@ import { connect } from 'node:tls';
 import { createClient } from '@keyv/redis';
 import { expect, vi } from 'vitest';
 import { createLogger } from '../../src/logger.ts';
+import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
 import { DiskFiles, type Files } from '../../src/storage/files.ts';
 import { upgradeStore } from '../../src/upgrade/store/upgrade.ts';
 import { type Larder, MAIN, startLarder } from '../support/larder.ts';
+import { MemoryFiles } from '../support/memory-files.ts';
 import { startRedis } from '../support/redis.ts';
 import { startRegistry } from '../support/registry.ts';
 import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
+import { openStore } from '../support/state.ts';
 import { init } from '../support/terraform.ts';
-import { CLI_ARCHIVE, OLD_VERSIONS, PINS, REPOSITORY } from './fixtures/contents.ts';
+import { BLOCK, CLI_ARCHIVE, OLD_VERSIONS, PINS, REPOSITORY, TOKEN_GRANT } from './fixtures/contents.ts';
 import { clone, expectInit, type Fixture, fillBucket, HOSTS, unpack } from './fixtures/open.ts';
 
 const test = testWith('terraform', 'git', 'minio', 'redis-server');
@@ -108,6 +112,28 @@ test.for(['0.2-disk', '0.2-bucket'] as const)('%s opens with its CLI and its git
   expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
   expect(larder.output()).not.toContain('upgrading');
+});
+
+test.for(['0.3-disk', '0.3-bucket'] as const)('%s opens with its block, token and repository', async (name) => {
+  const store = await open(name);
+  rmSync(join(store.data, 'git'), { recursive: true }); // so that the bundle is read
+  const larder = await store.serve();
+  await expectWhole(larder, store);
+  expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+  expect((await larder.admin('GET', '/blocks')).blocks).toMatchObject([BLOCK]);
+  expect((await larder.get(`/${WIDGET}/1.2.0.json`)).status).toBe(410);
+  expect(larder.output()).not.toContain('upgrading');
+
+  // The token expires, so it is tried on the day of its creation.
+  const text = (await store.files.readText('state/tokens.json')) ?? '';
+  const copy = new MemoryFiles();
+  await copy.writeText('state/tokens.json', text);
+  const tokens = new IssuedTokens(openStore(copy));
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.parse(JSON.parse(text)[0].createdAt));
+  const sha256 = hash('sha256', readFileSync(join(store.root, 'token')));
+  const [client, listed] = await Promise.all([tokens.get(sha256), tokens.list()]).finally(() => now.mockRestore());
+  expect([client.name, listed]).toMatchObject([TOKEN_GRANT.name, [TOKEN_GRANT]]);
 });
 
 test('the last use in 0.1 counts until the next one', async () => {
