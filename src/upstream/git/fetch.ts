@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { hasCode, LarderError } from '../../errors.ts';
 import { findCommit, type Revision } from './checkout.ts';
 import { fetchLargeFiles } from './lfs.ts';
-import { MOVES_REFSPEC } from './moves.ts';
+import { MOVES, MOVES_REFSPEC } from './moves.ts';
 import { runGit } from './process.ts';
 import { Remote, type RemoteOptions } from './remote.ts';
 
@@ -41,9 +41,10 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
  * @throws as `Remote.run`
  */
 export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<void> {
-  const listed = await remote.readHead(directory, firstAnswerMs);
+  const listed = await remote.listRefs(directory, ['refs/heads/*', 'refs/tags/*', `${MOVES}/*`], firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (!listed) await remote.requireRefs(directory);
+  if (listed && (await isUpToDate(directory, listed, head))) return; // a client waits, and a fetch would ask again
   await remote.run(
     directory,
     'fetch',
@@ -57,4 +58,13 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
     MOVES_REFSPEC,
   );
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
+}
+
+/** Whether a fetch would change nothing. @param listed the output of `ls-remote` @param head the default branch */
+async function isUpToDate(directory: string, listed: string, head: string | undefined): Promise<boolean> {
+  const format = '--format=%(objectname)%09%(refname)%(if)%(HEAD)%(then)%0a%(refname)%(end)';
+  const ours = new Set((await runGit(directory, ['for-each-ref', format, 'refs/heads', 'refs/tags'])).split('\n'));
+  const theirs = new Set(listed.match(/^\w+\trefs\/(?:heads|tags|commits)\/[^\n^]+$/gm));
+  const hasDeletedBranch = [...ours].some((line) => line.includes('\trefs/heads/') && !theirs.has(line));
+  return (!head || ours.has(head)) && !hasDeletedBranch && [...theirs].every((line) => ours.has(line));
 }

@@ -14,7 +14,7 @@ import type { Upstream } from '../upstream.ts';
 import { viaHeader } from '../via.ts';
 import { GitError, runGit } from './process.ts';
 
-/** A git host that has not named its HEAD after this time counts as silent. */
+/** A git host that has not listed its refs after this time counts as silent. */
 export const SILENT_GIT_MS = 7_000;
 
 type GitHost = Partial<Config['git'][string]>;
@@ -70,11 +70,15 @@ export class Remote {
     await this.runOnce(await this.connect(), this.options.signal, directory, ['init', '--quiet', '--template=']);
   }
 
-  /** Returns what `ls-remote` says about HEAD. @param limitMs ends the wait for a silent host @throws as `run` */
-  readHead(directory: string, limitMs?: number): Promise<string> {
+  /**
+   * Returns what `ls-remote` says about HEAD and the refs that fit the patterns.
+   * @param limitMs ends the wait for a silent host
+   * @throws as `run`
+   */
+  listRefs(directory: string, patterns: readonly string[], limitMs?: number): Promise<string> {
     const { signal } = this.options;
     const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
-    return this.runWatched(directory, ['ls-remote', '--symref', 'origin', 'HEAD'], {
+    return this.runWatched(directory, ['ls-remote', '--symref', 'origin', 'HEAD', ...patterns], {
       signal: until,
       isDownload: false,
     });
