@@ -1,4 +1,4 @@
-# Every setting with its default. Write what differs into a file of your own and pass it with --config or LARDER_CONFIG.
+# Every setting with its default. Write what differs into your own configuration file (--config or LARDER_CONFIG).
 # Maps are merged, everything else is replaced. ${NAME} is taken from the environment. Durations: 30s, 5m, 1h, 90d.
 # Sizes: 500GB, 2TiB. A relative path counts from the working directory or, if it is only found there, from your file's.
 
@@ -10,7 +10,7 @@ listen:
                                    # skipped when nobody has asked /readyz for 30 s
 
 tls:
-  mode: selfsigned                 # selfsigned: a certificate authority is created under data/tls
+  mode: selfsigned                 # selfsigned: a CA is created under data/tls
                                    # files: cert and key name PEM files;  off: plain HTTP behind a proxy that terminates TLS
 publicUrl: null                    # how clients reach the mirror, such as https://larder.corp.example
 trustedProxies: []                 # reverse proxies and load balancers whose X-Forwarded-For names the client in the audit log:
@@ -21,7 +21,7 @@ sealed: false                      # true: no upstream is asked, and `larder sea
 redis:
   url: null                        # redis:// or rediss://; replicas share it, and the data directory or a bucket. Also REDIS_URL
                                    # redis+sentinel://HOST:PORT,HOST:PORT/MASTER;  redis+cluster://HOST:PORT,HOST:PORT
-  ca: null                         # a PEM file with the only authorities to trust for rediss://
+  ca: null                         # a PEM file with the only CAs to trust for rediss://
   passwordFile: null               # replaces the password in the URL; read for each connection
   sentinel:                        # the login for the Sentinels; that in the URL is for the servers
     username: null
@@ -56,7 +56,7 @@ upstreams:
     #   url: https://larder.dmz.example   # to be asked instead; credentials and ca are then for it
     #   services: { providers.v1: URL, modules.v1: URL }   # for a stand-in without service discovery
     #   dates: false                 # for the two public registries: do not ask when versions were published
-    #   ca: corp-ca.pem              # trusted in addition to the public authorities
+    #   ca: corp-ca.pem              # trusted in addition to the public CAs
     #   clientCertificate: { cert: client.crt, key: client.key }
     #   privateNetwork: true         # it may be at a private address
     #   signatures: verify           # require: refuse unsigned releases;  ignore: check none
@@ -88,7 +88,7 @@ access:
   #   clientId: larder
   #   clientSecret: ${SSO_SECRET}  # or clientSecretFile; neither for a public client
   #   scopes: [profile, email]     # besides openid; some providers need groups
-  #   lifetime: 30d                # of the token of `tofu login`; that of the application lasts 12h at most
+  #   lifetime: 30d                # of the token of `tofu login`; that of the web UI lasts 12h at most
   #   rules: [{ claims: { groups: platform }, roles: [read, admin] }]
   #   ca: corp-ca.pem
   links:
@@ -139,7 +139,7 @@ git: {}                            # the hosts of module repositories
   # git.corp.example:
   #   token: ${GIT_TOKEN}          # or tokenFile, with username if the host needs one; or sshKey and knownHosts
   #   registries: [registry.corp.example]   # whose modules get these credentials; else all but the two public registries
-  #   serve: ["platform/*"]        # what clients may clone at /git/HOST/; else all without credentials, none with them
+  #   serve: ["platform/*"]        # what clients may clone at /git/HOST/; else all if the host has no credentials, or none
   #   ca: corp-ca.pem
   #   url: https://larder.dmz.example/git/git.corp.example   # to be asked instead; token and ca are then for it
 

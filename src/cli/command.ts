@@ -52,10 +52,8 @@ export function serverCommand<Options>(
         'LARDER_TOKEN',
       ),
     )
-    .addOption(
-      new Option('--ca <file>', "a certificate authority to trust, such as the mirror's ca.pem").env('LARDER_CA'),
-    )
-    .addOption(new Option('-c, --config <file>', 'the configuration, without --server').env('LARDER_CONFIG'))
+    .addOption(new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'))
+    .addOption(new Option('-c, --config <file>', 'the configuration file, without --server').env('LARDER_CONFIG'))
     .option('--json', 'print JSON')
     .addHelpText('after', `\nExample:\n  ${example}\n\nExit codes: 0 yes or done, 1 bad news, 2 the command failed`)
     .action(async (...parameters) => {

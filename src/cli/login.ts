@@ -17,9 +17,7 @@ export const loginCommand: Command = new Command('login')
   .description('sign in to a mirror, so that commands need neither --server nor a token')
   .argument('[url]', 'of the mirror; by default LARDER_SERVER, or that of the last login')
   .option('--with-token', 'read a token from standard input, also where people sign in with a browser')
-  .addOption(
-    new Option('--ca <file>', "a certificate authority to trust, such as the mirror's ca.pem").env('LARDER_CA'),
-  )
+  .addOption(new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'))
   .addHelpText('after', '\nExample:\n  larder login https://larder.corp.example')
   .action(logIn);
 

@@ -2,9 +2,7 @@ import { Command, Option } from 'commander';
 
 export const serveCommand = new Command('serve')
   .description('run the mirror')
-  .addOption(
-    new Option('-c, --config <file>', 'YAML file with the settings that differ from the defaults').env('LARDER_CONFIG'),
-  )
+  .addOption(new Option('-c, --config <file>', 'the configuration file, in YAML').env('LARDER_CONFIG'))
   .action(async ({ config }: { config?: string }, command: Command) => {
     const { runServer } = await import('./run-server.ts'); // commands with --server start without the mirror's code
     await runServer(config, command.parent?.version() ?? '');
