@@ -35,7 +35,8 @@ export async function hashZip(file: string | number, { directories = true } = {}
       digests.set(name, hash.digest('hex')); // when two entries have the same name, both lines have the last digest
     }
   } catch (error) {
-    if (error instanceof RangeError) throw error;
+    // A disk that fails says nothing about the file, which would be removed as no zip.
+    if (error instanceof RangeError || (error as NodeJS.ErrnoException).syscall) throw error;
     return '';
   }
   const lines = names.sort().map((name) => `${digests.get(name)}  ${name}\n`);
