@@ -203,7 +203,7 @@ test('a damaged mirror is an error and a gap', async () => {
   await larder.restart();
   const { status, body } = await listRefs(larder, 'damaged');
   expect([status, `${body}`]).toEqual([500, expect.stringContaining('git cannot read the mirror')]);
-  await expect.poll(() => larder.output()).toContain('does not appear to be a git repository');
+  await expect.poll(() => larder.output()).toMatch(/git cannot read the mirror .*not a git repository/);
   expect(await findGaps(larder, 'github.com/acme/damaged')).toHaveLength(1);
   expect((await git(larder.data, 'for-each-ref')).output).toBe('');
 });

@@ -33,7 +33,8 @@ test('a command that works by itself warns about its settings as the server does
 test('registries get the tokens of a CLI configuration and of its helper', async () => {
   const tokenFor = async (address: string): Promise<string | undefined> => {
     await larder.get(`/providers/${registry.provider(address)}/index.json`);
-    return registry.requests.findLast(({ path }) => path.endsWith('/versions'))?.authorization;
+    const list = `/${address.split('/').at(-1)}/versions`; // others may be refreshed meanwhile
+    return registry.requests.findLast(({ path }) => path.endsWith(list))?.authorization;
   };
   expect(await tokenFor('registry.example.test/acme/one')).toBe('Bearer first');
   expect(await tokenFor('acme/two')).toBe('Bearer a-get-registry.terraform.io');

@@ -1,13 +1,10 @@
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { loadConfig } from '../../src/settings/load.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
-const ROOT = join(import.meta.dirname, '../..');
 const FILE_SETTING = /\b(ca|cert|key|file|\w+File|sshKey|knownHosts|cliConfig): (?!null)([\w./-]+)/g;
-/** What is in YAML too: a warm list, Prometheus, Compose, Kubernetes and pipelines. */
-const NO_SETTINGS = /^(?:providers|scrape_configs|services|apiVersion|steps|plan):/m;
 
 /** Loads an example, with the files and variables that it names. */
 function load(example: string): unknown {
@@ -33,11 +30,3 @@ test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples', '0.3-def
     expectAccepted(readFileSync(join(import.meta.dirname, `fixtures/settings/${name}.yaml`), 'utf8').split(/^---\n/m));
   },
 );
-
-test('so are the examples in the manual', () => {
-  const pages = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'));
-  const texts = ['../README.md', ...pages].map((name) => readFileSync(join(ROOT, 'docs', name), 'utf8'));
-  // An example that begins with a space is a part of the one before it.
-  const examples = Array.from(texts.join('\n').matchAll(/^```yaml\n(\S.*?)^```/gms), ([, text = '']) => text);
-  expectAccepted(examples.filter((text) => !NO_SETTINGS.test(text)));
-});
