@@ -65,6 +65,8 @@ export class MetadataCache {
   private readonly latest = new LRUCache<string, number>({ max: 10_000 });
   /** What upstreams do not have. Only in memory, because clients can ask for any name. */
   private readonly absent: LRUCache<string, LarderError>;
+  /** The `fetchedAt` of each cached answer that its upstream has since replaced by "not found". It is no stand-in. */
+  private readonly withdrawn = new LRUCache<string, number>({ max: 10_000 });
 
   constructor(
     private readonly documents: Pick<Documents, 'get' | 'set'>,
@@ -118,7 +120,7 @@ export class MetadataCache {
   async refresh<T>(key: string, load: Load<T>, hasNews: (earlier: T, later: T) => boolean): Promise<void> {
     const known = await this.documents.get<Answer<T>>(key);
     const isUnconfirmed = (value: T): boolean => !known || known.isUnconfirmed || hasNews(known.value, value);
-    await this.load(key, () => load(known?.value), isUnconfirmed).answer;
+    await this.load(key, known, load, isUnconfirmed).answer;
   }
 
   private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
@@ -134,10 +136,11 @@ export class MetadataCache {
     cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
     if (isHit) return known;
 
-    const begin = (): Loading<T> => this.load(key, () => load(known?.value));
+    const begin = (): Loading<T> => this.load(key, known, load);
     const findStandIn = async (stale: LarderError): Promise<Answer<T> | undefined> => {
       const isTrouble = !hasCode(stale, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
-      if (known && isComplete(known.value) && isTrouble) return { ...known, stale };
+      const isWithdrawn = this.withdrawn.get(key) === known?.fetchedAt;
+      if (known && isComplete(known.value) && isTrouble && !isWithdrawn) return { ...known, stale };
       const value = await findStored?.();
       return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale } : undefined;
     };
@@ -174,10 +177,15 @@ export class MetadataCache {
     }
   }
 
-  private load<T>(key: string, load: () => Promise<T>, isUnconfirmed?: (value: T) => boolean): Loading<T> {
+  private load<T>(
+    key: string,
+    known: Answer<T> | undefined,
+    load: Load<T>,
+    isUnconfirmed?: (value: T) => boolean,
+  ): Loading<T> {
     const present = this.loading.get(key) as Loading<T> | undefined;
     if (present) return present;
-    const answer = this.fetch(key, load, isUnconfirmed).finally(() => this.loading.delete(key));
+    const answer = this.fetch(key, known, load, isUnconfirmed).finally(() => this.loading.delete(key));
     const loading = { answer, since: performance.now() };
     this.loading.set(key, loading);
     return loading;
@@ -185,18 +193,21 @@ export class MetadataCache {
 
   private async fetch<T>(
     key: string,
-    load: () => Promise<T>,
+    known: Answer<T> | undefined,
+    load: Load<T>,
     isUnconfirmed?: (value: T) => boolean,
   ): Promise<Answer<T>> {
     const absent = this.absent.get(key);
     if (absent) throw absent;
     try {
-      const answer = { fetchedAt: Date.now(), value: await load() };
+      const answer = { fetchedAt: Date.now(), value: await load(known?.value) };
       const kept = isUnconfirmed?.(answer.value) ? { ...answer, isUnconfirmed: true } : answer;
       void this.documents.set(key, kept, this.options.keepMs); // clients need not wait for the disk
       return answer;
     } catch (error) {
-      if (hasCode(error, 'NOT_FOUND')) this.absent.set(key, error);
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      this.absent.set(key, error);
+      if (known) this.withdrawn.set(key, known.fetchedAt);
       throw error;
     }
   }

@@ -85,3 +85,18 @@ test('a refresh without news renews an answer; with news, the first client has i
   await cache.read('list a', FRESH_MS, async () => 'new');
   expect(await read()).toEqual({ value: 'new', fetchedAt: Date.now() });
 });
+
+test('an answer that its upstream has replaced by "not found" does not come back while the host is in trouble', async () => {
+  const cache = new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: 1_500, absentMs: 1, keepMs: 1e9 });
+  const error = new LarderError('UPSTREAM_UNREACHABLE', 'the registry is down');
+  const hosts = { findTrouble: () => ({ kind: 'failing' as const, error }), mayRefresh: () => true };
+  const read = (load: () => Promise<boolean>, options = {}) => timed(cache.read('access a', 0, load, options));
+  await read(async () => true);
+  expect((await read(() => Promise.reject(error), { hosts })).value?.value).toBe(true);
+  await pass(100);
+  await read(() => Promise.reject(new LarderError('NOT_FOUND', 'hidden from a revoked token')));
+  cache.forgetAbsent();
+  expect((await read(() => Promise.reject(error), { hosts })).error).toBe(error);
+  await read(async () => true);
+  expect((await read(() => Promise.reject(error), { hosts })).value?.value).toBe(true);
+});
