@@ -2,23 +2,29 @@ import { Pattern } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { ignoreNotFound } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { Mirrored } from '../mirror/mirrored.ts';
-import { selectSuccessors } from '../mirror/new-versions.ts';
+import type { Mirrored, Offer } from '../mirror/mirrored.ts';
+import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import { DAY_MS, type ListUse } from '../mirror/used-lists.ts';
 import type { Documents } from '../storage/documents.ts';
-import type { Jobs } from './jobs.ts';
+import type { Job, Jobs } from './jobs.ts';
 import type { Needs } from './plan.ts';
 
 const RETRY_AFTER_MS = 600_000;
 const KEEP_MS = 365 * DAY_MS;
 
-/** The job for one release. Replicas share it, and a release that was purged or evicted is not fetched again. */
-interface Attempt {
-  /** Undefined when there is nothing left to do. */
-  readonly job?: string;
-  /** In milliseconds since the epoch. */
+/** The job for one release, until it is known to have succeeded or to be cancelled. */
+interface OpenAttempt {
+  readonly job: string;
+  readonly needs: Needs;
+  /** When the job was last started, in milliseconds since the epoch. */
   readonly at: number;
 }
+
+/** A finished release is not fetched again after it was purged or evicted. */
+type Attempt = OpenAttempt | 'finished';
+
+/** Those of one address. Replicas share them. */
+type Attempts = Record<Version, Attempt>;
 
 interface FollowerOptions {
   readonly open: (use: ListUse) => Pick<Mirrored, 'versions'>;
@@ -54,39 +60,63 @@ export class Follower {
   }
 
   private async look(use: ListUse): Promise<void> {
-    const { kind, address } = use;
-    const { value, stale } = await this.options.open(use).versions();
+    const { open, documents } = this.options;
+    const { value, stale } = await open(use).versions();
     if (stale) return;
-    const { versions, stored } = value;
-    const isCovered = (version: Version): boolean => this.patterns.some((each) => each.covers({ address, version }));
-    const inUse = new Set(stored.flatMap(({ platforms }) => platforms));
-    for (const version of selectSuccessors({ stored, newcomers: value.newcomers.filter(isCovered) })) {
-      const release = `${address} ${version}`;
-      const listed = versions.find((each) => each.version === version)?.platforms ?? [];
-      const platforms = [...inUse].filter((platform) => listed.length === 0 || listed.includes(platform));
-      if (kind === 'module') await this.warm(release, { modules: [release] });
-      else if (platforms.length > 0) await this.warm(release, { providers: [release], platforms });
+    const key = `follow ${use.address}`;
+    const attempts = { ...(await documents.get<Attempts>(key, 0)) };
+    const note = (version: Version, attempt: Attempt): Promise<void> => {
+      attempts[version] = attempt;
+      return documents.set(key, { ...attempts }, KEEP_MS);
+    };
+    for (const [version, attempt] of Object.entries(attempts)) {
+      const isOffered = value.versions.some((listed) => listed.version === version);
+      if (attempt === 'finished' || !isOffered || !this.covers(use.address, version)) continue;
+      const next = await this.resume(attempt);
+      if (next !== attempt) await note(version, next);
+    }
+    const newcomers = value.newcomers.filter((version) => this.covers(use.address, version));
+    for (const version of selectSuccessors({ stored: value.stored, newcomers })) {
+      const needs = !attempts[version] && needsOf(use, version, value);
+      if (!needs) continue;
+      const attempt = await this.start(needs);
+      this.options.logger.info('a new release is fetched', { release: `${use.address} ${version}`, job: attempt.job });
+      await note(version, attempt);
     }
   }
 
-  private async warm(release: string, needs: Needs): Promise<void> {
-    const { jobs, documents, logger } = this.options;
-    const key = `follow ${release}`;
-    const note = (job?: string): Promise<void> => documents.set(key, { job, at: Date.now() }, KEEP_MS);
-    const attempt = await documents.get<Attempt>(key, 0);
-    if (!attempt) {
-      const job = await jobs.start('warm', needs);
-      logger.info('a new release is fetched', { release, job });
-      return note(job);
-    }
-    if (!attempt.job || Math.abs(Date.now() - attempt.at) < RETRY_AFTER_MS) return;
+  private covers(address: string, version: Version): boolean {
+    return this.patterns.some((pattern) => pattern.covers({ address, version }));
+  }
+
+  private async start(needs: Needs): Promise<OpenAttempt> {
+    return { job: await this.options.jobs.start('warm', needs), needs, at: Date.now() };
+  }
+
+  /** Runs a job again that has failed, also in part. Returns the same attempt while there is nothing to do yet. */
+  private async resume(attempt: OpenAttempt): Promise<Attempt> {
+    const { jobs } = this.options;
     const job = await jobs.get(attempt.job).catch(ignoreNotFound);
-    const hasFailed = job?.state === 'done' && job.problems.length + job.items.filter(isFailed).length > 0;
-    if (hasFailed) await jobs.retry(job.id);
-    await note(hasFailed || job?.state === 'running' ? job.id : undefined);
+    if (job?.state === 'running') return attempt;
+    if (job && !hasFailed(job)) return 'finished';
+    if (Math.abs(Date.now() - attempt.at) < RETRY_AFTER_MS) return attempt;
+    if (!job) return this.start(attempt.needs); // only the newest jobs are kept
+    await jobs.retry(job.id);
+    return { ...attempt, at: Date.now() };
   }
 }
 
-function isFailed({ state }: { state: string }): boolean {
-  return state === 'failed';
+/** Returns undefined for a provider's release that has none of the platforms that are stored of other versions. */
+function needsOf({ kind, address }: ListUse, version: Version, { versions, stored }: Offer & News): Needs | undefined {
+  const release = `${address} ${version}`;
+  if (kind === 'module') return { modules: [release] };
+  const inUse = new Set(stored.flatMap(({ platforms }) => platforms));
+  const listed = versions.find((each) => each.version === version)?.platforms ?? [];
+  const platforms = [...inUse].filter((platform) => listed.length === 0 || listed.includes(platform));
+  return platforms.length > 0 ? { providers: [release], platforms } : undefined;
+}
+
+/** A job that somebody has cancelled has not failed. */
+function hasFailed({ state, problems, items }: Job): boolean {
+  return state === 'done' && (problems.length > 0 || items.some((item) => item.state === 'failed'));
 }
