@@ -84,7 +84,9 @@ export class State<T> {
   async refresh(tags: ReadonlyMap<string, string> | undefined): Promise<void> {
     const { path } = this.file;
     const isInListing = path.lastIndexOf('/') === 'state'.length;
-    const looksUnchanged = tags !== undefined && (!isInListing || tags.get(path) === this.seen?.tag);
+    // A text that this process has just written has no tag, so the tags alone would not show that its file is gone.
+    const isAsListed = tags?.has(path) ? tags.get(path) === this.seen?.tag : this.seen === undefined;
+    const looksUnchanged = tags !== undefined && (!isInListing || isAsListed);
     const isDue = this.seen !== undefined && performance.now() - this.readAt > CONFIRM_EVERY_MS;
     if (!looksUnchanged || isDue || !this.isGood) await this.read().catch(() => {}); // it is reported
   }

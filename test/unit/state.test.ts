@@ -180,3 +180,11 @@ test.for([
   await expect(reading).rejects.toThrow(place);
   expect(await reading.catch(({ message, cause }) => `${message} ${cause}`)).not.toContain('SSS');
 });
+
+test('the removal of a file that this process has just written arrives within two seconds', async () => {
+  const { files, seal } = await startSealed();
+  await seal.update(() => ({ sealed: true, by: 'me' }));
+  files.texts.delete(SEAL);
+  await twoSeconds();
+  expect(seal.value).toEqual({ sealed: false });
+});
