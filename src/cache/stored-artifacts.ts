@@ -127,7 +127,8 @@ export class StoredArtifacts {
     const { path, sha256, hasHash } = stored;
     this.verdicts.set(keyOf(path, stored), { sha256, isIntact });
     if (!isIntact) this.logger.warn('a stored file does not match its record', { path, hint: 'run larder verify' });
-    if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]); // lists have assumed the opposite
+    // Cached lists of versions have judged this file by its hash file, and were wrong. Drop them.
+    if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]);
     return isIntact;
   }
 }

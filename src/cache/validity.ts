@@ -6,7 +6,7 @@ export class Validity {
 
   /**
    * @param condition is called for each request, so it must not read anything
-   * @param renew reads what the condition needs, for one that also fails when its knowledge is old
+   * @param renew reloads the data behind a condition that turns false when that data expires
    */
   while(condition: () => boolean, renew?: () => Promise<unknown>): void {
     this.conditions.push(condition);
