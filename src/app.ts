@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
 import express from 'express';
 import { Module, parseAddress } from './address/address.ts';
-import { Background } from './background.ts';
+import type { Background } from './background.ts';
+import { createBase, upstreamDeadline } from './base.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { HeadStarts } from './cache/head-starts.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
@@ -35,7 +36,6 @@ import { usageRoutes } from './http/admin/usage.ts';
 import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
-import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
 import { ClientAddresses } from './http/client-address.ts';
 import { doctorProbe } from './http/doctor-probe.ts';
 import { doors } from './http/doors/doors.ts';
@@ -45,23 +45,22 @@ import { login } from './http/login.ts';
 import { createServer } from './http/server.ts';
 import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
+import { discoverCached } from './mirror/cached-discovery.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { Mirrors } from './mirror/mirror.ts';
-import type { Mirrored, Parts } from './mirror/mirrored.ts';
+import type { Mirrored } from './mirror/mirrored.ts';
 import { OuterBlocks } from './mirror/outer-blocks.ts';
-import { REFRESH_EVERY_MS, Refresher } from './mirror/refresher.ts';
+import type { Parts } from './mirror/parts.ts';
+import { Refresher } from './mirror/refresher.ts';
 import { Repositories } from './mirror/repositories.ts';
-import { Upstreams } from './mirror/upstreams.ts';
 import { type ListUse, UsedLists } from './mirror/used-lists.ts';
 import { Browser } from './operations/browse.ts';
-import type { Dependencies } from './operations/doctor/doctor.ts';
 import { Failures } from './operations/failures.ts';
 import { Follower } from './operations/follow.ts';
 import { listInventory } from './operations/inventory.ts';
 import { Jobs } from './operations/jobs.ts';
 import { PINS_FILE, Retention, removeOld } from './operations/retention.ts';
 import { Schedules } from './operations/schedules.ts';
-import { SEAL_FILE, Seal } from './operations/seal.ts';
 import { readStatus } from './operations/status.ts';
 import { Traffic } from './operations/traffic.ts';
 import { Usage } from './operations/usage.ts';
@@ -70,23 +69,18 @@ import { warm } from './operations/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
 import { OPERATOR } from './policy/client.ts';
-import { ADMIN_TOKEN_FILE, addAdminToken, Clients } from './policy/clients.ts';
+import { addAdminToken, Clients } from './policy/clients.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from './policy/inherited-blocks.ts';
-import { IssuedTokens, TOKENS_FILE } from './policy/issued-tokens.ts';
-import { keysFileOf } from './policy/issuer-keys.ts';
+import { IssuedTokens } from './policy/issued-tokens.ts';
 import { Issuers } from './policy/issuers.ts';
-import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
-import { SignIn } from './policy/sign-in.ts';
-import { TICKET_KEY_FILE, TICKET_KEYS_FILE, Tickets } from './policy/tickets.ts';
+import { Tickets } from './policy/tickets.ts';
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { isActingForOwner, makeDirectory } from './storage/owner.ts';
-import type { StateFile } from './storage/state.ts';
-import { StateStore } from './storage/state-store.ts';
-import { witnessOf } from './storage/witness.ts';
+import type { StateStore } from './storage/state-store.ts';
 import { upgradeRoutes } from './upgrade/api.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
 import { upgradePaths } from './upgrade/paths.ts';
@@ -94,20 +88,10 @@ import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
 import { uploadRoutes } from './upgrade/uploads.ts';
-import { CliCredentials } from './upstream/cli-credentials.ts';
-import { UpstreamClient } from './upstream/client.ts';
-import { discover, discoveryKey, discoveryUrl } from './upstream/discovery.ts';
 import { LONGEST_GIT_MS } from './upstream/git/process.ts';
 import { SLOW_MS } from './upstream/health.ts';
-import { createLibraryAgents } from './upstream/library-agents.ts';
 import { Packer } from './upstream/module-packer.ts';
-import { hideSecrets, learnSecretPaths } from './upstream/secret-paths.ts';
-import { tlsOptions } from './upstream/trust.ts';
 import type { Upstream } from './upstream/upstream.ts';
-import { Workers } from './workers.ts';
-
-/** How much of `limits.metadataDeadline` an upstream gets. */
-const UPSTREAM_SHARE = 7 / 8;
 
 /** A git host that answers may take longer for a fetch, because the tag that a client wants may be new. */
 const GIT_PATIENCE_MS = 10_000;
@@ -119,8 +103,6 @@ const BUCKET_LISTING_MS = 600_000;
 /** The CLIs ask for all lists before the first release, and an `init` may have dozens. */
 const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
 
-const CHECK_HOSTS_EVERY_MS = 250;
-const SHARE_USED_LISTS_EVERY_MS = 10_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
 export interface App {
@@ -135,94 +117,6 @@ export interface App {
   readonly adminToken: { readonly token: string; readonly isNew: boolean } | undefined;
   /** Finishes requests under way, then releases everything. */
   close(): Promise<void>;
-}
-
-/** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
-interface Base extends Dependencies {
-  readonly background: Background;
-  readonly scratch: string;
-  /** The data directory, also beside a bucket. */
-  readonly local: DiskFiles;
-  readonly seal: Seal;
-  readonly workers: Workers;
-  readonly cliCredentials: CliCredentials | undefined;
-  close(): Promise<void>;
-}
-
-export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
-  learnSecretPaths(config);
-  const { s3, tls, access } = config;
-  const { cliConfig, hosts } = config.upstreams;
-  const background = new Background(logger);
-  const scratch = join(config.data, 'partial');
-  const local = new DiskFiles(config.data, scratch);
-  // These two are loaded only where they are used, because their packages are large.
-  const files = s3.bucket
-    ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
-        s3.bucket,
-        { ...s3, createAgents: createLibraryAgents },
-        join(config.data, 'cache'),
-        scratch,
-        logger,
-      )
-    : local;
-  const redis = config.redis.url
-    ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
-    : undefined;
-  const store = new StateStore(files, witnessOf(config, logger), logger);
-  for (const file of listStateFiles(config)) store.follow(file);
-  const sealState = store.follow(SEAL_FILE);
-  const seal = new Seal(sealState, config.sealed);
-  const { isSealed } = seal;
-
-  const client = new UpstreamClient({
-    userAgent: `Larder/${version}`,
-    timeoutMs: upstreamDeadline(config),
-    downloads: config.limits.downloads,
-    isSealed,
-  });
-  const workers = new Workers();
-  const cliCredentials = cliConfig
-    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
-    : undefined;
-  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
-    hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
-  );
-  return {
-    config,
-    background,
-    scratch,
-    local,
-    files,
-    redis,
-    store,
-    sealState,
-    seal,
-    isSealed,
-    client,
-    workers,
-    cliCredentials,
-    upstreams,
-    signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
-    readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
-    async close() {
-      await background.close();
-      await client.close();
-      await workers.close();
-      redis?.close();
-      if ('close' in files) files.close();
-    },
-  };
-}
-
-/** Lists the files that `doctor` checks, also without a server. */
-function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
-  return [
-    ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
-    ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
-    ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
-    ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
-  ];
 }
 
 /** Creates every part, from the storage up to the server. */
@@ -277,20 +171,14 @@ export async function createApp(config: Config, version: string, logger: Logger)
   background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
-  background.every('probing hosts', CHECK_HOSTS_EVERY_MS, () => upstreamClient.health.check(logger));
+  upstreamClient.health.start(background, logger);
   const unstored = new MetadataCache(inMemory(), timing);
   catalog.onPurge = () => {
     metadata.forgetAbsent();
     unstored.forgetAbsent();
   };
   const discoverServices = async (upstream: Upstream) => {
-    const load = () => discover(upstreamClient, upstream);
-    const name = `discovery ${upstream.hostname}`;
-    upstreamClient.health.relate(name, discoveryUrl(upstream));
-    const hosts = upstreamClient.health.of(name);
-    const key = discoveryKey(upstream);
-    const cache = hideSecrets(key) === key ? metadata : unstored; // the services repeat a secret in the configured URL
-    const { value: services } = await cache.read(key, discovery, load, { hosts });
+    const services = await discoverCached(upstreamClient, upstream, { metadata, unstored, freshMs: discovery });
     outerBlocks.noteServices(upstream.hostname, services);
     return services;
   };
@@ -373,8 +261,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     logger,
   });
   const refreshAhead = (): void => {
-    background.every('sharing which lists are used', SHARE_USED_LISTS_EVERY_MS, () => usedLists.share(), 0);
-    background.every('refreshing lists', REFRESH_EVERY_MS, () => refresher.run());
+    usedLists.start(background);
+    refresher.start(background);
     outerBlocks.start(background);
   };
 
@@ -451,8 +339,4 @@ async function prepareScratch(scratch: string, state: string, logger: Logger): P
     if (!existsSync(state)) throw error;
     logger.error('the data directory cannot be written, so nothing new is stored', { error });
   }
-}
-
-function upstreamDeadline({ limits }: Config): number {
-  return Math.ceil(limits.metadataDeadline * UPSTREAM_SHARE);
 }

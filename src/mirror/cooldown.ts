@@ -3,7 +3,8 @@ import { explain, LarderError } from '../errors.ts';
 import { canBeBackdated, datesHint, hasDates } from '../upstream/publication-dates.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 import { readDates } from './dates.ts';
-import type { Mirrored, Parts } from './mirrored.ts';
+import type { Mirrored } from './mirrored.ts';
+import type { Parts } from './parts.ts';
 
 /** From when the age of each version counts. */
 export interface Ages {

@@ -2,7 +2,8 @@ import type { Version } from '../address/version.ts';
 import { type Answer, INCOMPLETE_MS } from '../cache/metadata-cache.ts';
 import { explain, hasCode } from '../errors.ts';
 import { fetchDates, hasDates } from '../upstream/publication-dates.ts';
-import type { Mirrored, Parts } from './mirrored.ts';
+import type { Mirrored } from './mirrored.ts';
+import type { Parts } from './parts.ts';
 
 /** What is known of when the versions of an address were published. Cached as JSON. */
 export interface Publication {

@@ -3,7 +3,7 @@ import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { Parts } from './mirrored.ts';
+import type { Parts } from './parts.ts';
 
 /**
  * Asks a registry with `credentials.forward` whether it shows something to the client. A client that the mirror would

@@ -2,8 +2,8 @@ import { Provider } from '../address/address.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
 import { serviceUrl } from '../upstream/discovery.ts';
-import type { Parts } from './mirrored.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
+import type { Parts } from './parts.ts';
 
 /**
  * Returns the provider that a type without a namespace stands for, such as `integrations/github` for `github`. The CLIs

@@ -4,10 +4,11 @@ import type { MetadataCache } from '../cache/metadata-cache.ts';
 import type { Client } from '../policy/client.ts';
 import { type Publication, readDates } from './dates.ts';
 import { findSuggestion } from './legacy-names.ts';
-import type { Mirrored, Parts } from './mirrored.ts';
+import type { Mirrored } from './mirrored.ts';
 import { MirroredModule } from './mirrored-module.ts';
 import { MirroredCli, MirroredProvider } from './mirrored-provider.ts';
 import { MirroredRepository } from './mirrored-repository.ts';
+import type { Parts } from './parts.ts';
 import { type ApiTarget, locateApi } from './registry-api.ts';
 import type { Upstreams } from './upstreams.ts';
 

@@ -15,7 +15,8 @@ import { filesOf } from '../upstream/health.ts';
 import type { Workspace } from '../upstream/module-packer.ts';
 import { hideSecrets } from '../upstream/secret-paths.ts';
 import { createCounter } from '../upstream/unpack.ts';
-import type { Download, Parts } from './mirrored.ts';
+import type { Download } from './mirrored.ts';
+import type { Parts } from './parts.ts';
 
 /** What the path of a repository may consist of. An encoded slash could lead to one that clients may not have. */
 const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;

@@ -1,71 +1,29 @@
 import type * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
 import type { Subject } from '../address/pattern.ts';
-import { isVersion, type Version } from '../address/version.ts';
-import type { Artifact, ArtifactCache } from '../cache/artifact-cache.ts';
-import type { HeadStarts } from '../cache/head-starts.ts';
-import type { Answer, HostState, MetadataCache } from '../cache/metadata-cache.ts';
+import type { Version } from '../address/version.ts';
+import type { Artifact } from '../cache/artifact-cache.ts';
+import type { Answer, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
-import type { Config } from '../config.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
-import type { Policy } from '../policy/policy.ts';
-import type { Catalog } from '../storage/catalog.ts';
 import { parseDisposable } from '../storage/disposable.ts';
-import type { Files, OpenFile } from '../storage/files.ts';
+import type { OpenFile } from '../storage/files.ts';
 import { unlessLate, within } from '../storage/guard.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
-import { discover, discoveryUrl, type Services, serviceUrl } from '../upstream/discovery.ts';
+import { discover, discoveryUrl, serviceUrl } from '../upstream/discovery.ts';
 import { apiOf, filesOf } from '../upstream/health.ts';
-import type { Packer } from '../upstream/module-packer.ts';
-import type { Release } from '../upstream/provider-registry.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import { type Ages, explainMissingDates, readAges } from './cooldown.ts';
-import type { FirstSeenRecords } from './first-seen.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
-import type { Repositories } from './repositories.ts';
-import type { UsedLists } from './used-lists.ts';
+import type { Parts } from './parts.ts';
+import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
 
 /** How long one request waits for the store in all. The registry needs the rest of the client's time. */
 const STORE_PATIENCE_MS = 3_000;
 /** How long a request to a sealed mirror waits for downloads that are being moved into the store. */
 const SETTLE_MS = 6_000;
-
-/** What providers, modules and repositories are mirrored with. */
-export interface Parts {
-  readonly client: UpstreamClient;
-  readonly discover: (upstream: Upstream) => Promise<Services>;
-  readonly metadata: MetadataCache;
-  /** Whether a registry shows an address to the owner of a token. In memory, because each CI job may have a new one. */
-  readonly permissions: MetadataCache;
-  readonly artifacts: ArtifactCache;
-  readonly catalog: Catalog;
-  readonly files: Files;
-  readonly firstSeen: FirstSeenRecords;
-  readonly usedLists: UsedLists;
-  /** The releases that clients will probably ask for next. */
-  readonly nextReleases: HeadStarts<Release>;
-  /** Computes the `h1:` hash of an open archive. */
-  readonly hashZip: (descriptor: number) => Promise<string>;
-  readonly git: {
-    readonly hosts: Config['git'];
-    readonly repositories: Repositories;
-    /** When each mirror was brought up to date. In memory, because replicas may have their own. */
-    readonly refreshed: MetadataCache;
-  };
-  readonly packer: Packer;
-  /** Removes a stored package that was made with credentials which its registry may not use. */
-  readonly confirmPackage: (path: string) => Promise<void>;
-  readonly unsupported: Config['modules']['unsupported'];
-  /** In milliseconds. */
-  readonly freshness: Readonly<Record<'versions' | 'packages', number>>;
-  readonly policy: Policy;
-  readonly isSealed: () => boolean;
-  readonly logger: Logger;
-}
 
 /** A file for clients: a provider's archive, a module's package or the files of a commit. */
 export interface Download {
@@ -85,7 +43,7 @@ export interface Download {
 
 /** The versions that a client is told about, and those that the policy refuses. */
 export interface Offer extends VersionList {
-  readonly withheld: readonly { readonly version: Version; readonly refusal: LarderError }[];
+  readonly withheld: readonly Withheld[];
   /** Why versions are held back although they may be old enough. */
   readonly missingDates?: LarderError | undefined;
 }
@@ -467,27 +425,4 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     if (!parts.policy.hasCooldown(`${this.address}`)) return { since: {} };
     return readAges(parts, this, { directory, listed, listStored, startedAt });
   }
-}
-
-/** Returns one warning for all versions that are refused for the same reason. */
-export function describeWithheld(withheld: Offer['withheld']): string[] {
-  const byReason = new Map<string, Version[]>();
-  for (const { version, refusal } of withheld) {
-    const reason = refusal.message.replace(/^.*? is /, '');
-    byReason.set(reason, [...(byReason.get(reason) ?? []), version]);
-  }
-  return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
-}
-
-/** Reads what another Larder has written with `describeWithheld`. Its list has no other place for a reason. */
-function readWithheld(address: Provider | Module, { warnings }: VersionList): Offer['withheld'] {
-  return warnings.flatMap((warning) => {
-    const [, versions = '', reason = ''] = /^This mirror does not offer ([^(]+) \((.+)\)\.$/.exec(warning) ?? [];
-    const code = reason.startsWith('blocked: ') ? 'BLOCKED' : 'NOT_ALLOWED';
-    const hint = 'this is a rule of the mirror that this one asks';
-    return versions
-      .split(', ')
-      .filter(isVersion)
-      .map((version) => ({ version, refusal: new LarderError(code, `${address} ${version} is ${reason}`, { hint }) }));
-  });
 }

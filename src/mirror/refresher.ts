@@ -1,15 +1,15 @@
 import { LRUCache } from 'lru-cache';
+import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import { codeOf, refreshedLists } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Mirrored } from './mirrored.ts';
 import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 
-/** How often `Refresher.run` should be called. */
-export const REFRESH_EVERY_MS = 250;
+const REFRESH_EVERY_MS = 250;
 /** How many lists one run looks at for a registry, so that a start does not read all of them at once. */
 const MAX_LOOKS = 50;
-/** For followed lists, when `freshness.versions` is shorter. */
+/** The least time that a list counts as fresh for here. `warm.follow` refreshes lists also with `freshness.versions: 0`. */
 const SHORTEST_PERIOD_MS = 1_000;
 
 /** The budget of a registry, which replicas share. */
@@ -25,7 +25,7 @@ interface RefresherOptions {
   readonly documents: Pick<Documents, 'get' | 'set'>;
   /** @throws a refusal of the policy */
   readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'apiHost'>;
-  /** Learns of each renewal of the lists that it wants. */
+  /** Is told whenever a list that `warm.follow` names has been fetched. */
   readonly follower: { wants(address: string): boolean; follow(use: ListUse): void };
   readonly freshMs: number;
   /** For each registry. */
@@ -42,8 +42,12 @@ export class Refresher {
 
   constructor(private readonly options: RefresherOptions) {}
 
+  start(background: Background): void {
+    background.every('refreshing lists', REFRESH_EVERY_MS, () => this.run());
+  }
+
   /** Sends the requests that are due and within the budgets. Does not wait for their answers. */
-  async run(): Promise<void> {
+  private async run(): Promise<void> {
     const { usedLists, follower, freshMs, requestsPerSecond, isSealed } = this.options;
     if (requestsPerSecond === 0 || isSealed()) return;
     const byRegistry = new Map<string, ListUse[]>();

@@ -6,7 +6,7 @@ import { apiUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { confirmToken } from './forwarded-tokens.ts';
 import type { Mirror } from './mirror.ts';
-import type { Parts } from './mirrored.ts';
+import type { Parts } from './parts.ts';
 
 /** Where a request is passed on to, and with which credentials. */
 export interface ApiTarget {

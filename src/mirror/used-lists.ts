@@ -1,10 +1,12 @@
 import * as z from 'zod';
+import type { Background } from '../background.ts';
 import type { Documents } from '../storage/documents.ts';
 
 export const DAY_MS = 86_400_000;
 /** Long enough for holidays, during which `warm.follow` goes on. */
 const KEEP_MS = 30 * DAY_MS;
 const MAX_LISTS = 5_000;
+const SHARE_EVERY_MS = 10_000;
 const KEY = 'used lists';
 
 const useSchema = z.object({
@@ -24,6 +26,10 @@ export class UsedLists {
   private readonly unshared = new Map<string, ListUse>();
 
   constructor(private readonly documents: Pick<Documents, 'get' | 'set'>) {}
+
+  start(background: Background): void {
+    background.every('sharing which lists are used', SHARE_EVERY_MS, () => this.share(), 0);
+  }
 
   note(kind: ListUse['kind'], address: string, count: number): void {
     const use = { kind, address, count, lastAt: Date.now() };

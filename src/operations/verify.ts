@@ -1,7 +1,8 @@
 import { Module } from '../address/address.ts';
 import { explain } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
-import type { Download, Parts } from '../mirror/mirrored.ts';
+import type { Download } from '../mirror/mirrored.ts';
+import type { Parts } from '../mirror/parts.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
 import type { ItemProgress, Job } from './jobs.ts';
 import { listStoredFiles, type StoredFile } from './stored-files.ts';

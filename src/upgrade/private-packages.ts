@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
 import { hasCode } from '../errors.ts';
-import type { Parts } from '../mirror/mirrored.ts';
+import type { Parts } from '../mirror/parts.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import { parseStored } from '../storage/state.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';

@@ -1,4 +1,5 @@
 import { LRUCache } from 'lru-cache';
+import type { Background } from '../background.ts';
 import type { HostState, Trouble } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
@@ -9,6 +10,7 @@ import { troubledHosts } from './metrics.ts';
 export const SLOW_MS = 1_500;
 /** When a download has had no answer for this long, its host is probed. Some hosts fetch a file before they answer. */
 const SUSPECT_MS = 5_000;
+const CHECK_EVERY_MS = 250;
 const PROBE_EVERY_MS = 3_000;
 /** A longer `Retry-After` is cut to this, so that recovery takes 10 s at most. */
 const LONGEST_PAUSE_MS = 8_000;
@@ -50,6 +52,10 @@ export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>({ max: 1_000 });
   private readonly origins = new LRUCache<string, string>({ max: 20_000 });
 
+  start(background: Background, logger: Pick<Logger, 'info' | 'warn'>): void {
+    background.every('probing hosts', CHECK_EVERY_MS, () => this.check(logger));
+  }
+
   /** Sends a request and notes how its host answers. @throws UPSTREAM_UNREACHABLE at once while the host is down */
   async watch<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
     const host = this.hostAt(request.url);
@@ -83,8 +89,8 @@ export class HostHealth {
     return [...this.hosts.values()].flatMap((host) => host.findTrouble()?.error.message ?? []);
   }
 
-  /** Starts the probes that are due, and reports changes. Call it several times a second. */
-  check(logger: Pick<Logger, 'info' | 'warn'>): void {
+  /** Starts the probes that are due, and reports changes. */
+  private check(logger: Pick<Logger, 'info' | 'warn'>): void {
     const counts = new Map<string, number>();
     for (const [origin, host] of [...this.hosts.entries()]) {
       const isForgotten = performance.now() - host.neededAt > FORGET_AFTER_MS;
@@ -191,7 +197,10 @@ class Host {
     this.isReported = error !== undefined;
   }
 
-  /** Repeats the latest request. While only one path is known to fail, takes turns with one that was answered. */
+  /**
+   * Repeats the latest request. While only one path is known to fail, every second probe repeats the last request that
+   * was answered instead, so that one broken path does not keep its host in trouble.
+   */
   probeIfDue(): void {
     if (this.isProbing || performance.now() < this.nextProbeAt) return;
     if (!this.findTrouble() && !this.hasWaitedFor(SUSPECT_MS, () => true)) return;

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { Background } from '../../src/background.ts';
 import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { LarderError } from '../../src/errors.ts';
 import { inMemory } from '../../src/storage/documents.ts';
@@ -45,7 +46,7 @@ async function createMirror() {
   const init = async () => {
     for (const path of PATHS) await read(path);
   };
-  setInterval(() => health.check(logger), 250);
+  health.start(new Background(logger), logger);
   await timed(init());
   host.asked.length = 0;
   return { host, hosts, logger, restart, send, read, init };

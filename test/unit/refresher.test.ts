@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { REFRESH_EVERY_MS, Refresher } from '../../src/mirror/refresher.ts';
+import { Background } from '../../src/background.ts';
+import { Refresher } from '../../src/mirror/refresher.ts';
 import { DAY_MS, UsedLists } from '../../src/mirror/used-lists.ts';
 import { inMemory } from '../../src/storage/documents.ts';
 import { pass, sleep, useFakeClock } from './clock.ts';
@@ -33,7 +34,7 @@ async function startReplicas(lists: string[], { requestsPerSecond = 1, followed 
     const follower = { wants: (address: string) => address === followed, follow };
     const options = { freshMs: FRESH_MS, requestsPerSecond, isSealed, logger: { debug: vi.fn() } };
     const refresher = new Refresher({ usedLists, documents, open, follower, ...options });
-    setInterval(() => refresher.run(), REFRESH_EVERY_MS);
+    refresher.start(new Background(console));
     await pass(70);
   }
   return { asked, expired, follow };

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { parsePlatform } from '../../address/address.ts';
 import { parsePatterns } from '../../address/pattern.ts';
 import { duration } from '../../config.ts';
-import type { Parts } from '../../mirror/mirrored.ts';
+import type { Parts } from '../../mirror/parts.ts';
 import { listInventory } from '../../operations/inventory.ts';
 import type { Jobs } from '../../operations/jobs.ts';
 import { purge } from '../../operations/purge.ts';

@@ -1,0 +1,124 @@
+import { join } from 'node:path';
+import { Background } from './background.ts';
+import type { Config } from './config.ts';
+import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
+import type { Logger } from './logger.ts';
+import { Upstreams } from './mirror/upstreams.ts';
+import type { Dependencies } from './operations/doctor/doctor.ts';
+import { PINS_FILE } from './operations/retention.ts';
+import { SEAL_FILE, Seal } from './operations/seal.ts';
+import { ALLOWANCES_FILE } from './policy/allowances.ts';
+import { BLOCKS_FILE } from './policy/blocks.ts';
+import { ADMIN_TOKEN_FILE } from './policy/clients.ts';
+import { INHERITED_BLOCKS_FILE } from './policy/inherited-blocks.ts';
+import { TOKENS_FILE } from './policy/issued-tokens.ts';
+import { keysFileOf } from './policy/issuer-keys.ts';
+import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
+import { SignIn } from './policy/sign-in.ts';
+import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from './policy/tickets.ts';
+import { DiskFiles } from './storage/files.ts';
+import type { StateFile } from './storage/state.ts';
+import { StateStore } from './storage/state-store.ts';
+import { witnessOf } from './storage/witness.ts';
+import { CliCredentials } from './upstream/cli-credentials.ts';
+import { UpstreamClient } from './upstream/client.ts';
+import { createLibraryAgents } from './upstream/library-agents.ts';
+import { learnSecretPaths } from './upstream/secret-paths.ts';
+import { tlsOptions } from './upstream/trust.ts';
+import { Workers } from './workers.ts';
+
+/** How much of `limits.metadataDeadline` an upstream gets. */
+const UPSTREAM_SHARE = 7 / 8;
+
+/** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
+export interface Base extends Dependencies {
+  readonly background: Background;
+  readonly scratch: string;
+  /** The data directory, also beside a bucket. */
+  readonly local: DiskFiles;
+  readonly seal: Seal;
+  readonly workers: Workers;
+  readonly cliCredentials: CliCredentials | undefined;
+  close(): Promise<void>;
+}
+
+export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
+  learnSecretPaths(config);
+  const { s3, tls, access } = config;
+  const { cliConfig, hosts } = config.upstreams;
+  const background = new Background(logger);
+  const scratch = join(config.data, 'partial');
+  const local = new DiskFiles(config.data, scratch);
+  // These two are loaded only where they are used, because their packages are large.
+  const files = s3.bucket
+    ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
+        s3.bucket,
+        { ...s3, createAgents: createLibraryAgents },
+        join(config.data, 'cache'),
+        scratch,
+        logger,
+      )
+    : local;
+  const redis = config.redis.url
+    ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
+    : undefined;
+  const store = new StateStore(files, witnessOf(config, logger), logger);
+  for (const file of listStateFiles(config)) store.follow(file);
+  const sealState = store.follow(SEAL_FILE);
+  const seal = new Seal(sealState, config.sealed);
+  const { isSealed } = seal;
+
+  const client = new UpstreamClient({
+    userAgent: `Larder/${version}`,
+    timeoutMs: upstreamDeadline(config),
+    downloads: config.limits.downloads,
+    isSealed,
+  });
+  const workers = new Workers();
+  const cliCredentials = cliConfig
+    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
+    : undefined;
+  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
+    hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
+  );
+  return {
+    config,
+    background,
+    scratch,
+    local,
+    files,
+    redis,
+    store,
+    sealState,
+    seal,
+    isSealed,
+    client,
+    workers,
+    cliCredentials,
+    upstreams,
+    signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
+    readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
+    async close() {
+      await background.close();
+      await client.close();
+      await workers.close();
+      redis?.close();
+      if ('close' in files) files.close();
+    },
+  };
+}
+
+/** Lists the files that `doctor` checks, also without a server. */
+function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
+  return [
+    ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
+    ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
+    ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
+  ];
+}
+
+/** Returns how long an upstream may take for a document, in milliseconds. */
+export function upstreamDeadline({ limits }: Config): number {
+  return Math.ceil(limits.metadataDeadline * UPSTREAM_SHARE);
+}

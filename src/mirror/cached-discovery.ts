@@ -1,0 +1,26 @@
+import type { MetadataCache } from '../cache/metadata-cache.ts';
+import type { UpstreamClient } from '../upstream/client.ts';
+import { discover, discoveryKey, discoveryUrl, type Services } from '../upstream/discovery.ts';
+import { hideSecrets } from '../upstream/secret-paths.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+
+interface DiscoveryCaches {
+  readonly metadata: MetadataCache;
+  /** In memory only. For a registry with a secret in its configured URL, which the URLs of its services repeat. */
+  readonly unstored: MetadataCache;
+  readonly freshMs: number;
+}
+
+/** Returns the services of a registry from the cache, or from its discovery document. @throws as `discover` */
+export async function discoverCached(
+  client: UpstreamClient,
+  upstream: Upstream,
+  { metadata, unstored, freshMs }: DiscoveryCaches,
+): Promise<Services> {
+  const name = `discovery ${upstream.hostname}`;
+  client.health.relate(name, discoveryUrl(upstream));
+  const key = discoveryKey(upstream);
+  const cache = hideSecrets(key) === key ? metadata : unstored;
+  const load = (): Promise<Services> => discover(client, upstream);
+  return (await cache.read(key, freshMs, load, { hosts: client.health.of(name) })).value;
+}

@@ -1,0 +1,33 @@
+import type { Module, Provider } from '../address/address.ts';
+import { isVersion, type Version } from '../address/version.ts';
+import { LarderError } from '../errors.ts';
+import type { VersionList } from '../upstream/version-list.ts';
+
+/** A version that the policy refuses to a client. */
+export interface Withheld {
+  readonly version: Version;
+  readonly refusal: LarderError;
+}
+
+/** Returns one warning for all versions that are refused for the same reason. */
+export function describeWithheld(withheld: readonly Withheld[]): string[] {
+  const byReason = new Map<string, Version[]>();
+  for (const { version, refusal } of withheld) {
+    const reason = refusal.message.replace(/^.*? is /, '');
+    byReason.set(reason, [...(byReason.get(reason) ?? []), version]);
+  }
+  return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
+}
+
+/** Reads what another Larder has written with `describeWithheld`. Its list has no other place for a reason. */
+export function readWithheld(address: Provider | Module, { warnings }: VersionList): readonly Withheld[] {
+  return warnings.flatMap((warning) => {
+    const [, versions = '', reason = ''] = /^This mirror does not offer ([^(]+) \((.+)\)\.$/.exec(warning) ?? [];
+    const code = reason.startsWith('blocked: ') ? 'BLOCKED' : 'NOT_ALLOWED';
+    const hint = 'this is a rule of the mirror that this one asks';
+    return versions
+      .split(', ')
+      .filter(isVersion)
+      .map((version) => ({ version, refusal: new LarderError(code, `${address} ${version} is ${reason}`, { hint }) }));
+  });
+}
