@@ -12,6 +12,8 @@ import type { Validity } from './validity.ts';
 export const INCOMPLETE_MS = 10_000;
 /** How often a client that waits for a host learns whether the host has turned out to be in trouble. */
 const LOOK_EVERY_MS = 50;
+/** How long a client waits to learn whether another replica has a newer answer. The disk or Redis may stall. */
+const REREAD_MS = 100;
 
 /** What an upstream said, and when. */
 export interface Answer<T> {
@@ -131,7 +133,8 @@ export class MetadataCache {
     };
     const remembered = await this.documents.get<Answer<T>>(key);
     const mayBeRenewed = remembered && freshMs > 0 && !isFresh(remembered); // by another replica
-    const known = mayBeRenewed ? await this.documents.get<Answer<T>>(key, 0) : remembered;
+    const reread = mayBeRenewed ? await unlessLate(REREAD_MS, this.documents.get<Answer<T>>(key, 0)) : undefined;
+    const known = reread ?? remembered;
     const isHit = known && isFresh(known);
     cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
     if (isHit) return known;

@@ -100,3 +100,16 @@ test('an answer that its upstream has replaced by "not found" does not come back
   await read(async () => true);
   expect((await read(() => Promise.reject(error), { hosts })).value?.value).toBe(true);
 });
+
+test('a disk that stalls does not hold a client for whom an old answer is in memory', async () => {
+  const { get, set } = inMemory();
+  const stalling = async <T>(key: string, maxAgeMs?: number) =>
+    maxAgeMs === 0 ? sleep(2_000).then(() => get<T>(key)) : get<T>(key);
+  const options = { deadlineMs: 7_000, patienceMs: 1_500, absentMs: 1, keepMs: 1e9 };
+  const cache = new MetadataCache({ get: stalling, set }, options);
+  await timed(cache.read('versions a', 1_000, async () => 'old'));
+  await pass(1_000);
+  const { value, ms } = await timed(cache.read('versions a', 1_000, async (earlier) => `after ${earlier}`));
+  expect(value?.value).toBe('after old');
+  expect(ms).toBeLessThan(200);
+});
