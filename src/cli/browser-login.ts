@@ -1,11 +1,12 @@
 /** Gets a token through the browser, as `tofu login` does: an authorization code with PKCE, sent to a loopback port. */
 import { spawn } from 'node:child_process';
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { LarderError } from '../errors.ts';
+import { createSecret } from '../policy/secrets.ts';
 import { within } from '../storage/guard.ts';
 import { printError } from './print.ts';
 import type { Server } from './server.ts';
@@ -15,7 +16,7 @@ const WAIT_MS = 600_000;
 
 /** @param url the mirror's `publicUrl` @throws TOKEN_REFUSED, and what the server says */
 export async function loginInBrowser(server: Server, url: string): Promise<{ token: string; expiresAt: string }> {
-  const [state, verifier] = [randomBytes(32).toString('base64url'), randomBytes(32).toString('base64url')];
+  const [state, verifier] = [createSecret(), createSecret()];
   const listener = createServer();
   await once(listener.listen(0, '127.0.0.1'), 'listening');
   const target = `http://127.0.0.1:${(listener.address() as AddressInfo).port}/login`;

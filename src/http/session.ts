@@ -4,13 +4,13 @@
  * the cookie alone is worth nothing: not in a cross-site request, and not to a server on another port of the same host,
  * which browsers send it to as well. The server keeps nothing, so every replica can read it.
  */
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { CookieOptions, Response } from 'express';
-import { EncryptJWT, jwtDecrypt } from 'jose';
 import { LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
+import { createSecret, decrypt, encrypt } from '../policy/secrets.ts';
 
 export const LONGEST_SESSION_MS = 12 * 3_600_000;
 
@@ -31,12 +31,9 @@ export function sessionKeyIn({ headers }: Request): string | undefined {
  * @throws INVALID_REQUEST
  */
 export async function beginSession(res: Response, token: string, expiresAt = Infinity): Promise<string> {
-  const key = randomBytes(32).toString('base64url');
+  const key = createSecret();
   const maxAge = Math.min(expiresAt - Date.now(), LONGEST_SESSION_MS);
-  const value = await new EncryptJWT({ token })
-    .setProtectedHeader({ alg: 'dir', enc: 'A256GCM' })
-    .setExpirationTime(new Date(Date.now() + maxAge))
-    .encrypt(Buffer.from(key, 'base64url'));
+  const value = await encrypt({ token }, key, Date.now() + maxAge);
   if (value.length > MAX_COOKIE_BYTES) {
     const hint = 'sign in with one from larder create-token';
     throw new LarderError('INVALID_REQUEST', 'this token is too long for a cookie', { hint });
@@ -53,11 +50,8 @@ export function endSession(res: Response): void {
 
 /** Returns the owner of a session, or an anonymous client with a refusal. */
 export async function identifySession(req: Request, key: string, clients: Pick<Clients, 'identify'>): Promise<Client> {
-  const token = await jwtDecrypt<{ token: string }>(
-    findCookie(req, cookieName(key)) ?? '',
-    Buffer.from(key, 'base64url'),
-  )
-    .then(({ payload }) => payload.token)
+  const token = await decrypt<{ token: string }>(findCookie(req, cookieName(key)) ?? '', key)
+    .then((claims) => claims.token)
     .catch(() => undefined);
   const client = await clients.identify(token);
   if (!client.isAnonymous || client.refusal) return client;

@@ -1,4 +1,4 @@
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
 import { type Config, readToken } from '../config.ts';
@@ -9,6 +9,7 @@ import { type Client, createClient, EVERYTHING } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';
 import { isJobToken } from './job-tokens.ts';
+import { createSecret } from './secrets.ts';
 
 export const ADMIN_TOKEN_FILE: StateFile<string | undefined> = {
   path: 'state/admin-token',
@@ -108,7 +109,7 @@ export async function addAdminToken(
   store: StateStore,
 ): Promise<{ token: string; isNew: boolean } | undefined> {
   if ([...tokens, ...(login?.rules ?? [])].some(({ roles }) => roles.includes('admin'))) return undefined;
-  const created = randomBytes(32).toString('base64url');
+  const created = createSecret();
   const token = await store
     .follow(ADMIN_TOKEN_FILE)
     .readOrCreate(() => created)

@@ -6,6 +6,7 @@ import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts'
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
 import { narrowGrant } from './own-tokens.ts';
+import { createSecret } from './secrets.ts';
 
 /** Tells these tokens from those of registries, also when they have expired, and lets secret scanners find them. */
 export const TOKEN_PREFIX = 'larder_';
@@ -43,7 +44,7 @@ export interface PersonalGrant extends Grant {
 interface Entry extends IssuedToken {
   readonly person?: string | undefined;
   readonly isSession?: true | undefined;
-  /** The `person` of an own token. It has another name, because further sign-ins end the entries with a `person`. */
+  /** The `person` who has created an own token. A field of its own, or the token would count towards `MAX_SIGN_INS_OF_ONE`. */
   readonly owner?: string | undefined;
   /** Of the secret, in hexadecimal. */
   readonly sha256: string;
@@ -173,7 +174,7 @@ export class IssuedTokens {
 
   /** Returns an authorization code for a person who has signed in. @throws INVALID_REQUEST, STORAGE */
   async createCode(grant: PersonalGrant, proof: string, lifetimeMs: number): Promise<string> {
-    const code = randomBytes(32).toString('base64url');
+    const code = createSecret();
     const entry = { ...createEntry(code, grant, CODE_LIFETIME_MS), code: { proof, lifetimeMs } };
     await this.state.update((entries) => add(entries, entry));
     return code;
@@ -230,7 +231,7 @@ export class IssuedTokens {
 }
 
 function createToken(): string {
-  return TOKEN_PREFIX + randomBytes(32).toString('base64url');
+  return TOKEN_PREFIX + createSecret();
 }
 
 function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSession'>, lifetimeMs: number): Entry {

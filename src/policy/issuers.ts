@@ -53,7 +53,7 @@ export class Issuers {
     return client;
   }
 
-  /** Returns a job token for an OIDC token that counts now. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
+  /** Returns a job token for an OIDC token that is valid now. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
   async exchange(idToken: string, expiresAt: Date): Promise<string> {
     await this.verifyAt(new Date(), '', idToken);
     return this.jobTokens.issue(idToken, expiresAt);

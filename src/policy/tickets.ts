@@ -1,5 +1,3 @@
-import { randomBytes } from 'node:crypto';
-import { EncryptJWT, jwtDecrypt } from 'jose';
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
@@ -7,6 +5,7 @@ import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, EVERYTHING } from './client.ts';
 import type { Clients } from './clients.ts';
+import { createSecret, decrypt, encrypt, keyFile, keySchema } from './secrets.ts';
 
 interface Key {
   /** In base64url. */
@@ -15,19 +14,12 @@ interface Key {
   readonly until?: number | undefined;
 }
 
-const secretSchema = z.string().regex(/^[\w+/-]{43}=?\s*$/, 'expected a key of 32 bytes in base64url');
-
-export const TICKET_KEY_FILE: StateFile<string | undefined> = {
-  path: 'state/ticket-key',
-  schema: secretSchema,
-  initial: undefined,
-  isKey: true,
-};
+export const TICKET_KEY_FILE: StateFile<string | undefined> = keyFile('state/ticket-key');
 
 export const TICKET_KEYS_FILE: StateFile<readonly Key[]> = {
   path: 'state/ticket-keys.json',
   // Strict, because a key with a misspelled `until` would count for ever.
-  schema: z.array(z.strictObject({ secret: secretSchema, until: z.number().optional() })).min(1),
+  schema: z.array(z.strictObject({ secret: keySchema, until: z.number().optional() })).min(1),
   initial: [],
 };
 
@@ -54,7 +46,7 @@ export class Tickets {
     this.rotated = store.follow(TICKET_KEYS_FILE);
   }
 
-  /** Reads the keys now, because the store may be down when the first client needs a link. After a failure, that one does. */
+  /** Reads the keys now, because the store may be down when the first client needs a link. After a failure, that client's request reads them. */
   async start(): Promise<void> {
     await this.readFirstKey().catch(() => {});
   }
@@ -80,35 +72,27 @@ export class Tickets {
     const key = `${secret} ${id} ${path}`;
     const known = this.issued.get(key);
     if (known) return known;
-    const ticket = await new EncryptJWT({ token, id: this.clients.find(id)?.id })
-      .setProtectedHeader({ alg: 'dir', enc: 'A256GCM' })
-      .setSubject(name)
-      .setAudience(path)
-      .setExpirationTime(new Date(Date.now() + this.lifetimeMs))
-      .encrypt(Buffer.from(secret, 'base64url'));
+    const claims = { sub: name, aud: path, token, id: this.clients.find(id)?.id };
+    const ticket = await encrypt(claims, secret, Date.now() + this.lifetimeMs);
     this.issued.set(key, ticket);
     return ticket;
   }
 
   /** Returns the client that got the ticket. @throws FORBIDDEN, STORAGE */
   async redeem(ticket: string, path: string): Promise<Client> {
-    const decrypt = (secrets: string[]) =>
-      Promise.any(
-        secrets.map((secret) =>
-          jwtDecrypt<{ token?: string; id?: string }>(ticket, Buffer.from(secret, 'base64url'), { audience: path }),
-        ),
-      );
-    const { payload } = await decrypt(await this.readSecrets())
+    const decryptWithAny = (secrets: string[]) =>
+      Promise.any(secrets.map((secret) => decrypt<{ token?: string; id?: string }>(ticket, secret, path)));
+    const claims = await decryptWithAny(await this.readSecrets())
       .catch(async () => {
         await this.rotated.read(); // another replica may just have made a new key
-        return decrypt(await this.readSecrets());
+        return decryptWithAny(await this.readSecrets());
       })
       .catch(() => {
         throw new LarderError('FORBIDDEN', 'this download link has expired or is for another file', {
           hint: 'links are good for a while only; run the command again',
         });
       });
-    const { sub: name = '', id, token } = payload;
+    const { sub: name = '', id, token } = claims;
     const client = id ? await this.clients.confirm(id) : { name, id: '', token, addresses: EVERYTHING };
     if (!client) throw new LarderError('FORBIDDEN', 'the token that got this download link has been revoked');
     return { ...client, hasTicket: true };
@@ -132,10 +116,6 @@ export class Tickets {
     );
     return this.firstKey;
   }
-}
-
-function createSecret(): string {
-  return randomBytes(32).toString('base64url');
 }
 
 function isValid({ until }: Key): boolean {
