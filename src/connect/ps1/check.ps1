@@ -59,13 +59,11 @@ function Test-Answer($output, $number, $request, $registry, $hint) {
   } elseif ($output -notmatch "0\.$CheckMark\.$number(?!\d)") {
     Add-Problem "$request did not reach the mirror. $hint`n$(Format-Indented $output)"
   } elseif ($registry -and $TokenRegistries -notcontains $registry) {
-    Write-Line "warning: $request reached the mirror without a token that counts. $registry needs its own: log in there."
-  } elseif ($HasLogin -and -not ($Token -or $Job -or $Check)) {
-    $AwaitingLogin.Add($request) # the person has chosen to sign in afterwards
+    Write-Line "warning: $request reached the mirror without a valid token. $registry needs its own: log in there."
   } elseif ([Environment]::GetEnvironmentVariable($variable)) {
-    Add-Problem "$request reached the mirror without a token that counts. $variable is set, and overrides all files."
+    Add-Problem "$request reached the mirror without a valid token. $variable is set, and overrides all files."
   } else {
-    Add-Problem "$request reached the mirror without a token that counts. Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/" })."
+    $WithoutToken.Add($request)
   }
 }
 
@@ -115,7 +113,7 @@ function Test-Git($name) {
 
 function Test-Setup {
   $Confirmed = New-Object 'Collections.Generic.List[string]'
-  $AwaitingLogin = New-Object 'Collections.Generic.List[string]'
+  $WithoutToken = New-Object 'Collections.Generic.List[string]'
   Test-TerragruntBypasses
   Test-Terragrunt
   $clis = @('tofu', 'terraform' | Where-Object { Find-Program $_ })
@@ -125,8 +123,13 @@ function Test-Setup {
   if (-not $hadFolder) { Remove-EmptyDirectory $CliFolder }
   foreach ($name in $GitHosts) { if ((Find-Program git) -and $Direct -notcontains $name) { Test-Git $name } }
 
+  # A person who has given the set-up no token has chosen to sign in afterwards.
+  if ($WithoutToken.Count -and (-not $HasLogin -or $Token -or $Job -or $Check)) {
+    $requests = Format-Indented ($WithoutToken -join "`n")
+    Add-Problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/, or sign in with: tofu login REGISTRY" }).`n$requests"
+  }
   if ($Problems.Count) { throw "the check has found problems: $($Problems.Count)" }
-  if ($AwaitingLogin.Count) {
+  if ($WithoutToken.Count) {
     Write-Line 'The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:'
     foreach ($registry in $TokenRegistries) { Write-Line "  tofu login $registry" }
     Write-Line "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $Url/ and run the line that it shows."

@@ -31,7 +31,7 @@ function Find-Token {
   if (-not $found -and -not $Job -and $IsSameMirror -and (Test-Exists (Get-OwnPath token))) {
     $found = (Read-Text (Get-OwnPath token)).Trim()
     $answer = Invoke-Mirror "$Url/admin/whoami" $found
-    if (401, 403 -contains $answer.Status) { Write-Line "The token of the last set-up no longer counts: $($answer.Reason)"; $found = '' }
+    if (401, 403 -contains $answer.Status) { Write-Line "The token of the last set-up is no longer valid: $($answer.Reason)"; $found = '' }
   }
   if (-not $found -and $NeedsToken -and -not $Job -and -not [Console]::IsInputRedirected) {
     $typed = Read-Host -AsSecureString "Your token for $Url$(if ($HasLogin) { ' (or nothing, to sign in with the CLI)' })"

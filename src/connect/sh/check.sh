@@ -52,22 +52,15 @@ judge() {
   elif ! printf '%s\n' "$output" | grep -Eq "0\.$CHECK_MARK\.$1([^0-9]|\$)"; then
     problem "$2 did not reach the mirror. $4$NEWLINE$(indent "$output" | tail -n 12)"
   elif is_listed "$REGISTRIES" "$3" && ! is_listed "$TOKEN_REGISTRIES" "$3"; then
-    say "warning: $2 reached the mirror without a token that counts. $3 needs its own: log in there."
-  elif [ -n "$HAS_LOGIN" ] && [ -z "$token$is_job" ] && [ "$action" = setup ]; then
-    awaits_login=yes # the person has chosen to sign in afterwards
+    say "warning: $2 reached the mirror without a valid token. $3 needs its own: log in there."
+  elif [ -n "$3" ] && contains "$NEWLINE$(env)" "$NEWLINE$(print_token_variable "$3")="; then
+    problem "$2 reached the mirror without a valid token. $(print_token_variable "$3") is set, and overrides all files."
   else
-    problem "$2 reached the mirror without a token that counts. $(explain_missing_token "$3")"
+    without_token=$without_token$2$NEWLINE
   fi
 }
 
-explain_missing_token() {
-  variable=TF_TOKEN_$(printf '%s' "$1" | sed 's/-/__/g; s/\./_/g')
-  if [ -n "$1" ] && contains "$NEWLINE$(env)" "$NEWLINE$variable="; then
-    printf '%s' "$variable is set, and overrides all files."
-  else
-    printf '%s' "Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/${1:+, or run \"$cli login $1\"}}."
-  fi
-}
+print_token_variable() { printf 'TF_TOKEN_%s' "$1" | sed 's/-/__/g; s/\./_/g'; }
 
 check_cli() {
   cli=$1
@@ -132,7 +125,7 @@ check_git() {
 
 check() {
   mkdir "$scratch/check"
-  confirmed=0 awaits_login=''
+  confirmed=0 without_token=''
   remedy="Run the set-up, and open a new shell after it."
   check_terragrunt_bypasses
   check_terragrunt
@@ -145,8 +138,12 @@ check() {
   [ -n "$had_folder" ] || rmdir "$HOME/.terraform.d" 2>/dev/null || :
   if has git; then check_git; fi
 
+  # A person who has given the set-up no token has chosen to sign in afterwards.
+  if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then
+    problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/, or sign in with: tofu login REGISTRY}.$NEWLINE$(indent "$without_token")"
+  fi
   [ "$problems" = 0 ] || fail "the check has found problems: $problems"
-  if [ -n "$awaits_login" ]; then
+  if [ -n "$without_token" ]; then
     say "The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:"
     for registry in $TOKEN_REGISTRIES; do say "  tofu login $registry"; done
     say "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $URL/ and run the line that it shows."

@@ -24,12 +24,12 @@ find_token() {
   fi
 }
 
-# Takes the token of an earlier run, if that was for this mirror and the token still counts.
+# Takes the token of an earlier run, if that was for this mirror and the token is still valid.
 reuse_token() {
   [ -f "$directory/token" ] && [ "$(cat "$directory/url")" = "$URL" ] || return 0
   token=$(cat "$directory/token")
   ask /admin/whoami
-  case $status in 401 | 403) say "The token of the last set-up no longer counts: $(reason)"; token= ;; esac
+  case $status in 401 | 403) say "The token of the last set-up is no longer valid: $(reason)"; token= ;; esac
 }
 
 prompt_for_token() {

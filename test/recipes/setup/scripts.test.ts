@@ -183,7 +183,9 @@ describe('setup.sh', () => {
     const machine = withScript({}, { PATH: `${createPath(['tofu'])}:/usr/bin:/bin` });
     expect(await machine.run('sh ../setup.sh')).toEqual({
       exitCode: 1,
-      output: expect.stringContaining('without a token that counts. Run the set-up with LARDER_TOKEN.'),
+      output: expect.stringMatching(
+        /without a valid token\. Run the set-up with LARDER_TOKEN\.\n {4}tofu's.*problems: 1\n$/s,
+      ),
     });
     const bare = {
       PATH: createPath([
@@ -257,6 +259,15 @@ describe('addresses and names', () => {
     expect(await machine.run(await lineOf(mirror))).toEqual({
       exitCode: 0,
       output: expect.stringContaining(`  tofu login ${withPort}\n`),
+    });
+    const check = `curl -fsS ${publicUrl}/setup.sh | sh -s -- --check`;
+    expect((await machine.runInNewShell(check)).output).toMatch(
+      /LARDER_TOKEN, which you get at https.*problems: 1\n$/s,
+    );
+    // Signing in would not help here.
+    expect(await machine.run(await lineOf(mirror), { TF_TOKEN_registry_opentofu_org: 'stale' })).toEqual({
+      exitCode: 1,
+      output: expect.stringContaining('TF_TOKEN_registry_opentofu_org is set, and overrides all files'),
     });
 
     expect(await lineOf(mirror, 'abc')).toBe(`curl -fsS ${publicUrl}/setup.sh | LARDER_TOKEN=abc sh`);
@@ -371,6 +382,13 @@ describe('setup.ps1', () => {
     expect(snapshot(machine.home)).toEqual(after);
     expect(await machine.run(`${COPY} -Undo`)).toMatchObject({ exitCode: 0 });
     expect(snapshot(machine.home)).toEqual(before);
+  });
+
+  test('a missing token is one problem', async () => {
+    const machine = create({});
+    writeFileSync(join(machine.root, 'setup.ps1'), (await larder.get('/setup.ps1')).body);
+    const { output } = await machine.run('try { ../setup.ps1 -Job ../job } catch { "thrown: $_" }');
+    expect(output).toMatch(/Run the set-up with LARDER_TOKEN\.\s+tofu's request.*found problems: 1\s*$/s);
   });
 
   test('a dry run, a cut download and a job leave the home alone; -Check names what is wrong', async () => {
