@@ -231,6 +231,9 @@ test.for([
       const serious = findings.violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
       expect.soft(serious.map(({ id, nodes }) => [path, id, nodes.map(({ html }) => html)])).toEqual([]);
       expect.soft(await page.evaluate('document.documentElement.scrollWidth'), path).toBeLessThanOrEqual(width);
+      const covered = `[...document.querySelectorAll('.snippet')].filter(({ children: [text, button] }) =>
+        text.getBoundingClientRect().right > button.getBoundingClientRect().left).length`;
+      expect.soft(await page.evaluate(covered), `snippets below their button on ${path}`).toBe(0);
     }
   },
 );
