@@ -25,5 +25,10 @@ export function printable(line: string): string {
 
 /** Returns a text as one word of a shell's command. */
 export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : quoteForSh(text);
+}
+
+/** Returns a string for a POSIX shell in which no character has a meaning. */
+export function quoteForSh(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,3 @@
-/** Returns a string for a POSIX shell in which no character has a meaning. */
-export function quoteForSh(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`;
-}
-
 /**
  * Returns an expression for PowerShell, in ASCII. PowerShell ends a string at a typographic quotation mark too, and
  * Windows PowerShell may decode a download so that any other character becomes one.
@@ -13,7 +8,7 @@ export function quoteForPowerShell(text: string): string {
   return ascii === quoted ? quoted : `(${ascii})`;
 }
 
-/** Does the same, but leaves a plain URL as it is. */
+/** Like `quoteForPowerShell`, but leaves a plain URL as it is. */
 export function wordForPowerShell(text: string): string {
   return /^https?:[\w:./-]+$/.test(text) ? text : quoteForPowerShell(text);
 }

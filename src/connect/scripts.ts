@@ -1,7 +1,8 @@
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { quoteForPowerShell, quoteForSh } from './quote.ts';
+import { quoteForSh } from '../text.ts';
+import { quoteForPowerShell } from './quote.ts';
 import {
   type Connection,
   gitRewrites,

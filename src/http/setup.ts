@@ -4,7 +4,7 @@ import type { Connection } from '../connect/snippets.ts';
 import { LarderError } from '../errors.ts';
 import { type Access, clientOf, tokenIn } from './access.ts';
 
-/** The scripts quote every value. Still, what a client has written into `Host` gets no further unless it is a hostname. */
+/** Without `publicUrl`, the URL comes from the client's Host header. The scripts quote it; this check is a second guard. */
 const URL_FOR_SCRIPTS = /^https?:\/\/(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+\])(?::\d{1,5})?(?:\/\P{Cc}*)?$/iu;
 
 /**

@@ -30,7 +30,7 @@ export function Connect(props: PageProps): VNode {
       {connection.needsToken && (
         <>
           <h2>Your token</h2>
-          <OwnTokens onCreated={setToken} onRevoked={() => setToken(undefined)} />
+          <OwnTokens onChange={setToken} />
         </>
       )}
       <Computer {...connection} />

@@ -6,10 +6,8 @@ import { Action, Failure, Field, Form, Loading, Snippet, Time } from './componen
 import { type Column, Table } from './table.tsx';
 
 interface OwnTokensProps {
-  /** Gets the secret of each new token. */
-  readonly onCreated: (token: string) => void;
-  /** Is called when the last of these tokens is revoked. */
-  readonly onRevoked?: () => void;
+  /** Gets the secret of each new token, and undefined when that token is revoked. */
+  readonly onChange: (token: string | undefined) => void;
 }
 
 /** Lets a person create, see and revoke their own tokens. Tells everybody else how to get a token. */
@@ -32,7 +30,7 @@ export function OwnTokens(props: OwnTokensProps): VNode {
   return <p>Use the token that you have signed in with. Only a company account can create further ones.</p>;
 }
 
-function PersonalTokens({ onCreated, onRevoked }: OwnTokensProps): VNode {
+function PersonalTokens({ onChange }: OwnTokensProps): VNode {
   const { value, error, reload } = useData<{ tokens: IssuedToken[]; longestLifetime: string }>('own-tokens');
   const [label, setLabel] = useState('');
   const [patterns, setPatterns] = useState('');
@@ -44,7 +42,7 @@ function PersonalTokens({ onCreated, onRevoked }: OwnTokensProps): VNode {
     setCreated(answer);
     setLabel('');
     reload();
-    onCreated(answer.token);
+    onChange(answer.token);
   };
   const revoke = async (token: IssuedToken): Promise<void> => {
     if (!confirm(`Revoke “${labelOf(token)}”? Whatever uses this token stops working.`)) return;
@@ -52,7 +50,7 @@ function PersonalTokens({ onCreated, onRevoked }: OwnTokensProps): VNode {
     reload();
     if (created?.id !== token.id) return;
     setCreated(undefined);
-    onRevoked?.();
+    onChange(undefined);
   };
   const columns: Column<IssuedToken>[] = [
     { name: 'Used for', cell: labelOf },
