@@ -105,7 +105,7 @@ function single(subject: string, ...step: Step): Examination {
 async function explainSeal({ config, sealState }: Dependencies): Promise<string | undefined> {
   const state = await sealState.read().catch(() => undefined); // the check of the store reports an error
   if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
-  return state ? undefined : 'the mirror may be sealed, and its store cannot say; mend that first';
+  return state ? undefined : 'state/seal.json cannot be read, so the mirror may be sealed; see the check "state"';
 }
 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
@@ -238,12 +238,12 @@ async function checkState({ store }: Dependencies): Outcome {
 }
 
 async function checkDates({ files, store }: Dependencies): Outcome {
-  if (store.failure) return { notChecked: 'state has failed' };
+  if (store.failure) return { notChecked: 'the check "state" has failed' };
   return `the first-seen dates of ${await checkFirstSeen(files)} addresses can be read`;
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {
-  if (store.failure) return { notChecked: 'state has failed' }; // nothing is written where a mount has been
+  if (store.failure) return { notChecked: 'the check "state" has failed' }; // nothing is written where a mount has been
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);

@@ -92,7 +92,7 @@ export function ofPublicUrl(options: Options): Examination {
   const checkAddresses = async (): Outcome => {
     if (!seen) return unanswered;
     const { untrustedProxy: proxy } = seen.probe;
-    if (!proxy) return 'no proxy that trustedProxies lacks has sent X-Forwarded-For';
+    if (!proxy) return 'X-Forwarded-For is absent, or comes from a proxy in trustedProxies';
     return { warning: `the audit log records the proxy ${proxy} in place of its clients; add it to trustedProxies` };
   };
   return {
@@ -132,7 +132,7 @@ async function sendProbe(options: Options, publicUrl: string): Promise<ProbeAnsw
   try {
     if (hasStore) await files.writeText(PROBE.fileOf(id), id);
   } catch {
-    return { notChecked: 'the store cannot be written; see its check' };
+    return { notChecked: 'the store cannot be written; see the check "write"' };
   }
   try {
     const answer = await get(options, url);
