@@ -242,7 +242,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const jobs = new Jobs(files, logger, {
     warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: jobLimit, signal }),
     verify: (_needs, progress, signal) =>
-      verify(progress, { files, catalog, mirror: mirrors.forMaintenance(), signal }),
+      verify(progress, { files, catalog, scratch, mirror: mirrors.forMaintenance(), signal }),
   });
   const schedules = new Schedules(files, jobs, isSealed, logger);
 

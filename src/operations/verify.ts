@@ -1,14 +1,19 @@
+import { randomUUID } from 'node:crypto';
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Module } from '../address/address.ts';
 import { explain } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Download } from '../mirror/mirrored.ts';
 import type { Parts } from '../mirror/parts.ts';
-import { computeSha256, type Files } from '../storage/files.ts';
+import { computeSha256, type Files, storing } from '../storage/files.ts';
 import type { ItemProgress, Job } from './jobs.ts';
 import { listStoredFiles, type StoredFile } from './stored-files.ts';
 
 interface VerifyOptions extends Pick<Parts, 'files' | 'catalog'> {
   readonly mirror: Mirror;
+  /** A local directory for temporary files. */
+  readonly scratch: string;
   readonly signal: AbortSignal;
 }
 
@@ -45,15 +50,36 @@ async function verifyFile(file: StoredFile, heal: boolean, options: VerifyOption
   if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
   if (!heal) throw new Error(`it is ${state}`);
   if (file.contents[0]?.kind === 'repository') return repairBundle(file, file.contents[0].address, state, options);
-  // A package without a hash may be arriving, and get it any moment.
-  if (state === 'damaged' || file.archive) await catalog.remove(file.hashPath);
-  if (state === 'damaged') await catalog.setAside(file.path);
+  if (file.archive) {
+    await catalog.remove(file.hashPath);
+    if (state === 'damaged') await catalog.setAside(file.path);
+  } else if (state === 'damaged') {
+    await distrustPackage(file, options); // one that only lacks its hash may be arriving, and get it any moment
+  }
   try {
     await (await find(file, mirror)).store();
   } catch (error) {
     throw new Error(`it is ${state} and cannot be fetched again: ${explain(error)}`);
   }
   return 'stored';
+}
+
+/**
+ * Moves the hash of a module's package to `damaged/`, and copies the package there. Only the hash may be damaged, so the
+ * package stays until a download replaces it. Without a hash it is neither listed nor served.
+ */
+async function distrustPackage({ path, hashPath }: StoredFile, options: VerifyOptions): Promise<void> {
+  const { files, catalog, scratch } = options;
+  const stored = await files.open(path);
+  if (!stored) return;
+  const copy = join(scratch, randomUUID());
+  try {
+    await catalog.setAside(hashPath);
+    await storing(() => writeFile(copy, stored.read()));
+    await files.add(copy, `damaged/${path}`);
+  } finally {
+    await Promise.all([stored.close(), rm(copy, { force: true })]);
+  }
 }
 
 /** Leaves the bundle in place until there is a good one: replicas remove their clones of a repository that is gone. */

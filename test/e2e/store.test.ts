@@ -152,17 +152,11 @@ test('damaged archives are found, moved aside and fetched again', async () => {
   for (const provider of [whole, damaged]) await download(larder, provider);
   const item = `providers/${damaged}/${damaged.archive().name}`;
   const present = { item: `providers/${whole}/${whole.archive().name}`, state: 'present' };
-  const verify = async () => {
-    const { job } = await larder.admin('POST', '/verify');
-    await expect.poll(() => larder.admin('GET', `/jobs/${job}`)).toMatchObject({ state: 'done' });
-    const { items } = await larder.admin('GET', `/jobs/${job}`);
-    return items.sort((a: ItemProgress, b: ItemProgress) => a.item.localeCompare(b.item));
-  };
-  expect(await verify()).toMatchObject([{ item, state: 'present' }, present]);
+  expect(await verify(larder)).toMatchObject([{ item, state: 'present' }, present]);
   const file = pathIn(larder, damaged);
   const harm = () => writeFileSync(file, 'x'.repeat(statSync(file).size));
   harm();
-  expect(await verify()).toMatchObject([{ item, state: 'stored' }, present]);
+  expect(await verify(larder)).toMatchObject([{ item, state: 'stored' }, present]);
   expect(readFileSync(file).equals(damaged.archive().bytes)).toBe(true);
   expect(readFileSync(join(larder.data, 'damaged', item), 'utf8')).toMatch(/^x+$/);
 
@@ -170,10 +164,39 @@ test('damaged archives are found, moved aside and fetched again', async () => {
   await larder.admin('PUT', '/seal', { sealed: true });
   const refusal = `the mirror is sealed and has no ${damaged} 1.0.0 for linux_amd64`;
   const reason = `it is damaged and cannot be fetched again: ${refusal}`;
-  expect(await verify()).toMatchObject([{ item, state: 'failed', reason }, present]);
+  expect(await verify(larder)).toMatchObject([{ item, state: 'failed', reason }, present]);
   writeFileSync(file, 'a wrong copy');
   expect((await larder.get(`/${item}`)).status).toBe(503);
 });
+
+test('a package whose hash is damaged stays until it is replaced, and is not served', async () => {
+  const larder = await startLarder({ registry });
+  const location = registry.serve('https://files.example.test/kept.zip', zip({ 'main.tf': '' }));
+  const path = `modules/${registry.module('acme/kept/aws', { '1.0.0': location })}/1.0.0.tar.gz`;
+  const get = () => larder.get('/registry/registry.terraform.io/v1/modules/acme/kept/aws/1.0.0/package.tar.gz');
+  const { body } = await get();
+  const [file, aside] = [join(larder.data, path), join(larder.data, 'damaged', path)];
+  await expect.poll(() => existsSync(`${file}.sha256`)).toBe(true);
+  const hash = readFileSync(`${file}.sha256`, 'utf8');
+  writeFileSync(`${file}.sha256`, '0'.repeat(64));
+  await larder.admin('PUT', '/seal', { sealed: true });
+
+  expect(await verify(larder)).toMatchObject([{ item: path, state: 'failed' }]);
+  expect([readFileSync(file), readFileSync(aside)]).toEqual([body, body]);
+  expect(readFileSync(`${aside}.sha256`, 'utf8')).toBe('0'.repeat(64));
+  expect((await get()).status).toBe(503);
+
+  await larder.admin('PUT', '/seal', { sealed: false });
+  expect(await verify(larder)).toMatchObject([{ item: path, state: 'stored' }]);
+  expect(readFileSync(`${file}.sha256`, 'utf8')).toBe(hash);
+});
+
+async function verify(larder: Larder): Promise<ItemProgress[]> {
+  const { job } = await larder.admin('POST', '/verify');
+  await expect.poll(() => larder.admin('GET', `/jobs/${job}`)).toMatchObject({ state: 'done' });
+  const { items } = await larder.admin('GET', `/jobs/${job}`);
+  return items.sort((a: ItemProgress, b: ItemProgress) => a.item.localeCompare(b.item));
+}
 
 /** Downloads an archive as clients do. Resolves when it is stored. */
 async function download(larder: Larder, provider: PublishedProvider, version?: string, platform?: string) {
