@@ -14,7 +14,9 @@ export function describeWithheld(withheld: readonly Withheld[]): string[] {
   const byReason = new Map<string, Version[]>();
   for (const { version, refusal } of withheld) {
     const reason = refusal.message.replace(/^.*? is /, '');
-    byReason.set(reason, [...(byReason.get(reason) ?? []), version]);
+    const versions = byReason.get(reason) ?? [];
+    versions.push(version);
+    byReason.set(reason, versions);
   }
   return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
 }

@@ -2,7 +2,7 @@ import type { Platform } from '../address/address.ts';
 import { parsePatterns } from '../address/pattern.ts';
 import { isVersion } from '../address/version.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import { addressOf, type Content, listStoredFiles, type StoredFile } from './stored-files.ts';
+import { addressOf, type Content, listStoredFiles, removeStored, type StoredFile } from './stored-files.ts';
 
 interface PurgeRequest {
   readonly patterns: readonly string[];
@@ -50,12 +50,9 @@ export async function purge(catalog: Catalog, pins: readonly string[], request: 
   const records = named.filter((record) => !isSpared(record));
   const purged = [...records, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
-    // A hash first, because it vouches for its file. The records last: after an interruption, only they tell whose
-    // packages are left.
-    await catalog.removeAll([
-      ...files.flatMap(({ hashPath, path }) => [hashPath, path]),
-      ...records.map(({ path }) => path),
-    ]);
+    await removeStored(catalog, files);
+    // The records last: after an interruption, only they tell whose packages are left.
+    await catalog.removeAll(records.map(({ path }) => path));
     catalog.announcePurge();
   }
   return {

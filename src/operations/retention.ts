@@ -5,7 +5,7 @@ import { evictions } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
-import { listStoredFiles, removeStored } from './stored-files.ts';
+import { listStoredFiles, removeStored, type StoredFile } from './stored-files.ts';
 
 /** At most this much of the limit is freed on top of what is needed, for records and the next file. */
 const SPARE = 0.05;
@@ -57,12 +57,14 @@ export class Retention {
         hint: this.isSealed() ? 'raise it, or purge: a sealed mirror removes nothing' : 'raise it, or remove pins',
       });
     }
+    const evicted: StoredFile[] = [];
     for (const file of removable.sort((a, b) => a.usedAt - b.usedAt)) {
-      if (free >= bytes + Math.min(bytes, limit * SPARE)) return;
-      await removeStored(catalog, file);
-      evictions.inc();
+      if (free >= bytes + Math.min(bytes, limit * SPARE)) break;
+      evicted.push(file);
       free += file.size;
     }
+    await removeStored(catalog, evicted);
+    evictions.inc(evicted.length);
   }
 }
 

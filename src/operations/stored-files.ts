@@ -73,10 +73,9 @@ export async function packagesOf(catalog: Catalog, directory: string, listing: L
   return files;
 }
 
-/** Whoever reads the file can go on. @throws STORAGE */
-export async function removeStored(catalog: Catalog, { path, hashPath }: StoredFile): Promise<void> {
-  await catalog.remove(hashPath); // first, because it vouches for what is at the path
-  await catalog.remove(path);
+/** Removes files, each after the hash that vouches for it. Downloads under way can finish. @throws STORAGE */
+export function removeStored(catalog: Catalog, files: readonly StoredFile[]): Promise<void> {
+  return catalog.removeAll(files.flatMap(({ hashPath, path }) => [hashPath, path]));
 }
 
 export function addressOf(directory: string): string {

@@ -3,7 +3,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Pattern } from '../../src/address/pattern.ts';
 import { wildcardSource } from '../../src/address/wildcards.ts';
+import { LarderError } from '../../src/errors.ts';
+import { describeWithheld } from '../../src/mirror/withheld.ts';
 import { purge } from '../../src/operations/purge.ts';
+import { Retention } from '../../src/operations/retention.ts';
 import { Blocks } from '../../src/policy/blocks.ts';
 import { InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
@@ -38,14 +41,35 @@ test('thousands of blocks are proposed and lifted at once', async () => {
   expect(blocks.list()).toMatchObject([{ pattern: patterns[0] }]);
 }, 15_000);
 
-test('thousands of versions are purged at once', async () => {
+test('very many versions are withheld for one reason', () => {
+  const refusal = new LarderError('BLOCKED', 'example.test/acme/a is blocked: malware');
+  const withheld = Array.from({ length: 200_000 }, (_, index) => ({ version: `1.0.${index}`, refusal }));
+  expect(describeWithheld(withheld).map((text) => text.slice(-31))).toEqual([' 1.0.199999 (blocked: malware).']);
+});
+
+const directory = 'providers/example.test/acme/a';
+
+/** Returns a store with 4,000 versions of three files each. Every file has one byte. */
+function fillStore(): MemoryFiles {
   const files = new MemoryFiles();
-  const directory = 'providers/example.test/acme/a';
   for (let index = 0; index < 4_000; index += 1) {
     const archive = `terraform-provider-a_1.0.${index}_linux_amd64.zip`;
     for (const name of [archive, `${archive}.h1`, `1.0.${index}.release.json`])
       files.texts.set(`${directory}/${name}`, 'a');
   }
+  return files;
+}
+
+test('thousands of archives are evicted for one large one', async () => {
+  const files = Object.assign(fillStore(), { add: async () => {} });
+  const catalog = new Catalog(files, 60_000);
+  const retention = new Retention(catalog, 12_000, { read: async () => [] } as never, () => false);
+  await retention.add('unread', 'providers/example.test/acme/b/large.zip', 4_000);
+  expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([4_000, 4_000]);
+}, 15_000);
+
+test('thousands of versions are purged at once', async () => {
+  const files = fillStore();
   const catalog = new Catalog(files, 60_000);
   expect((await purge(catalog, [], { patterns: ['example.test/acme/a > 1.0.0'] })).purged).toHaveLength(3_999);
   expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([3, 3]);
