@@ -18,8 +18,9 @@ export async function importBlocks(server: Server, { blocks, since }: Manifest, 
   try {
     changes = await server.json<ImportedBlocks>('/admin/files/blocks.json', 'PUT', { ...blocks, dryRun });
   } catch (error) {
+    // An empty list is not missed. If the server is no Larder at all, the import of the files reports that.
     if (blocks.blocks.length === 0 && hasCode(error, 'NOT_FOUND', 'UPSTREAM_INVALID'))
-      return { rows: [], notes: [], problems: [] }; // nothing is lost if it is no Larder 0.4, and the files tell the rest
+      return { rows: [], notes: [], problems: [] };
     if (!hasCode(error, 'NOT_FOUND')) throw error;
     const message = 'its blocks were not imported, because the server is older than 0.4';
     return { rows: [], notes: [], problems: [{ file: MANIFEST_FILE, message }] };

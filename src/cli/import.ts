@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { archiveName } from '../address/address.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../operations/jobs.ts';
+import { isArtifact } from '../storage/listing.ts';
 import { upgradeExportedPath } from '../upgrade/exports.ts';
 import { carry, reportCarried, type State } from './carry.ts';
 import { hasStored, serverCommand } from './command.ts';
@@ -17,7 +18,6 @@ interface ImportOptions {
   readonly dryRun?: true;
 }
 
-const ARTIFACT = /\.(?:zip|tar\.gz|bundle)$/;
 const MODULE_RECORD = /^modules(?:\/[^/]+){4}\/\d+\.[^/]+\.json$/;
 const PACKAGE = /^modules(?:\/[^/]+){5}\.tar\.gz$/;
 const BUNDLE = /^repositories\/[\w.~+@%:/[\]-]+\.bundle$/;
@@ -70,12 +70,12 @@ class Importer {
     const items: ItemProgress[] = [];
     for (const path of paths) if (MODULE_RECORD.test(path)) items.push(await carry(path, () => this.addVersion(path)));
     for (const path of paths) {
-      if (ARTIFACT.test(path) && !this.packages.has(path)) items.push(await carry(path, () => this.add(path)));
+      if (isArtifact(path) && !this.packages.has(path)) items.push(await carry(path, () => this.add(path)));
       else if (UNPACKED.test(path)) items.push({ item: path, state: 'failed', reason: SKIPPED_UNPACKED });
     }
     const checked = hasStored(items) && !this.options.dryRun ? await this.confirmAll(items) : items;
     for (const path of Object.keys(manifest.earlier ?? {})) {
-      const isItem = MODULE_RECORD.test(path) || (ARTIFACT.test(path) && !path.startsWith('modules/'));
+      const isItem = MODULE_RECORD.test(path) || (isArtifact(path) && !path.startsWith('modules/'));
       if (!isItem || paths.has(path)) continue;
       checked.push(await carry(path, () => this.requireEarlier(path)));
     }
@@ -176,7 +176,9 @@ class Importer {
   private async addPackage(path: string): Promise<State> {
     const sha256 = await this.reader.verify(path);
     if (this.reader.paths.has(path.replace(/tar\.gz$/, 'json')) || !/\/\d+\.\d[^/]*$/.test(path))
-      throw new LarderError('NOT_FOUND', 'it is skipped: no intact record names it');
+      throw new LarderError('NOT_FOUND', "it is skipped: the module's VERSION.json is missing or damaged", {
+        hint: 'export it again',
+      });
     const { module, version } = moduleAt(path);
     const target = `/admin/packages/${module}/${version}.tar.gz`;
     this.targets.set(path, target);

@@ -12,7 +12,7 @@ import type { Upstreams } from './upstreams.ts';
 /** A shorter `freshness.versions` counts, down to the shortest pause. */
 const LONGEST_PAUSE_MS = 10_000;
 const SHORTEST_PAUSE_MS = 1_000;
-/** How long an upstream that has never sent a list is left alone after it has refused to. */
+/** The pause after an upstream that has never sent a list of blocks has answered with something else. */
 const NO_LARDER_MS = 600_000;
 
 interface Options {
@@ -64,8 +64,8 @@ export class OuterBlocks {
     };
     const list = await ask().catch((error) => {
       // It is some other program, or a Larder before 0.4.
-      const isNoSender = !known || (known.length === 0 && hasCode(error, 'NOT_FOUND'));
-      if (!isNoSender) throw error;
+      const sendsNoLists = !known || (known.length === 0 && hasCode(error, 'NOT_FOUND'));
+      if (!sendsNoLists) throw error;
       if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'SEALED'))
         this.quietUntil.set(host, performance.now() + NO_LARDER_MS);
     });
@@ -78,7 +78,7 @@ export class OuterBlocks {
     const { upstreams, config } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
     const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|\/+$/, '');
-    // Without a client there is no token for a registry that gets the client's own. It is asked for each of them anyway.
+    // With credentials.forward the mirror has no token of its own to ask with.
     if (upstream && root && !upstream.forwardsToken) return { root, upstream };
     const git = config.git[host];
     if (!git?.url?.endsWith(`/git/${host}`)) return undefined;

@@ -68,9 +68,10 @@ async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> |
   }
 }
 
-/** @throws NOT_ALLOWED for what nobody gets while its registry cannot decide */
+/** @throws NOT_ALLOWED if the registry checks each client's token, which it cannot do while it is unreachable */
 function checkTokens<M extends Mirrored>(mirrored: M): M {
   const { hostname, forwardsToken } = mirrored.upstream;
   if (!forwardsToken) return mirrored;
-  throw new LarderError('NOT_ALLOWED', `${hostname} decides by each client's token, so clients need to reach it`);
+  const message = `${hostname} has credentials.forward, so its content cannot be served while it is unreachable`;
+  throw new LarderError('NOT_ALLOWED', message);
 }

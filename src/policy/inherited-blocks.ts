@@ -50,7 +50,7 @@ export class InheritedBlocks {
     readonly mirror: string,
   ) {}
 
-  /** Lists those in force. The list stays the same object until they change. */
+  /** Lists the blocks in force. The list stays the same object until they change. */
   list(): readonly PassedBlock[] {
     const { value } = this.state;
     if (this.listed?.of !== value)
@@ -67,7 +67,7 @@ export class InheritedBlocks {
     return this.state.watch();
   }
 
-  /** Lists those in force from the upstream of a host; undefined when it has never sent a list. */
+  /** Lists the blocks in force from the upstream of a host; undefined when it has never sent a list. */
   listOfUpstream(host: string): PassedBlock[] | undefined {
     const source = this.state.value[`upstream ${host}`];
     return source && inForce(source.blocks);
@@ -128,7 +128,7 @@ export class InheritedBlocks {
     const taken = blocks
       .filter(({ via }) => !via.includes(this.mirror) && via.length <= MAX_HOPS)
       .map((block): InheritedBlock => (lifted.has(keyOf(block)) ? { ...block, isLifted: true } : block));
-    // A list says nothing about what this mirror's token may no longer read.
+    // A list has only blocks of addresses that this mirror's token may read. Earlier blocks of other addresses stay.
     const told = addresses?.map((text) => new Pattern(text));
     const untold = told && before.filter(({ pattern }) => !told.some((one) => overlap(one, new Pattern(pattern))));
     return [...(untold ?? []), ...taken];
@@ -144,7 +144,7 @@ function inForce(blocks: readonly InheritedBlock[]): PassedBlock[] {
   return blocks.filter(({ isLifted }) => !isLifted);
 }
 
-/** Without the origin and the way, which differ between the replicas of a mirror. */
+/** Identifies a block without `origin` and `via`, which differ between the replicas of one mirror. */
 function keyOf({ pattern, reason, at, host }: PassedBlock): string {
   return JSON.stringify([pattern, reason, at, host]);
 }

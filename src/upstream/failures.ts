@@ -14,7 +14,7 @@ const HOST_HINTS = [
   [/ALTNAME/, 'its certificate is for other names; check the name, and what DNS or the proxy makes of it'],
   [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, 'have its certificate renewed, or check the clock of this machine'],
   [/ALERT_(?:CERTIFICATE|BAD_CERTIFICATE|UNKNOWN_CA)/, 'set clientCertificate for its registry to one that it accepts'],
-  [/CERT|SIGNATURE/, 'set ca for its registry, git host or issuer to the authority that it, or your proxy, uses'],
+  [/CERT|SIGNATURE/, 'set ca for its registry, git host or issuer to the CA that it, or your proxy, uses'],
   [/ENOTFOUND|EAI_AGAIN|TIMEOUT|UNREACH/i, 'if this machine needs an egress proxy, set HTTPS_PROXY'],
   [/ECONNREFUSED/, 'check the port, and that the server runs'],
 ] as const;
@@ -22,7 +22,7 @@ const HOST_HINTS = [
 const PROXY_HINTS = [
   [/answered 407|authentication/i, 'check the user and password in HTTPS_PROXY'],
   [/answered|rejected/, 'have the proxy allow this host, or name the host in NO_PROXY'],
-  [/CERT|SIGNATURE/, 'name the authority of the proxy in SSL_CERT_FILE'],
+  [/CERT|SIGNATURE/, 'name the CA of the proxy in SSL_CERT_FILE'],
   [/./, 'check the address in HTTPS_PROXY'],
 ] as const;
 

@@ -211,7 +211,7 @@ const MEANINGS = [
   ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found/, undefined],
   ['UPSTREAM_INVALID', /error: 508/, 'the request came back to a mirror that it had passed; check git.HOST.url'],
   ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/, undefined],
-  ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the authority that the host, or your proxy, uses'],
+  ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the CA that the host, or your proxy, uses'],
 ] as const;
 
 /** Returns the settings of a repository's host; none when it is not configured. */
@@ -244,7 +244,7 @@ export function gitUpstream(name: string, host: GitHost, { privateNetwork, withh
   };
 }
 
-/** Returns the authorities that git trusts beside the common ones, in PEM format. */
+/** Returns the CA certificates that git trusts beside the common ones, in PEM format. */
 function readTrusted(name: string, { ca }: GitHost): string {
   const fromEnvironment = readAuthorities(process.env['GIT_SSL_CAINFO'] ?? '');
   try {
