@@ -93,6 +93,21 @@ function Add-Authority {
   if ($LASTEXITCODE) { Add-Problem "Windows did not take $(Get-OwnPath ca.pem):`n$(Format-Indented $output)" }
 }
 
+# Git cannot sign in. If it were led to a mirror that needs a token, every fetch from these hosts would fail.
+function Get-GitHostsWithoutToken {
+  if (-not $NeedsToken) { return $GitHosts }
+  foreach ($name in $GitHosts) {
+    Write-Line "warning: without a token, git goes on fetching from $name itself. Run the set-up with LARDER_TOKEN to change that."
+  }
+}
+
+function Format-GitHost($name) {
+  if ($Direct -ccontains $name) { return "git fetches from $name itself, not from the mirror." }
+  $exceptions = @($Direct | Where-Object { $_.Split('/')[0] -ceq $name }) -join ', '
+  if ($exceptions) { return "git now fetches $name from the mirror, except $exceptions (in exactly this upper and lower case)." }
+  "git now fetches all of $name from the mirror. For repositories that it does not serve, use -Direct $name/OWNER."
+}
+
 function Install-ForUser {
   $file = Join-Path $CliFolder 'larder.tfrc'
   if ((Read-Text $file) -match '^(?!# Written by setup)(?s:.)') { throw "$file is your own, and would be replaced. Remove or rename it." }
@@ -118,9 +133,7 @@ function Install-ForUser {
   if (Confirm-Change "write $what" "wrote $what") { Write-Own $file (Get-CliConfiguration) }
 
   if ($GitHosts) { Add-GitBlock }
-  foreach ($name in $GitHosts) {
-    Write-Line "note: git now fetches all of $name from the mirror. For repositories that it does not serve, use -Direct $name/OWNER."
-  }
+  foreach ($name in $GitHosts) { Write-Line "note: $(Format-GitHost $name)" }
   if (-not $OnWindows) { Write-Line "note: for later sessions, add this to your profile: . $(Format-ForPowerShell (Get-OwnPath env.ps1))"; return }
   $what = "set these variables for your account: $($variables.Keys -join ', ')"
   if (Confirm-Change $what $what) { foreach ($name in $variables.Keys) { Set-UserVariable $name $variables[$name] } }

@@ -9,7 +9,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   -Check            only check that the clients reach the mirror, and name what overrides the set-up
   -NoCheck          do not check
   -Undo             remove all that this script has written
-  -Direct PREFIXES  let git reach these repositories itself, such as github.com/acme
+  -Direct PREFIXES  let git reach these repositories itself, such as github.com/acme; case matters
   -Job DIRECTORY    write only into this directory, and set the variables only for this process
 
   LARDER_TOKEN      the token for the mirror
@@ -64,26 +64,35 @@ if ($Undo) { Undo-Changes; return }
 
 $Direct = @($Direct | ForEach-Object { $_.TrimEnd('/') })
 foreach ($prefix in $Direct) {
-  if ($GitHosts -notcontains $prefix.Split('/')[0]) { throw "-Direct $prefix does not begin with a git host of this mirror, such as github.com/acme" }
+  if ($GitHosts -cnotcontains $prefix.Split('/')[0]) { throw "-Direct $prefix does not begin with a git host of this mirror, such as github.com/acme" }
 }
 $IsSameMirror = (Read-Text (Get-OwnPath url)).Trim() -ceq $Url
 if ($IsSameMirror) { $Direct += Split-Lines (Read-Text (Get-OwnPath direct)) }
-$Direct = @($Direct | Sort-Object -Unique)
+$Direct = @($Direct | Sort-Object -Unique -CaseSensitive)
 
 $Scratch = Join-Path ([IO.Path]::GetTempPath()) "larder-$([Guid]::NewGuid())"
 New-PrivateDirectory $Scratch
 try {
   if ($Authority) { Write-Text (Join-Path $Scratch 'ca-bundle.pem') "$(Read-Text (Find-SystemBundle))`n$Authority`n" }
-  if ($Check) { Test-Setup; return }
+  if ($Check) {
+    if ((Test-Exists (Get-OwnPath url)) -and -not (Test-Exists (Get-OwnPath token))) { $GitHosts = @(Get-GitHostsWithoutToken) }
+    Test-Setup
+    return
+  }
 
   $Token = Find-Token
   if ($Token -and -not $NoCheck) {
     Test-TerragruntBypasses -OnlyProblems
     if ($Problems.Count) { throw 'nothing was changed, because the token would leave the mirror. Mend this, or use -NoCheck.' }
   }
+  if (-not $Token) { $GitHosts = @(Get-GitHostsWithoutToken) }
   if ($Job) { Install-ForJob } else { Install-ForUser }
   foreach ($registry in $UnknownRegistries) {
     Write-Line "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
+  }
+  # The CLIs need the token under the registry's name, and Terragrunt reads the same files.
+  if ((Find-Program terragrunt) -and ($NeedsToken -or $Token) -and $TokenRegistries) {
+    Write-Line 'warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; -Check in a repository finds such sources.'
   }
   if ($DryRun) { return }
   if (-not $NoCheck) { Test-Setup }

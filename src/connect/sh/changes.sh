@@ -75,6 +75,28 @@ write_own_files() {
   fi
 }
 
+# Git cannot sign in. If it were led to a mirror that needs a token, every fetch from these hosts would fail.
+leave_git_alone_without_token() {
+  [ -n "$NEEDS_TOKEN" ] || return 0
+  for host in $GIT_HOSTS; do
+    say "warning: without a token, git goes on fetching from $host itself. Run the set-up with LARDER_TOKEN to change that."
+  done
+  GIT_HOSTS=
+}
+
+describe_git_host() {
+  if is_listed "$direct" "$1"; then say "note: git fetches from $1 itself, not from the mirror."; return; fi
+  exceptions=
+  for prefix in $direct; do
+    if [ "${prefix%%/*}" = "$1" ]; then exceptions=$exceptions${exceptions:+, }$prefix; fi
+  done
+  if [ -n "$exceptions" ]; then
+    say "note: git now fetches $1 from the mirror, except $exceptions (in exactly this upper and lower case)."
+  else
+    say "note: git now fetches all of $1 from the mirror. For repositories that it does not serve, use --direct $1/OWNER."
+  fi
+}
+
 set_up_home() {
   for file in "$HOME/.terraform.d/larder.tfrc" "${XDG_CONFIG_HOME:-$HOME/.terraform.d}/opentofu/larder.tfrc"; do
     if [ -f "$file" ] && ! grep -q '^# Written by setup' "$file"; then fail "$file is your own, and would be replaced. Remove or rename it."; fi
@@ -103,9 +125,7 @@ set_up_home() {
     file=${XDG_CONFIG_HOME:-$HOME/.config}/git/config
     if [ -e "$HOME/.gitconfig" ] || [ ! -e "$file" ]; then file=$HOME/.gitconfig; fi
     add_block git "${GIT_CONFIG_GLOBAL:-$file}" "an include of $directory/gitconfig"
-    for host in $GIT_HOSTS; do
-      say "note: git now fetches all of $host from the mirror. For repositories that it does not serve, use --direct $host/OWNER."
-    done
+    for host in $GIT_HOSTS; do describe_git_host "$host"; done
   fi
 
   for file in "$HOME/.profile" "$HOME/.bash_profile" "$HOME/.bash_login" "$HOME/.bashrc" "${ZDOTDIR:-$HOME}/.zshrc"; do

@@ -11,7 +11,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --check           only check that the clients reach the mirror, and name what overrides the set-up
   --no-check        do not check
   --undo            remove all that this script has written
-  --direct PREFIX   let git reach these repositories itself, such as github.com/acme; may be repeated
+  --direct PREFIX   let git reach these repositories itself, such as github.com/acme; case matters; may be repeated
   --job DIRECTORY   write only into this directory; DIRECTORY/env then has the variables
   --github          the same for a job of GitHub Actions, whose later steps get the variables
   --install CLI     for a job: install tofu or terraform, such as tofu@1.11.5; the newest release without a version
@@ -111,6 +111,7 @@ if [ -n "$AUTHORITY" ]; then
 fi
 
 if [ "$action" = check ]; then
+  if [ -f "$directory/url" ] && [ ! -f "$directory/token" ]; then leave_git_alone_without_token; fi
   check
   exit
 fi
@@ -123,11 +124,16 @@ if [ -n "$token" ] && [ -z "$skips_check" ]; then
     fail 'nothing was changed, because the token would leave the mirror. Mend this, or use --no-check.'
   fi
 fi
+[ -n "$token" ] || leave_git_alone_without_token
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 for registry in $UNKNOWN_REGISTRIES; do
   say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
 done
+# The CLIs need the token under the registry's name, and Terragrunt reads the same files.
+if has terragrunt && [ -n "$NEEDS_TOKEN$token" ] && [ -n "$TOKEN_REGISTRIES" ]; then
+  say "warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; --check in a repository finds such sources."
+fi
 [ -z "$is_dry" ] || exit 0
 
 if [ -z "$skips_check" ]; then

@@ -53,7 +53,7 @@ exchange_id_token() {
     token=$(field value)
   fi
   if [ -z "$token" ] && [ -n "$is_github" ]; then
-    fail 'this mirror needs a token. Give the job "permissions: id-token: write", or set the input "token".'
+    fail 'this mirror needs a token. Give the job "permissions: id-token: write", or a token in LARDER_TOKEN (with the Action, in its input "token").'
   fi
   [ -n "$token" ] || return 0
   validate_token 'the OIDC token'

@@ -417,3 +417,42 @@ describe('setup.ps1', () => {
     expect([snapshot(machine.home), takeLeaks()]).toEqual([before, []]);
   });
 });
+
+describe.for(['sh', 'ps1'])('what setup.%s tells its user', (language) => {
+  const test = testWith('git', 'curl', ...(language === 'ps1' ? (['pwsh'] as const) : []));
+  const [direct, noCheck, check] =
+    language === 'sh' ? ['--direct', '--no-check', '--check'] : ['-Direct', '-NoCheck', '-Check'];
+  /** Returns what runs the script, and then asks git where it would fetch from. */
+  const create = async (programs = {}) => {
+    const machine = createMachine({}, { PATH: `${createPath([], programs)}:/usr/bin:/bin` });
+    writeFileSync(join(machine.root, `setup.${language}`), (await larder.get(`/setup.${language}`)).body);
+    return async (options: string, variables = {}) => {
+      const { output } =
+        language === 'sh'
+          ? await machine.run(`sh ../setup.sh ${options}`, variables)
+          : await machine.run(`../setup.ps1 ${options}`, { ...variablesForPwsh(machine), ...variables }, [
+              locate('pwsh'),
+              ...PWSH.slice(1),
+            ]);
+      return output + (await machine.run('git ls-remote --get-url https://github.com/acme/net')).output;
+    };
+  };
+
+  test('without a token, git is not led to the mirror', async () => {
+    const run = await create();
+    const leftAlone = /git goes on fetching from github\.com itself.*\nhttps:\/\/github\.com\/acme\/net\n$/s;
+    expect(await run(noCheck)).toMatch(leftAlone);
+    expect(await run(check)).toMatch(leftAlone);
+    const withToken = await run(noCheck, WITH_TOKEN);
+    expect(withToken).toContain(`${larder.url}/git/github.com/acme/net\n`);
+    expect(withToken).not.toContain('Terragrunt sends');
+  });
+
+  test("the exceptions for git are confirmed, and Terragrunt's users are warned", async () => {
+    const run = await create({ terragrunt: '' });
+    const output = await run(`${noCheck} ${direct} github.com/acme`, WITH_TOKEN);
+    expect(output).toContain('git now fetches github.com from the mirror, except github.com/acme (');
+    expect(output).toContain('Terragrunt sends your token to that registry itself');
+    expect(await run(`${noCheck} ${direct} github.com`)).toContain('git fetches from github.com itself');
+  });
+});
