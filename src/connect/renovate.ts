@@ -16,7 +16,7 @@ export function renovate({ url }: Connection, cli: Cli): string {
 /** Returns what the configuration of the bot itself needs. A repository cannot allow an internal host. */
 export function renovateBot(connection: Connection): string {
   const { url, needsToken } = connection;
-  const token = needsToken ? `, "token": "${tokenOf(connection)}"` : '';
+  const token = needsToken ? `, "token": "${tokenOf({ ...connection, token: undefined })}"` : ''; // never a person's
   return `{ "hostRules": [{ "matchHost": "${url}/", "allowInternal": true${token} }] }\n`;
 }
 

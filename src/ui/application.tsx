@@ -88,6 +88,8 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
   const find = (path?: string): Page | undefined => PAGES.find(({ title }) => title.toLowerCase() === path);
   const page = find(asked) ?? (find(isAdmin ? 'overview' : session ? 'browse' : 'connect') as Page);
   const needsSignIn = (asked === 'sign-in' && !session) || (page.role && !roles[page.role]);
+  const here = find(asked) ? location.hash.slice('#/'.length) : page.title.toLowerCase();
+  const signInLink = asked === 'sign-in' ? location.hash : `#/sign-in/${here}`;
 
   const main = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
@@ -137,7 +139,7 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
               Sign out
             </button>
           ) : (
-            <a class="button" href="#/sign-in">
+            <a class="button" href={signInLink}>
               Sign in
             </a>
           )}

@@ -177,7 +177,7 @@ export function Field({ name, value, onChange, type, example, isWide, isRequired
       <input
         {...(type ? { type } : { type: 'text' as const })}
         value={value}
-        placeholder={example}
+        placeholder={example && isRequired ? `e.g. ${example}` : example}
         required={isRequired}
         spellcheck={false}
         onInput={({ currentTarget }) => onChange(currentTarget.value)}

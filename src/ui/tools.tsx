@@ -84,6 +84,12 @@ function Renovate(connection: Connection): VNode {
         {connection.hasOwnAuthority && ', and name the certificate in NODE_EXTRA_CA_CERTS'}:
       </p>
       <Snippet name="Configuration of the Renovate bot" text={renovateBot(connection)} />
+      {connection.needsToken && (
+        <p class="note">
+          Give the bot a token of its own, not yours. An operator creates it with{' '}
+          <code>larder create-token renovate</code>.
+        </p>
+      )}
     </>
   );
 }

@@ -237,3 +237,12 @@ test.for([
     }
   },
 );
+
+test('"Sign in" leads back to the page on which it was clicked', async () => {
+  const page = await openPage(`${larder.url}/`);
+  await page.getByRole('link', { name: 'Sign in', exact: true }).click();
+  await page.getByLabel('Token').fill(LARDER_ADMIN_TOKEN);
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Sign out' }).waitFor();
+  await page.getByRole('heading', { name: 'Connect', exact: true }).waitFor();
+});

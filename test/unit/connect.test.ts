@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { githubStep, gitlabInclude, jobLines, setupLine } from '../../src/connect/lines.ts';
+import { renovateBot } from '../../src/connect/renovate.ts';
 import { fillTemplate, readTemplate } from '../../src/connect/scripts.ts';
 import * as snippets from '../../src/connect/snippets.ts';
 
@@ -61,4 +62,8 @@ test('a value that looks like a placeholder stays as it is', () => {
   expect(
     fillTemplate("'@URL@' '@NEEDS_TOKEN@'", 'sh', { ...closed, url: "https://a.example/'@NEEDS_TOKEN@'$&" }, ''),
   ).toBe("'https://a.example/'\\''@NEEDS_TOKEN@'\\''$&' 'yes'");
+});
+
+test("the configuration of the Renovate bot never has a person's token", () => {
+  expect(renovateBot({ ...closed, token: 'of-a-person' })).toContain('"token": "YOUR TOKEN"');
 });
