@@ -79,12 +79,17 @@ export class Pattern {
 export function parsePatterns(texts: readonly string[]): (subject: Subject) => boolean {
   const patterns = texts.map((text) => new Pattern(text));
   for (const pattern of patterns) {
-    if (!isHostname(pattern.parts[0] ?? '')) throw pattern.invalid(HOSTNAME_HINT);
+    if (!isHostname(pattern.parts[0] ?? '')) throw pattern.invalid(hostnameHint(pattern));
   }
   return (subject) => patterns.some((pattern) => selects(pattern, subject));
 }
 
-export const HOSTNAME_HINT = 'begin with the registry, as in registry.terraform.io/hashicorp/aws';
+/** Says how to correct a pattern that begins with no registry, or with one that is not mirrored. */
+export function hostnameHint({ parts, constraints }: Pattern): string {
+  const path = (isHostname(parts[0] ?? '') ? parts.slice(1) : parts).join('/') || '*';
+  const rest = `${path} ${constraints}`.trim().slice(0, 100);
+  return `begin with the registry, as in '*/${rest}' for all registries, or 'registry.terraform.io/${rest}' for one`;
+}
 
 /** Tells a hostname from a namespace. */
 export function isHostname(part: string): boolean {

@@ -29,7 +29,9 @@ export const blockCommand: Command = serverCommand<Options>(
     const value = { ...(await send(server, patterns, options)), usage, proposals };
     const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
     const isChanged = patterns.length > 0 || undefined;
-    return { value, rows: rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']], notes, isChanged };
+    const removed = options.remove ? patterns.map((pattern) => [pattern, 'the block was removed']) : [];
+    const blocks = rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']];
+    return { value, rows: [...removed, ...blocks], notes, isChanged };
   },
 )
   .option('--reason <text>', 'what users are told')

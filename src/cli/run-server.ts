@@ -43,7 +43,11 @@ export async function runServer(file: string | undefined, version: string): Prom
 
 /** Says where the mirror is, and what to paste to use it. */
 function welcome(config: Config, port: number, own: App['adminToken']): string {
-  const url = config.publicUrl ?? `https://localhost:${port}`;
+  const isAddressUnknown = config.publicUrl === null && config.tls.mode === 'off';
+  const url = config.publicUrl ?? (isAddressUnknown ? 'https://YOUR-PROXY' : `https://localhost:${port}`);
+  const proxy = isAddressUnknown
+    ? `Port ${port} speaks plain HTTP. YOUR-PROXY stands for the proxy that terminates TLS; put its address into publicUrl.\n`
+    : '';
   const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE.path}.\n` : '';
   const authority = config.tls.mode === 'selfsigned' && readFileSync(resolve(config.data, 'tls/ca.pem'));
   const connection = {
@@ -51,7 +55,7 @@ function welcome(config: Config, port: number, own: App['adminToken']): string {
     authoritySha256: authority ? hash('sha256', authority) : undefined,
   };
   return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
-${place}
+${proxy}${place}
 This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs:
 
 ${setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux')}`;

@@ -10,7 +10,11 @@ export const statusCommand = serverCommand<ServerOptions>(
     const value = await server.json<Status>('/admin/status');
     const { sealed, warnings = [], registries, stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
-    const counts = `${stored.providers} providers, ${stored.modules} modules, ${stored.repositories} repositories`;
+    const counts = [
+      stored.providers === 1 ? '1 provider' : `${stored.providers} providers`,
+      stored.modules === 1 ? '1 module' : `${stored.modules} modules`,
+      stored.repositories === 1 ? '1 repository' : `${stored.repositories} repositories`,
+    ].join(', ');
     const withoutTrouble = options.server
       ? 'no trouble'
       : 'not checked; only the running mirror knows, so use --server';

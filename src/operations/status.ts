@@ -1,9 +1,13 @@
 import type { Background } from '../background.ts';
-import { explain, hasCode } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
+import { within } from '../storage/guard.ts';
+import { checkAuditLog } from './doctor/audit-log.ts';
 import type { Dependencies } from './doctor/doctor.ts';
 import { packagesOf } from './stored-files.ts';
 import type { Traffic } from './traffic.ts';
+
+const AUDIT_LOG_MS = 2_000;
 
 export type Status = Awaited<ReturnType<typeof readStatus>>;
 
@@ -14,7 +18,7 @@ export type Status = Awaited<ReturnType<typeof readStatus>>;
 export async function readStatus(
   catalog: Catalog,
   traffic: Traffic,
-  { config: { upstreams, limits }, client, redis, store, isSealed }: Dependencies,
+  { config: { upstreams, limits, log }, client, redis, store, isSealed }: Dependencies,
   background: Background,
 ) {
   const unknown: string[] = [];
@@ -33,9 +37,17 @@ export async function readStatus(
   const stored = await fromStore('what is stored', () => countStored(catalog), nothing);
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
+  const ofAuditLog = log.audit ? await findAuditLogFailures(log.audit) : [];
   return {
     sealed: isSealed(),
-    warnings: [...ofRedis, ...store.warnings(), ...background.failures(), ...client.health.describe(), ...unknown],
+    warnings: [
+      ...ofRedis,
+      ...store.warnings(),
+      ...ofAuditLog,
+      ...background.failures(),
+      ...client.health.describe(),
+      ...unknown,
+    ],
     registries: Object.keys(upstreams.hosts).map((hostname) => ({
       hostname,
       lastTrouble: client.troubles.get(hostname),
@@ -43,6 +55,14 @@ export async function readStatus(
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
   };
+}
+
+function findAuditLogFailures(file: string): Promise<string[]> {
+  const tooLate = () => new LarderError('STORAGE', `the disk of ${file} does not answer`);
+  return within(AUDIT_LOG_MS, checkAuditLog(file), tooLate).then(
+    () => [],
+    (error) => [`the audit log fails: ${explain(error)}`],
+  );
 }
 
 async function countStored(

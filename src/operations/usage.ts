@@ -1,4 +1,4 @@
-import { HOSTNAME_HINT, isHostname, Pattern, type Subject } from '../address/pattern.ts';
+import { hostnameHint, isHostname, Pattern, type Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
@@ -38,7 +38,7 @@ export class Usage extends Tally<[kind: Subject['kind'], address: string, versio
   async report(query: UsageQuery): Promise<UsageReport> {
     const patterns = query.patterns.map((text) => new Pattern(text));
     const incomplete = patterns.find(({ parts: [first = ''] }) => !isHostname(first));
-    if (incomplete) throw incomplete.invalid(HOSTNAME_HINT);
+    if (incomplete) throw incomplete.invalid(hostnameHint(incomplete));
     const { since, rows } = await this.read();
     const found = rows.flatMap(([[kind, address, version, client], count, lastAt]) => {
       const subject = { kind, address, version: version || undefined };

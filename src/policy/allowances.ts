@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { CLIS, type Module, type Provider, parseAddress } from '../address/address.ts';
-import { HOSTNAME_HINT, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
+import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
@@ -56,7 +56,7 @@ export class Allowances {
     const unknown = patterns.find((text) => this.expand(text).length === 0);
     if (unknown !== undefined)
       throw new LarderError('INVALID_ADDRESS', `${spell(unknown)} is not mirrored here`, {
-        hint: HOSTNAME_HINT,
+        hint: hostnameHint(new Pattern(unknown)),
       });
     const at = new Date().toISOString();
     const added = new Map(patterns.map((text) => [keyOf(text), { pattern: spell(text), reason, by, at }]));
@@ -94,7 +94,7 @@ export class Allowances {
 function parseRelease(text: string): { host: string; path: string; version: Version } {
   const pattern = new Pattern(text);
   const [host = '', ...parts] = pattern.parts;
-  if (!isHostname(host)) throw pattern.invalid(HOSTNAME_HINT);
+  if (!isHostname(host)) throw pattern.invalid(hostnameHint(pattern));
   const version = canonicalModuleVersion(pattern.constraints.replace(/^=\s*/, ''));
   if (version === undefined || ![2, 3].includes(parts.length) || parts.some((part) => part.includes('*'))) {
     throw new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} does not name one version`, {

@@ -121,7 +121,7 @@ export class IssuedTokens {
   async get(sha256: string): Promise<Client> {
     const client = await this.confirm(sha256);
     if (client) return client;
-    const hint = 'sign in again, or ask an operator for a new one';
+    const hint = 'sign in again, or ask an operator for a new one; if setup.sh wrote the token, run it again';
     throw new LarderError('TOKEN_REFUSED', 'the token has expired or has been revoked', { hint });
   }
 
@@ -214,7 +214,8 @@ export class IssuedTokens {
       const unknown = names.findIndex((name) => !valid.some((entry) => isNamed(entry, name)));
       if (unknown >= 0) {
         // The text is not repeated, because it may be a secret.
-        throw new LarderError('NOT_FOUND', `no token has the ID or the name at position ${unknown + 1}`, {
+        const which = names.length > 1 ? ` (number ${unknown + 1} of the ${names.length} given)` : '';
+        throw new LarderError('NOT_FOUND', `no valid token has this ID or name${which}, so nothing was revoked`, {
           hint: 'larder tokens lists them; those of the settings are removed there',
         });
       }

@@ -96,7 +96,8 @@ export class Policy {
     if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
     if (refusal) return refusal;
     const message = token ? 'this mirror does not know the token' : 'this mirror needs a token';
-    const hint = "add a credentials block for the mirror's hostname to the CLI configuration";
+    const forGit = kind === 'repository' ? ', or give it to git as the password' : '';
+    const hint = `get one on the mirror's page Connect, and run setup.sh with it${forGit}`;
     return new LarderError('UNAUTHENTICATED', message, { hint });
   }
 

@@ -1,4 +1,4 @@
-import { HOSTNAME_HINT, isHostname, Pattern } from '../address/pattern.ts';
+import { hostnameHint, isHostname, Pattern } from '../address/pattern.ts';
 import { isPossible } from '../address/version.ts';
 import type { Config } from '../config.ts';
 import { DEFAULT_HOSTS } from '../configuration/sources.ts';
@@ -121,7 +121,9 @@ export function checkBlock(text: string, config: Config): void {
   const pattern = new Pattern(text);
   const isOnGitHost = Object.keys(config.git).some((host) => pattern.matchesHost(host));
   if (!isOnRegistry(pattern, config) && !isOnGitHost)
-    throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, { hint: HOSTNAME_HINT });
+    throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, {
+      hint: hostnameHint(pattern),
+    });
   if (!isOnGitHost) checkRegistryPath(pattern);
   if (!isOnRegistry(pattern, config)) checkNoVersions(pattern);
 }
@@ -130,7 +132,7 @@ function withHost(text: string, config: Config): Pattern {
   const pattern = new Pattern(text);
   const hosts = [...registriesOf(config), ...Object.keys(config.git)];
   if (isHostname(pattern.parts[0] ?? '') || hosts.some((host) => pattern.matchesHost(host))) return pattern;
-  throw pattern.invalid(HOSTNAME_HINT);
+  throw pattern.invalid(hostnameHint(pattern));
 }
 
 function registriesOf({ clis, upstreams }: Config): string[] {

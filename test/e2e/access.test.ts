@@ -53,6 +53,8 @@ test.for(['host', 'mirror'] as const)('a closed mirror serves clients with its t
   const unknown = await init({ ...needs, modules: [] });
   expect(unknown.exitCode).toBe(1);
   expect(unknown.output).toMatch(/credentials|401 Unauthorized/);
+  const { statusMessage } = (await larder.open(`/providers/${widget}/index.json`)).resume();
+  expect(statusMessage).toMatch(/^this mirror needs a token; get one .* run setup\.sh with it$/);
 });
 
 test('a token opens what it is for', async () => {
@@ -137,7 +139,9 @@ test('the audit log has a line for each download, also after it was moved or cou
   mkdirSync(audit);
   await larder.get(link);
   await expect.poll(() => larder.output()).toContain('the audit log cannot be written');
+  expect((await larder.command(['status'])).output).toMatch(/^warning +the audit log fails: .*EISDIR; name a file/m);
   rmdirSync(audit);
+  expect((await larder.admin('GET', '/status')).warnings).toEqual([]);
   await larder.get(link);
   await expect.poll(() => existsSync(audit) && readFileSync(audit, 'utf8')).toContain(path);
 });

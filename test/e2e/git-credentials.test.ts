@@ -61,6 +61,11 @@ test.for(['direct', 'submodule', 'redirect'])(
   },
 );
 
+test('the error for a private repository says how the user gets past the mirror', async () => {
+  const { status, body } = await larder.get('/git/github.com/private/net.git/info/refs?service=git-upload-pack');
+  expect([status, `${body}`]).toEqual([502, expect.stringMatching(/; .* setup\.sh --direct github\.com\/private\n$/)]);
+});
+
 test('without credentials, an ssh address is fetched over https', async () => {
   expect(await download(larder, PUBLIC, 'ssh')).toContain('for all');
 });

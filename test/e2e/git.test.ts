@@ -137,6 +137,8 @@ test('clients get only what the configuration lets them have', async () => {
   const read = (home: string, name: string) => git(home, 'ls-remote', `https://git.example.test/${name}`);
   expect((await read(stranger, 'acme/shared')).output).toContain('could not read Username');
   expect(registry.count('git.example.test')).toBe(0);
+  const refusal = await closed.get('/git/git.example.test/acme/shared/info/refs?service=git-upload-pack');
+  expect(`${refusal.body}`).toMatch(/needs a token; .*run setup\.sh with it, or give it to git as the password/);
   expect(await read(client, 'acme/shared')).toMatchObject({ exitCode: 0, output: expect.stringContaining('main') });
   expect(registry.requests.at(-1)?.authorization).toBe(`Basic ${Buffer.from('git:git-token').toString('base64')}`);
   const basic = { headers: { authorization: `Basic ${Buffer.from('me:client-token').toString('base64')}` } };
@@ -145,6 +147,7 @@ test('clients get only what the configuration lets them have', async () => {
   expect(await get('git.example.test/acme/shared')).toBe(200);
   for (const path of ['git.example.test/acme/secret', 'other.example.test/acme/net', '__proto__/acme/net'])
     expect(await get(path), path).toBe(404);
+  expect((await read(client, 'acme/secret')).output).toContain('run setup.sh --direct git.example.test/acme\n');
   for (const path of ['acme/..%2Fsecret', 'acme/%2E%2E%2F%2E%2E%2Fpartial', '-u%0A', `acme/${'a'.repeat(200)}`])
     expect(await get(`github.com/${path}`), path).toBe(400);
   const push = await closed.get('/git/github.com/acme/net/info/refs?service=git-receive-pack', basic);

@@ -219,13 +219,17 @@ test('a block fails init with its reason, gaps names it, and lifting it needs no
 
   await registry.stop();
   await expect(larder.admin('DELETE', '/blocks', { patterns: [`${provider}`] })).rejects.toThrow('there is no block');
-  expect(await larder.command(['block', '--remove', pattern])).toMatchObject({ exitCode: 0 });
+  expect(await larder.command(['block', '--remove', pattern])).toMatchObject({
+    exitCode: 0,
+    output: expect.stringMatching(/< 2\.3 +the block was removed/),
+  });
   for (const { exitCode, output } of await run({ lock, modules: [module] })) expect(exitCode, output).toBe(0);
 });
 
 test.for([
   [`${HOST}/acme/widget 2.1.0, 2.2.0`, 'write a pattern for each version'],
   [`${HOST}/acme/widget > 3, < 2`, 'no version fits'],
+  ['acme/widget 1.1.0', "as in '*/acme/widget 1.1.0' for all registries"],
   ['registry.opentofu.org/providers/acme/widget', 'write registry.opentofu.org/acme/widget'],
 ])('a block of %s is refused, because it could never apply', async ([pattern, fix]) => {
   await expect(larder.admin('PUT', '/blocks', { patterns: [pattern], reason: 'bad' })).rejects.toThrow(fix);

@@ -3,9 +3,10 @@ import { bulkhead } from 'cockatiel';
 import express, { type Request, type Response, Router } from 'express';
 import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
-import { LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../errors.ts';
 import type { Mirrors } from '../../mirror/mirror.ts';
 import type { MirroredRepository } from '../../mirror/mirrored-repository.ts';
+import { shellWord } from '../../text.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import { type Access, clientOf } from '../access.ts';
 
@@ -23,6 +24,15 @@ export function repositoryIn({ hostname, path }: Params): URL {
   // Git rewrites `git@HOST:/acme/net.git` to a URL with two slashes.
   const encoded = path.slice(path[0] === '' ? 1 : 0).map((part) => part.replace(/[^+@]+/g, encodeURIComponent));
   return new URL(`https://${parseHostname(hostname)}/${encoded.join('/')}`);
+}
+
+/** Adds the user's way out to the errors that a private repository gives. Hosts also hide one behind "not found". */
+function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
+  if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_ALLOWED', 'NOT_FOUND')) return error;
+  const owner = shellWord(`${host}/${pathname.split('/')[1]}`);
+  const direct = `to fetch a private repository with your own credentials, run setup.sh --direct ${owner}`;
+  const hint = error.hint ? `${error.hint}; ${direct}` : direct;
+  return new LarderError(error.code, error.message, { hint, cause: error.cause });
 }
 
 /**
@@ -56,8 +66,11 @@ export function git(mirrors: Mirrors, access: Access): Router {
   };
 
   router.get<Params>('/*path/info/refs', async (req, res) => {
-    if (req.query['service'] === 'git-upload-pack') return answer(req, res);
-    throw new LarderError('FORBIDDEN', 'repositories can only be read here, with git 1.6.6 or newer');
+    if (req.query['service'] !== 'git-upload-pack')
+      throw new LarderError('FORBIDDEN', 'repositories can only be read here, with git 1.6.6 or newer');
+    await answer(req, res).catch((error) => {
+      throw withDirectHint(error, repositoryIn(req.params));
+    });
   });
   const raw = express.raw({ type: () => true, limit: '16mb' });
   router.post<Params>('/*path/git-upload-pack', raw, async (req, res) => {
