@@ -8,7 +8,7 @@ import { CLIENT_ADDRESS, canStartMachine } from '../support/machine.ts';
 import { readBlocks } from '../support/manual.ts';
 import { listen } from '../support/proxy.ts';
 
-const canRun = canStartMachine('chromium', 'tofu', 'gpg', 'git');
+const canRun = canStartMachine('chromium', 'tofu', 'gpg', 'git', 'dbus-daemon');
 const CONFIG = '/etc/larder/larder.yaml';
 const SUB_PATH = `${PUBLIC_URL}/larder`;
 
@@ -34,10 +34,20 @@ test.runIf(canRun)(
     expect(await machine.run('systemd-analyze verify --man=no /etc/systemd/system/larder.service')).toBe('');
 
     // 3.
-    const check = readBlocks(PAGE, '3. Check')[0].text;
+    const [check, checkWhileDown] = readBlocks(PAGE, '3. Check').map(({ text }) => text);
     const asOperator = (command, url = PUBLIC_URL) =>
       machine.run(check.replace('larder doctor', command).replace(PUBLIC_URL, url));
-    expect(await machine.run(check)).toMatch(/^ok +registry\.opentofu\.org/m);
+    const report = await machine.run(check);
+    expect(report).toMatch(/^ok +registry\.opentofu\.org/m);
+    for (const host of ['releases.hashicorp.com', 'get.opentofu.org'])
+      expect(report).toMatch(new RegExp(`^warning +${host} +cooldown`, 'm'));
+
+    // systemd-run needs the system's bus to wait for a command.
+    await machine.run('cp /lib/systemd/system/dbus.socket /lib/systemd/system/dbus.service /etc/systemd/system');
+    await machine.run('systemctl daemon-reload && systemctl start dbus && systemctl stop larder');
+    expect(await machine.run(checkWhileDown)).toMatch(/Larder is ready.*^ok +registry\.opentofu\.org/ms);
+    await machine.run('systemctl start larder');
+    await waitForService(machine);
 
     // 4.
     const [script] = readBlocks(PAGE, 'People');

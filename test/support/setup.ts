@@ -39,6 +39,7 @@ const RECIPE_PROGRAMS = {
   renovate: 'npm: renovate, with the Node.js that it needs',
   shellcheck: 'apt-get install shellcheck',
   'systemd-analyze': 'apt-get install systemd',
+  'dbus-daemon': 'apt-get install dbus',
 };
 export type Program = keyof typeof PROGRAMS | keyof typeof RECIPE_PROGRAMS;
 
