@@ -140,6 +140,23 @@ async function prepareSeal(place: Place) {
   return { larder, config: {}, rows: [seal], isServing: async () => true };
 }
 
+/** Starts a mirror that has imported a block. A start names only the first vital file that is bad. */
+async function prepareInherited(place: Place) {
+  const provider = registry.provider(`${place.name.replaceAll(/\W/g, '')}/widget`, { versions: ['1.0.0', '2.0.0'] });
+  const larder = await place.start({});
+  const blocks = [{ pattern: `${provider} 2.0.0`, reason: 'malware', origin: 'outer', via: ['a-b'] }];
+  await larder.admin('PUT', '/files/blocks.json', { mirror: 'a-b', at: new Date(), blocks });
+  const serves = async (larder: Larder, version: string) =>
+    (await larder.get(`/providers/${provider}/${version}.json`)).status === 200;
+  const inherited: Row = {
+    path: 'state/inherited-blocks.json',
+    damage: (text) => text.replace('2.0.0', '2.O.0'),
+    isOpen: (larder) => serves(larder, '2.0.0'),
+    isVital: true,
+  };
+  return { larder, config: {}, rows: [inherited], isServing: () => serves(larder, '1.0.0') };
+}
+
 /** Starts a mirror that has something in every other state file. */
 async function prepareRules(place: Place) {
   const name = place.name.replaceAll(/\W/g, '');
@@ -322,6 +339,14 @@ test('no state file fails open or silently: unreachable, unreadable or damaged; 
     runColumn(inBucket('bucket seal'), prepareSeal),
     runColumn(inBucket('bucket rules'), prepareRules),
   ]);
+});
+
+test('inherited blocks hold while their file is unreadable or damaged, and no server starts', {
+  timeout: 120_000,
+}, async () => {
+  // Without outages, which are the same for all files.
+  const places = [onDisk('disk inherited'), inBucket('bucket inherited')];
+  await Promise.all(places.map((place) => runColumn({ ...place, outages: {} }, prepareInherited)));
 });
 
 test('a sealed mirror starts and serves what it has while nothing can be written', async () => {
