@@ -74,6 +74,7 @@ export class State<T> {
       if (number > this.accepted) this.failure = failure;
       throw failure;
     }
+    if (number < this.accepted && this.failure) throw this.failure; // a later read has finished first, and has failed
     return this.accept(number, found);
   }
 

@@ -149,6 +149,20 @@ test('a slow read does not undo an update', async () => {
   expect([await reading, seal.value]).toEqual([{ sealed: false }, { sealed: false }]);
 });
 
+test('a read that another one overtakes does not take a damaged file for good', async () => {
+  const { files, seal } = await startSealed();
+  files.texts.set(SEAL, '{');
+  let answer = (_found: object) => {};
+  const slow = new Promise((resolve) => {
+    answer = resolve;
+  });
+  vi.spyOn(files, 'readTagged').mockReturnValueOnce(slow);
+  const reading = seal.read();
+  await expect(seal.read()).rejects.toThrow('is damaged');
+  answer({ text: '{' });
+  await expect(reading).rejects.toThrow('is damaged');
+});
+
 test('nothing is written that could not be read again', async () => {
   const { files, store } = await startSealed();
   await expect(store.follow(PINS_FILE).update(() => ['no hostname'])).rejects.toThrow('cannot hold this');
