@@ -29,6 +29,8 @@ export async function startCompany(publicUrls = [PUBLIC_URL]) {
 
   const provider = registry.provider('registry.opentofu.org/acme/widget');
   registry.provider('registry.terraform.io/acme/widget');
+  // With a cooldown, doctor reads the dates of this provider.
+  for (const host of ['registry.opentofu.org', 'registry.terraform.io']) registry.provider(`${host}/hashicorp/random`);
   const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
