@@ -155,8 +155,11 @@ export class MetadataCache {
     }
     const loading = begin();
     const [, address] = key.split(' ');
-    const tooLate = (): LarderError =>
-      new LarderError('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${address}`);
+    const tooLate = (): LarderError => {
+      const which = hosts?.findTrouble()?.error.message;
+      const said = `the registry takes too long to answer for ${address}${which ? ` (${which})` : ''}`;
+      return new LarderError('UPSTREAM_UNREACHABLE', said);
+    };
     try {
       return await this.waitPatiently(loading, hosts, tooLate);
     } catch (error) {

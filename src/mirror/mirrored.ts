@@ -166,7 +166,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
     const fileHost = this.parts.client.health.of(await this.relateFileHost(answer.value.stored));
     const { apiHost } = this;
     const findFailure = (): LarderError | undefined =>
-      [apiHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble?.kind === 'failing')?.error;
+      [apiHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
     const outage = findFailure() ?? (apiHost.findTrouble()?.kind === 'slow' ? undefined : answer.stale);
     this.validity.while(() => !outage && !findFailure());
     if (!outage) return answer;

@@ -77,7 +77,11 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
     checkCooldown,
   );
   each(['cooldown', 'allow'], allow, checkCooldown);
-  each(['warm', 'follow'], config.warm.follow, (text) => checkRegistryPath(withHost(text, config)));
+  each(['warm', 'follow'], config.warm.follow, (text) => {
+    const pattern = withHost(text, config);
+    if (!isOnRegistry(pattern, config)) throw pattern.invalid(`${pattern.parts[0]} is not mirrored here`);
+    checkRegistryPath(pattern);
+  });
   if (config.warm.follow.length > 0 && config.limits.refreshesPerSecond === 0) {
     const message = 'it finds new releases when lists are refreshed; set limits.refreshesPerSecond above 0';
     problems.push({ path: ['warm', 'follow'], message });

@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { hasCode, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
+import { proxyFor } from './proxy.ts';
 import { hideSecrets } from './secret-paths.ts';
 import { LOOP_HINT } from './via.ts';
 
@@ -10,12 +11,13 @@ const MAX_QUOTE_CHARACTERS = 300;
 /** The errors of another Larder that mean the same here. Their statuses alone say "gone" or "try again". */
 const PASSED_ON = { BLOCKED: 410, INTEGRITY: 502, UPSTREAM_INVALID: 502 };
 
+const NEEDS_PROXY = 'if this machine needs an egress proxy, set HTTPS_PROXY';
 const HOST_HINTS = [
   [/ALTNAME/, 'its certificate is for other names; check the name, and what DNS or the proxy makes of it'],
   [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, 'have its certificate renewed, or check the clock of this machine'],
   [/ALERT_(?:CERTIFICATE|BAD_CERTIFICATE|UNKNOWN_CA)/, 'set clientCertificate for its registry to one that it accepts'],
   [/CERT|SIGNATURE/, 'set ca for its registry, git host or issuer to the CA that it, or your proxy, uses'],
-  [/ENOTFOUND|EAI_AGAIN|TIMEOUT|UNREACH/i, 'if this machine needs an egress proxy, set HTTPS_PROXY'],
+  [/ENOTFOUND|EAI_AGAIN|TIMEOUT|UNREACH/i, NEEDS_PROXY],
   [/ECONNREFUSED/, 'check the port, and that the server runs'],
 ] as const;
 
@@ -48,7 +50,8 @@ export function unreachable(url: URL, error: unknown, proxy?: URL): LarderError 
   const reason = typeof code === 'string' ? code : message; // a timeout has the code 23
   const [, hint] = (proxy ? PROXY_HINTS : HOST_HINTS).find(([pattern]) => pattern.test(reason)) ?? [];
   const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
-  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, hint });
+  const hasProxy = hint === NEEDS_PROXY && proxyFor(url) !== undefined;
+  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, hint: hasProxy ? undefined : hint });
 }
 
 /** Whether a host gave no answer or asked for a pause. An answer such as 500 may concern a single provider. */

@@ -28,8 +28,11 @@ export interface HostRequest {
   readonly isDownload: boolean;
   /** Asks the host something small, within a deadline. Throws as the request does. */
   readonly probe: () => Promise<unknown>;
-  /** Is called when the request still waits although its host has been silent and is back. */
-  readonly restart?: (() => void) | undefined;
+  /**
+   * Asks a request to give up its connection and to try again, because its host has left another request unanswered.
+   * @param isBack whether the host answers again
+   */
+  readonly restart?: ((isBack: boolean) => void) | undefined;
   /** Aborts when the caller no longer wants the answer. */
   readonly cancelled?: AbortSignal | undefined;
 }
@@ -165,11 +168,15 @@ class Host {
     const end = (error?: unknown): void => {
       const isLatestNews = this.waiting.delete(entry); // else the host has answered another request meanwhile
       const isLate = !request.isDownload && performance.now() - entry.startedAt >= SLOW_MS;
+      if (hasCode(error, 'SEALED')) {
+        this.forgetTrouble(); // no probe could find out when it ends
+        this.isReported = false;
+      }
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
         if (!isLatestNews) return;
-        this.hasBeenSilent ||= isLate && isHostDown(error);
         this.noteFailure(request, error);
+        if (isLate && isHostDown(error)) this.noteSilence();
       } else if (!isLate) this.noteAnswer(request);
       else if (isLatestNews) this.noteLateAnswer(request);
     };
@@ -218,12 +225,24 @@ class Host {
   }
 
   private noteAnswer(request: HostRequest): void {
-    if (this.hasBeenSilent) for (const entry of this.waiting) entry.request.restart?.();
+    if (this.hasBeenSilent) for (const entry of this.waiting) entry.request.restart?.(true);
+    this.lastAnswered = request;
+    this.forgetTrouble();
+  }
+
+  private forgetTrouble(): void {
     this.hasBeenSilent = false;
     this.trouble = undefined;
-    this.lastAnswered = request;
     this.waiting.clear();
     this.faults.clear();
+  }
+
+  /** Downloads that still wait for their first byte would do so for minutes. */
+  private noteSilence(): void {
+    this.hasBeenSilent = true;
+    for (const { request, startedAt } of this.waiting) {
+      if (performance.now() - startedAt >= SUSPECT_MS) request.restart?.(false);
+    }
   }
 
   private noteLateAnswer({ url }: HostRequest): void {

@@ -7,7 +7,7 @@ import { expect, inject } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
-import { type Handler, over, startRegistry } from '../support/registry.ts';
+import { type Handler, over, startRegistry, status } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
@@ -16,6 +16,13 @@ const test = testWith('gpg', 'terraform', 'git', 'redis-server');
 
 const registry = await startRegistry();
 const silent: Handler = () => {};
+
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+registry.on('.git/', repositories.serve);
+const ca = join(inject('identity'), 'ca.pem');
+const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
+const withGit = await startLarder({ registry, config: { git, freshness: { versions: '0s' } } });
 
 /** Answers conditional requests for lists, as the public registries do. */
 registry.on(/\/versions$/, (req, res, next) =>
@@ -85,11 +92,7 @@ test('while the host of its files fails, a new version does not displace the sto
 });
 
 test('stored repositories are served while their host is silent, and a probe finds it again', async () => {
-  const repositories = new GitRepositories();
-  atEnd(() => repositories.remove());
-  registry.on('.git/', repositories.serve);
-  const git = { 'git.example.test': { ca: join(inject('identity'), 'ca.pem') } };
-  const larder = await startLarder({ registry, config: { git, freshness: { versions: '0s' } } });
+  const larder = withGit;
   const names = ['a', 'b', 'c', 'd', 'e'];
   const readRefs = async (name: string) =>
     `${(await larder.get(`/git/git.example.test/acme/${name}.git/info/refs?service=git-upload-pack`)).body}`;
@@ -106,6 +109,34 @@ test('stored repositories are served while their host is silent, and a probe fin
   const later = repositories.commit('acme/a.git', { 'main.tf': 'later' });
   await expect.poll(() => readRefs('a')).toContain(later);
 });
+
+test.for<[string, Handler]>([
+  ['busy', status(503)],
+  ['silent', silent],
+])(
+  'a module at a %s git host keeps its stored version, and gets the new one when the host is back',
+  async ([name, fault]) => {
+    const host = `${name}.example.test`;
+    const locate = (version: string) => {
+      repositories.commit(`${name}/net.git`, { 'main.tf': version }, `v${version}`);
+      return { [version]: `git::https://${host}/${name}/net.git?ref=v${version}` };
+    };
+    const first = locate('1.0.0');
+    const module = registry.module(`${name}/net/aws`, first);
+    await versionsOf(withGit, module);
+    expect((await withGit.get(pathOf(module, '1.0.0/package.tar.gz'))).status).toBe(200);
+    registry.module(`${name}/net/aws`, { ...first, ...locate('1.1.0') });
+
+    const repair = registry.on(` ${host}`, fault);
+    const waiting = withGit.get(pathOf(module, '1.1.0/package.tar.gz'));
+    await expect.poll(() => versionsOf(withGit, module)).toEqual(['1.0.0']);
+    const hasFailed = async () => (await withGit.admin('GET', '/status')).warnings.join().includes(`of ${host}`);
+    await expect.poll(hasFailed).toBe(true);
+    repair();
+    await expect.poll(() => versionsOf(withGit, module)).toEqual(['1.0.0', '1.1.0']);
+    expect((await waiting).status).toBe(name === 'silent' ? 200 : 502);
+  },
+);
 
 test('two idle replicas with 500 used lists send their registry one conditional request a second', async () => {
   const redis = await startRedis();

@@ -16,6 +16,7 @@ const BEHAVIOURS = {
   silent: () => sleep(7_000).then(() => Promise.reject(unreachable({ cause: 'timeout' }))),
   refusing: () => sleep(600).then(() => Promise.reject(unreachable({ cause: 'ECONNREFUSED' }))),
   failing: () => sleep(600).then(() => Promise.reject(unreachable({}))),
+  sealed: () => Promise.reject(new LarderError('SEALED', 'the mirror is sealed')),
   busy: () => sleep(80).then(() => Promise.reject(unreachable({ retryAfter: 3_600 }))),
 };
 type Behaviour = keyof typeof BEHAVIOURS;
@@ -135,15 +136,24 @@ test('a download that waits tells nothing about its host until a probe fails, an
   host.behaviour = 'silent';
   void send('/archive', true);
   await pass(13_000);
-  expect([hosts.findTrouble()?.kind, restart.mock.calls.length]).toEqual(['failing', 0]);
+  expect([hosts.findTrouble()?.kind, restart.mock.calls]).toEqual(['failing', [[false]]]);
   host.behaviour = 'good';
   await pass(10_000);
-  expect(restart).toHaveBeenCalledTimes(1);
+  expect(restart).toHaveBeenLastCalledWith(true);
 });
 
 test('a download that its caller has dropped is no failure of the host', async () => {
   const { host, hosts, send } = await createMirror();
   host.behaviour = 'refusing';
   await timed(send('/archive', true, AbortSignal.abort()));
+  expect(hosts.findTrouble()).toBeUndefined();
+});
+
+test('the trouble of a host is not reported for ever while the seal keeps the probe from asking it', async () => {
+  const { host, hosts, init } = await createMirror();
+  host.behaviour = 'refusing';
+  await timed(init());
+  host.behaviour = 'sealed';
+  await pass(5_000);
   expect(hosts.findTrouble()).toBeUndefined();
 });

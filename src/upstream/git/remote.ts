@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { readdirSync, readFileSync } from 'node:fs';
+import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type Config, readToken } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
@@ -90,21 +90,49 @@ export class Remote {
     args: readonly string[],
     { signal, isDownload }: { signal: AbortSignal; isDownload: boolean },
   ): Promise<string> {
-    const { client, scratch } = this.options;
+    const { client } = this.options;
     for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
       const connection = await this.connect();
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
-      const run = (): Promise<string | URL> => this.runOnce(connection, signal, directory, args);
-      const probe = async (): Promise<unknown> => {
-        client.admit(connection.upstream, connection.target);
-        return this.runOnce(connection, AbortSignal.timeout(SILENT_GIT_MS), scratch, ['ls-remote', 'origin', 'HEAD']);
+      const restarting = new AbortController();
+      const run = (): Promise<string | URL> =>
+        this.runOnce(connection, AbortSignal.any([signal, restarting.signal]), directory, args).catch((error) => {
+          if (!restarting.signal.aborted) throw error;
+          return this.runOnce(connection, signal, directory, args);
+        });
+      // A large fetch can itself make its host look silent, so only one that has received nothing is ended.
+      const restart = (isBack: boolean): void => {
+        if (isBack && !isReceiving(directory)) restarting.abort();
       };
-      const request = { url: connection.target, registry: 'git', isDownload, probe, cancelled: this.options.signal };
+      const probe = (): Promise<void> => this.probe(connection);
+      const request = {
+        url: connection.target,
+        registry: 'git',
+        isDownload,
+        probe,
+        restart,
+        cancelled: this.options.signal,
+      };
       const result = await client.health.watch(request, run);
       if (typeof result === 'string') return result;
       this.url = result;
     }
     throw this.invalid(`redirects more than ${MAX_REDIRECTS} times`);
+  }
+
+  /** Asks the host for the HEAD of the repository. It may be called when the work that has failed is long over. */
+  private async probe(connection: Connection): Promise<void> {
+    const { client, scratch } = this.options;
+    client.admit(connection.upstream, connection.target);
+    const wasRemoved = await mkdir(scratch).then(
+      () => true,
+      () => false,
+    );
+    try {
+      await this.runOnce(connection, AbortSignal.timeout(SILENT_GIT_MS), scratch, ['ls-remote', 'origin', 'HEAD']);
+    } finally {
+      if (wasRemoved) await rmdir(scratch).catch(() => {});
+    }
   }
 
   /** Returns what git writes, or the repository that a redirect leads to. */
@@ -198,8 +226,9 @@ export class Remote {
   }
 }
 
-/** What curl and ssh say about a host that cannot be reached, and what `streamGit` says at a deadline. */
-const NO_ANSWER = /unable to access(?!.*returned error)|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
+/** What curl, ssh and `streamGit` say about a host that cannot be reached. A status of 502 to 504 comes from its gateway. */
+const NO_ANSWER =
+  /unable to access(?!.*returned error)|error: (?:429|50[234])|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
 
 const MEANINGS = [
   ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
@@ -213,6 +242,15 @@ const MEANINGS = [
   ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/, undefined],
   ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the CA that the host, or your proxy, uses'],
 ] as const;
+
+/** Whether git has begun to write a pack into a repository. */
+function isReceiving(directory: string): boolean {
+  try {
+    return readdirSync(resolve(directory, 'objects/pack')).some((name) => name.startsWith('tmp_'));
+  } catch {
+    return false; // it is no repository, as for `ls-remote`
+  }
+}
 
 /** Returns the settings of a repository's host; none when it is not configured. */
 export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'host'>): GitHost {
