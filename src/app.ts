@@ -80,6 +80,8 @@ import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
 import { isActingForOwner, makeDirectory } from './storage/owner.ts';
+import { ProvenFiles } from './storage/proven-files.ts';
+import { SpareScratch } from './storage/spare-scratch.ts';
 import type { StateStore } from './storage/state-store.ts';
 import { upgradeRoutes } from './upgrade/api.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
@@ -123,12 +125,13 @@ export interface App {
 export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
   const base = await createBase(config, version, logger);
   const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, signIn } = base;
-  const { background, store, client: upstreamClient } = base;
+  const { background, store, requireData, client: upstreamClient } = base;
   await store.prove();
   await prepareScratch(scratch, join(config.data, 'state'), logger);
   const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
   await upgradeStore({ files, local, data: config.data, scratch, redis }, version, progress);
-  const metadataFiles = new DiskFiles(join(config.data, 'metadata'), scratch);
+  const metadataDirectory = new DiskFiles(join(config.data, 'metadata'), scratch);
+  const metadataFiles = config.s3.bucket ? metadataDirectory : new ProvenFiles(metadataDirectory, () => store.prove());
   const documents = new Documents(metadataFiles, redis, logger);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
   const deadlineMs = upstreamDeadline(config);
@@ -161,12 +164,22 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const firstSeen = new FirstSeenRecords(catalog, store);
   if (hasCooldowns(config)) firstSeen.start(background);
   const retention = new Retention(catalog, config.limits.disk, pins, isSealed);
-  const artifacts = new ArtifactCache(files, catalog, scratch, redis, logger, retention.add, config.limits.downloads);
+  const spareScratch = new SpareScratch(requireData);
+  const artifacts = new ArtifactCache(
+    files,
+    catalog,
+    scratch,
+    redis,
+    logger,
+    retention.add,
+    config.limits.downloads,
+    spareScratch.find,
+  );
   info.set({ version }, 1);
   storedLimit.set(config.limits.disk ?? 0);
   // Git refuses a clone of another user, so root makes its own, and leaves none behind.
   const clones = isActingForOwner() ? join(scratch, randomUUID()) : join(config.data, 'git');
-  const repositories = new Repositories(clones, scratch, { files, catalog, artifacts, redis }, logger);
+  const repositories = new Repositories(clones, scratch, { files, catalog, artifacts, redis, requireData }, logger);
   await storeGitMirrors(repositories, logger);
   background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
@@ -207,6 +220,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     },
     packer: new Packer({
       scratch,
+      findSpareScratch: spareScratch.find,
       limits: config.modules.limits,
       repack: (job, options) => workers.run('repack', job, options),
       logger,
@@ -325,6 +339,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await usedLists.share();
     await documents.close();
     await base.close();
+    await spareScratch.close();
     if (isActingForOwner()) await rm(clones, { recursive: true, force: true });
   };
   return { server, store, background, jobs, schedules, refreshAhead, adminToken, close };

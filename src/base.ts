@@ -16,7 +16,8 @@ import { keysFileOf } from './policy/issuer-keys.ts';
 import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
 import { SignIn } from './policy/sign-in.ts';
 import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from './policy/tickets.ts';
-import { DiskFiles } from './storage/files.ts';
+import { DiskFiles, type Files } from './storage/files.ts';
+import { ProvenFiles } from './storage/proven-files.ts';
 import type { StateFile } from './storage/state.ts';
 import { StateStore } from './storage/state-store.ts';
 import { witnessOf } from './storage/witness.ts';
@@ -35,7 +36,9 @@ export interface Base extends Dependencies {
   readonly background: Background;
   readonly scratch: string;
   /** The data directory, also beside a bucket. */
-  readonly local: DiskFiles;
+  readonly local: Files;
+  /** Rejects while the data directory should be the store and is not. Nothing may be written to it then. */
+  readonly requireData: () => Promise<void>;
   readonly seal: Seal;
   readonly workers: Workers;
   readonly cliCredentials: CliCredentials | undefined;
@@ -48,9 +51,9 @@ export async function createBase(config: Config, version: string, logger: Logger
   const { cliConfig, hosts } = config.upstreams;
   const background = new Background(logger);
   const scratch = join(config.data, 'partial');
-  const local = new DiskFiles(config.data, scratch);
+  const disk = new DiskFiles(config.data, scratch);
   // These two are loaded only where they are used, because their packages are large.
-  const files = s3.bucket
+  const unproven = s3.bucket
     ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
         s3.bucket,
         { ...s3, createAgents: createLibraryAgents },
@@ -58,11 +61,13 @@ export async function createBase(config: Config, version: string, logger: Logger
         scratch,
         logger,
       )
-    : local;
+    : disk;
   const redis = config.redis.url
     ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
     : undefined;
-  const store = new StateStore(files, witnessOf(config, logger), logger);
+  const store = new StateStore(unproven, witnessOf(config, logger), logger);
+  // A bucket charges for each request, so there the proof of the last poll counts.
+  const files = new ProvenFiles(unproven, s3.bucket ? () => store.requireLastProof() : () => store.prove());
   for (const file of listStateFiles(config)) store.follow(file);
   const sealState = store.follow(SEAL_FILE);
   const seal = new Seal(sealState, config.sealed);
@@ -85,7 +90,8 @@ export async function createBase(config: Config, version: string, logger: Logger
     config,
     background,
     scratch,
-    local,
+    local: s3.bucket ? disk : files,
+    requireData: async () => (s3.bucket ? undefined : files.requireStore()),
     files,
     redis,
     store,
@@ -103,7 +109,7 @@ export async function createBase(config: Config, version: string, logger: Logger
       await client.close();
       await workers.close();
       redis?.close();
-      if ('close' in files) files.close();
+      if ('close' in unproven) unproven.close();
     },
   };
 }

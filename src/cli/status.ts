@@ -8,7 +8,7 @@ export const statusCommand = serverCommand<ServerOptions>(
   'larder status --server https://larder.corp.example',
   async (server, _args, options) => {
     const value = await server.json<Status>('/admin/status');
-    const { sealed, warnings = [], registries, stored } = value;
+    const { sealed, warnings = [], unknown = [], registries, stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
     const counts = [
       stored.providers === 1 ? '1 provider' : `${stored.providers} providers`,
@@ -21,7 +21,7 @@ export const statusCommand = serverCommand<ServerOptions>(
     const rows = [
       ...warnings.map((warning) => ['warning', warning]),
       ['sealed', sealed ? 'yes' : 'no'],
-      ['stored', `${counts}, ${bytes(stored.bytes)}${limit}`],
+      ['stored', unknown.includes('stored') ? 'not known' : `${counts}, ${bytes(stored.bytes)}${limit}`],
       ...registries.map(({ hostname, lastTrouble }) => {
         return [hostname, lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble];
       }),

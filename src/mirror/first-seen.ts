@@ -20,7 +20,9 @@ const COPIES = 'state/first-seen';
 const COPY_EVERY_MS = 3_600_000;
 const LOOK_AGAIN_MS = 2_000;
 
-const datesSchema = z.record(z.string(), z.number().nonnegative());
+const datesSchema = z
+  .record(z.string(), z.number().nonnegative())
+  .refine((dates) => Object.keys(dates).length > 0, 'it has no dates');
 
 /** What the store knows about an address. */
 interface Reading {
@@ -94,6 +96,7 @@ export class FirstSeenRecords {
     if (found === 'unreachable') return;
     const text = JSON.stringify(dates);
     try {
+      this.store.requireLastProof();
       if (found !== 'bad') await this.catalog.writeText(record, text);
       this.remember(record, text, dates);
       await this.store.files.writeText(copyOf(record), text);
@@ -173,6 +176,7 @@ export class FirstSeenRecords {
       const entry = (await this.catalog.recall(directory)).get(RECORD.slice(1));
       if (!entry || entry.modifiedAt <= (copiedAt.get(copyOf(record)) ?? 0)) continue;
       const { dates } = await this.readFile(record, record, () => this.catalog.readText(record));
+      this.store.requireLastProof();
       if (dates) await files.writeText(copyOf(record), JSON.stringify(dates));
     }
   }

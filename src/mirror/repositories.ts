@@ -32,6 +32,8 @@ const noteSchema = z.object({
 type Note = z.infer<typeof noteSchema>;
 
 interface Store {
+  /** Rejects while nothing may be written to the data directory, which has the mirrors. */
+  readonly requireData?: () => Promise<void>;
   readonly files: Files;
   readonly catalog: Catalog;
   readonly artifacts: ArtifactCache;
@@ -248,6 +250,7 @@ export class Repositories {
 
   /** Calls a function that writes to the mirror. A new mirror appears only when the function succeeds. */
   private async edit<T>(address: string, change: (directory: string) => Promise<T>): Promise<T> {
+    await this.store.requireData?.();
     const directory = this.directoryOf(address);
     if (existsSync(directory)) {
       const files = this.filesOf(address);

@@ -13,6 +13,7 @@ export const SEAL_FILE: StateFile<SealState> = {
   path: 'state/seal.json',
   schema: z.object({ sealed: z.boolean(), by: z.string().optional(), changedAt: z.string().optional() }),
   initial: { sealed: false },
+  summarize: ({ sealed }) => (sealed ? 'sealed' : 'not sealed'),
 };
 
 /** Whether upstreams may be asked. The setting `sealed` wins over what operators have stored. */

@@ -9,6 +9,8 @@ import type { Traffic } from './traffic.ts';
 
 const AUDIT_LOG_MS = 2_000;
 
+type Figures = 'stored' | 'traffic';
+
 export type Status = Awaited<ReturnType<typeof readStatus>>;
 
 /**
@@ -21,8 +23,9 @@ export async function readStatus(
   { config: { upstreams, limits, log }, client, redis, store, isSealed }: Dependencies,
   background: Background,
 ) {
-  const unknown: string[] = [];
-  const fromStore = async <T>(figures: string, read: () => Promise<T>, none: T): Promise<T> => {
+  const unknown: Figures[] = [];
+  const ofUnknown: string[] = [];
+  const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
     let reason = 'the store is unreachable';
     try {
       if (!store.failure) return await read();
@@ -30,11 +33,12 @@ export async function readStatus(
       if (!hasCode(error, 'STORAGE')) throw error;
       reason = explain(error);
     }
-    unknown.push(`the figures of ${figures} are not known: ${reason}`);
+    unknown.push(figures);
+    ofUnknown.push(`the figures of ${figures === 'stored' ? 'what is stored' : figures} are not known: ${reason}`);
     return none;
   };
   const nothing = { providers: 0, modules: 0, repositories: 0, files: 0, bytes: 0 };
-  const stored = await fromStore('what is stored', () => countStored(catalog), nothing);
+  const stored = await fromStore('stored', () => countStored(catalog), nothing);
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
   const ofAuditLog = log.audit ? await findAuditLogFailures(log.audit) : [];
@@ -46,7 +50,7 @@ export async function readStatus(
       ...ofAuditLog,
       ...background.failures(),
       ...client.health.describe(),
-      ...unknown,
+      ...ofUnknown,
     ],
     registries: Object.keys(upstreams.hosts).map((hostname) => ({
       hostname,
@@ -54,6 +58,7 @@ export async function readStatus(
     })),
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
+    unknown,
   };
 }
 

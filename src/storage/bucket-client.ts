@@ -32,6 +32,8 @@ const HINTS: Record<string, string> = {
 };
 const AUTHORITY_HINT = 'name the CA of the bucket, or of your proxy, in NODE_EXTRA_CA_CERTS';
 const GENERAL_HINT = 'check s3 in the configuration, and the credentials for it';
+const NETWORK_HINT = 'check that the bucket is up, and the network on the way to it, s3.endpoint included';
+const NO_ANSWER = /^(?:no answer within|its answer stalled|E(?:CONN\w+|TIMEDOUT|\w+UNREACH|NOTFOUND|AI_AGAIN|PIPE)$)/;
 const UNKNOWN_AUTHORITY = /^UNABLE_TO_|SELF_SIGNED/;
 
 /** Creates the client. What the settings leave out, the SDK finds by itself. */
@@ -73,10 +75,12 @@ export function bucketError(bucket: string, cause: unknown): LarderError {
   if (hasCode(cause, 'UPSTREAM_UNREACHABLE'))
     return new LarderError('STORAGE', `the bucket ${bucket} failed: ${cause.message}`, { cause, hint: cause.hint });
   if (cause instanceof LarderError) return cause;
-  const { Code, code, message } = cause as { Code?: string; code?: string; message: string };
+  const { Code, code, name, message } = cause as Error & { Code?: string; code?: string };
   const status = statusOf(cause);
   const reason = Code ?? code ?? (status ? `status ${status}` : message);
-  const hint = HINTS[reason] ?? (UNKNOWN_AUTHORITY.test(reason) ? AUTHORITY_HINT : GENERAL_HINT);
+  const isDown = NO_ANSWER.test(reason) || name === 'TimeoutError' || (status ?? 0) >= 500;
+  const otherHint = UNKNOWN_AUTHORITY.test(reason) ? AUTHORITY_HINT : GENERAL_HINT;
+  const hint = HINTS[reason] ?? (isDown ? NETWORK_HINT : otherHint);
   return new LarderError('STORAGE', `the bucket ${bucket} failed: ${reason}`, { cause, hint });
 }
 

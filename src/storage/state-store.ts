@@ -11,6 +11,7 @@ import type { Witness } from './witness.ts';
 
 /** Holds a random text that never changes. An empty directory, another store or a gateway cannot show it. */
 const ID_FILE = 'state/store-id';
+const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** With the time of a listing and a read, a change arrives within two seconds. */
 const POLL_EVERY_MS = 1_300;
 /** A disk may be this slow while large archives are written. */
@@ -36,6 +37,8 @@ export class StateStore {
   private readonly problems = new Map<string, Problem>();
   private id: string | undefined;
   private idFile: TaggedText | undefined;
+  /** Why the last answer about the ID was not that of the store. */
+  private mismatch: LarderError | undefined;
   private recalling: Promise<void> | undefined;
   /** Whether an empty store in its place would allow what this one forbids. */
   private hasContent = false;
@@ -84,14 +87,20 @@ export class StateStore {
       const expected = this.id; // one that is created during the read proves nothing about it
       this.idFile = await readChanged(this.files, ID_FILE, this.idFile);
       const found = this.idFile?.text.trim();
+      this.mismatch = this.findMismatch(expected, found);
+      this.requireLastProof();
       this.id ??= found;
-      if (expected !== undefined && found !== expected) throw this.notTheStore(found);
       this.setFailure(undefined);
       return found !== undefined;
     } catch (error) {
       this.setFailure(error);
       throw error;
     }
+  }
+
+  /** Like `prove`, but from memory. A store that only fails passes. @throws STORAGE */
+  requireLastProof(): void {
+    if (this.mismatch) throw this.mismatch;
   }
 
   /** Looks again for a file that a read has not found. Returns it if it is there after all. @throws STORAGE */
@@ -185,7 +194,14 @@ export class StateStore {
     await this.leaveWitness();
   }
 
-  private notTheStore(found: string | undefined): LarderError {
+  private findMismatch(expected: string | undefined, found: string | undefined): LarderError | undefined {
+    if (found === expected) return undefined;
+    if (found !== undefined && !ID_FORMAT.test(found)) {
+      return new LarderError('STORAGE', `something else answers in place of the store: ${ID_FILE} holds no ID`, {
+        hint: 'look for a maintenance page of a gateway or proxy before the bucket. If the file itself is damaged, restore it',
+      });
+    }
+    if (expected === undefined) return undefined;
     const reason = found === undefined ? `${ID_FILE} is missing` : `${ID_FILE} has another ID`;
     const forget = this.witness ? `remove ${this.witness.name} if it exists, and ` : '';
     return new LarderError('STORAGE', `this is not the store that Larder has used here: ${reason}`, {

@@ -1,12 +1,14 @@
 import * as z from 'zod';
 import { explain, LarderError } from '../errors.ts';
 import { readChanged, type TaggedText } from './files.ts';
+import { locateSyntaxError } from './json-syntax.ts';
 import { updateText } from './lock.ts';
 import type { StateStore } from './state-store.ts';
 
 /** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */
 const CONFIRM_EVERY_MS = 300_000;
-const DAMAGED_HINT = 'correct or restore the file, or remove it and set again what it held';
+const DAMAGED_HINT =
+  'correct or restore the file. If you remove it instead, what it held is gone at once: without its seal or blocks, the mirror is open until you set them again';
 
 /** Describes a file that replicas share. */
 export interface StateFile<T> {
@@ -18,6 +20,8 @@ export interface StateFile<T> {
   readonly initial: T;
   /** Marks a key that the first start creates. It is plain text, not JSON. */
   readonly isKey?: boolean;
+  /** Sums a value up for the log, without secrets. By default, the entries of a list are counted. */
+  summarize?(value: T): string;
 }
 
 /**
@@ -75,7 +79,10 @@ export class State<T> {
       throw failure;
     }
     if (number < this.accepted && this.failure) throw this.failure; // a later read has finished first, and has failed
-    return this.accept(number, found);
+    const before = this.good;
+    const value = this.accept(number, found);
+    if (before && found && this.good !== before) this.logChange(before.value, value);
+    return value;
   }
 
   /**
@@ -178,6 +185,13 @@ export class State<T> {
     return this.good.value;
   }
 
+  /** Logs what another process or a hand has changed. */
+  private logChange(before: T, after: T): void {
+    const { path, summarize = countEntries } = this.file;
+    const [from, to] = [summarize(before), summarize(after)];
+    this.store.logger.info(`${path} has changed${from === to ? '' : ` from ${from} to ${to}`}`);
+  }
+
   /** Refuses a value that could not be read again. */
   private format(value: T): string {
     const text = this.file.isKey ? `${value}` : JSON.stringify(value);
@@ -195,12 +209,13 @@ export class State<T> {
 
 /** Reads JSON that cannot be made again. @throws STORAGE, which says where it is damaged */
 export function parseStored<T>(path: string, schema: z.ZodType<T>, text: string, hint = DAMAGED_HINT): T {
+  const source = text.replace(/^\uFEFF/, '');
   let json: unknown;
   try {
-    json = JSON.parse(text.replace(/^\uFEFF/, ''));
+    json = JSON.parse(source);
   } catch {
     // Without the parser's message, which quotes the text and so perhaps a key.
-    throw damaged(path, text.trim() === '' ? 'it is empty' : 'it is not JSON', hint);
+    throw damaged(path, text.trim() === '' ? 'it is empty' : `it is not JSON at ${locateSyntaxError(source)}`, hint);
   }
   return check(path, schema, json, hint);
 }
@@ -214,6 +229,10 @@ export function textAcceptedBy(parse: (text: string) => unknown): z.ZodType<stri
       context.addIssue({ code: 'custom', message: (error as Error).message });
     }
   });
+}
+
+function countEntries(value: unknown): string {
+  return Array.isArray(value) ? `${value.length} ${value.length === 1 ? 'entry' : 'entries'}` : '';
 }
 
 function check<T>(path: string, schema: z.ZodType<T>, value: unknown, hint: string): T {

@@ -34,7 +34,7 @@ const REGISTRY_COLUMNS: Column<Registry>[] = [
 export function Overview() {
   const { value, error } = useData<Status>('status');
   if (!value) return <Loading error={error} />;
-  const { registries, sealed, stored, traffic, warnings } = value;
+  const { registries, sealed, stored, traffic, unknown = [], warnings } = value;
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   const [hits, files] = [sum('hits'), sum('hits') + sum('misses')];
   return (
@@ -49,7 +49,7 @@ export function Overview() {
           The mirror is <a href="#/seal">sealed</a>: no registry is asked.
         </p>
       )}
-      {stored.files === 0 && (
+      {stored.files === 0 && !unknown.includes('stored') && (
         <p class="notice">
           Nothing is stored yet. <a href="#/connect">Connect a client</a>, or <a href="#/gaps">bring in</a> what your
           configurations need.
@@ -64,30 +64,40 @@ export function Overview() {
       />
 
       <h2>Last hour</h2>
-      <dl>
-        <Figure name="From the store" value={files === 0 ? '–' : `${Math.floor((100 * hits) / files)} %`}>
-          of {plural(files, 'file')}
-        </Figure>
-        <Figure name="Sent to clients" value={bytes(sum('servedBytes'))} />
-        <Figure name="Fetched from registries" value={bytes(sum('fetchedBytes'))} />
-        <Figure name="Failed requests" value={sum('failures').toLocaleString()}>
-          <a href="#/failures">See why</a>
-        </Figure>
-      </dl>
-      <Chart traffic={traffic} />
+      {unknown.includes('traffic') ? (
+        <p>Not known while the store fails.</p>
+      ) : (
+        <>
+          <dl>
+            <Figure name="From the store" value={files === 0 ? '–' : `${Math.floor((100 * hits) / files)} %`}>
+              of {plural(files, 'file')}
+            </Figure>
+            <Figure name="Sent to clients" value={bytes(sum('servedBytes'))} />
+            <Figure name="Fetched from registries" value={bytes(sum('fetchedBytes'))} />
+            <Figure name="Failed requests" value={sum('failures').toLocaleString()}>
+              <a href="#/failures">See why</a>
+            </Figure>
+          </dl>
+          <Chart traffic={traffic} />
+        </>
+      )}
 
       <h2>Store</h2>
-      <dl>
-        <Figure name="Disk" value={bytes(stored.bytes)}>
-          {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
-        </Figure>
-        <Figure name="Providers" value={stored.providers.toLocaleString()}>
-          <a href="#/stored?kind=provider">See all</a>
-        </Figure>
-        <Figure name="Modules" value={stored.modules.toLocaleString()}>
-          <a href="#/stored?kind=module">See all</a>
-        </Figure>
-      </dl>
+      {unknown.includes('stored') ? (
+        <p>Not known while the store fails.</p>
+      ) : (
+        <dl>
+          <Figure name="Disk" value={bytes(stored.bytes)}>
+            {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
+          </Figure>
+          <Figure name="Providers" value={stored.providers.toLocaleString()}>
+            <a href="#/stored?kind=provider">See all</a>
+          </Figure>
+          <Figure name="Modules" value={stored.modules.toLocaleString()}>
+            <a href="#/stored?kind=module">See all</a>
+          </Figure>
+        </dl>
+      )}
     </>
   );
 }

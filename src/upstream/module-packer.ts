@@ -10,6 +10,8 @@ import type { Limits } from './unpack.ts';
 interface PackerOptions {
   /** An existing directory for temporary files. */
   readonly scratch: string;
+  /** Returns another directory while `scratch` must not be used. */
+  readonly findSpareScratch?: () => Promise<string | undefined>;
   readonly limits: Limits;
   /** Calls the function `repack` in another thread. */
   readonly repack: (job: RepackJob, options: { signal: AbortSignal; timeoutMs: number }) => Promise<RepackResult>;
@@ -68,7 +70,8 @@ export class Packer {
    */
   async work<T>(name: string, use: (workspace: Workspace) => Promise<T>, stopping?: AbortSignal): Promise<T> {
     const { limits } = this.options;
-    const scratch = await mkdtemp(resolve(this.options.scratch, 'module-'));
+    const parent = (await this.options.findSpareScratch?.()) ?? this.options.scratch;
+    const scratch = await mkdtemp(resolve(parent, 'module-'));
     const deadline = AbortSignal.timeout(Math.ceil(limits.time));
     try {
       return await use({ scratch, limits, signal: stopping ? AbortSignal.any([stopping, deadline]) : deadline });

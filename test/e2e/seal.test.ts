@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { chownSync, existsSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type Larder, startLarder } from '../support/larder.ts';
@@ -60,4 +60,38 @@ test('status warns of a damaged seal, and without a server says nothing good of 
   writeFileSync(join(larder.data, 'state/seal.json'), '{');
   await expect.poll(async () => (await larder.admin('GET', '/status')).warnings).toHaveLength(1);
   expect((await larder.command(['status'])).output).toMatch(/^warning +state\/seal.json is damaged.*\nsealed +yes/);
+});
+
+test('a data directory that has vanished is not made again, and is not taken for an empty store', async () => {
+  const [kept, fresh] = ['kept', 'fresh'].map((name) => registry.provider(`vanished/${name}`));
+  const pathOf = (provider) => `/providers/${provider}/${provider.archive().name}`;
+  const larder = await startLarder({ registry });
+  const { data } = larder;
+  const warnings = async () => `${(await larder.admin('GET', '/status')).warnings}`;
+  await larder.get(pathOf(kept));
+  await larder.stored(1);
+  await larder.admin('PUT', '/seal', { sealed: true });
+
+  renameSync(data, `${data}.away`);
+  await expect.poll(warnings).toContain('the store is unreachable');
+  for (const path of [pathOf(kept), `/providers/${fresh}/index.json`]) {
+    expect((await larder.get(path)).json().errors[0]).toContain('the store is unreachable');
+  }
+  expect((await larder.command(['status'])).output).toMatch(/^stored +not known$/m);
+  renameSync(`${data}.away`, data);
+  await larder.admin('PUT', '/seal', { sealed: false });
+
+  renameSync(data, `${data}.away`);
+  expect((await larder.get(pathOf(fresh))).body.equals(fresh.archive().bytes)).toBe(true);
+  await larder.stop();
+  await expect(larder.start()).rejects.toThrow('this is not the store');
+  expect((await larder.command(['doctor'], '')).output).toContain('this is not the store');
+  expect((await larder.command(['warm', '--provider', `${fresh}`], '')).output).toContain('this is not the store');
+  expect(existsSync(data)).toBe(false);
+
+  renameSync(`${data}.away`, data);
+  if (process.geteuid?.() !== 0) return;
+  chownSync(data, 12_345, 12_345);
+  writeFileSync(join(data, 'state/seal.json'), '{"sealed":true}');
+  expect((await larder.command(['doctor'], '')).output).toMatch(/not checked .* what the server's user can read/);
 });

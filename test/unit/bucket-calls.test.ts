@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { callWithRetries } from '../../src/storage/bucket-calls.ts';
+import { bucketError } from '../../src/storage/bucket-client.ts';
 import { useFakeClock } from './clock.ts';
 
 useFakeClock();
@@ -43,4 +44,14 @@ test.for([false, true])('a key that takes one write a second is written at the s
 
 test('a transfer that takes long gets no second one beside it', async () => {
   expect(await call([after(5_000)], true)).toMatchObject({ outcome: 'answer', signals: { length: 1 } });
+});
+
+test.for([
+  [new Error('no answer within 6 s'), 'the bucket is up'],
+  [{ code: 'ECONNREFUSED' }, 'the bucket is up'],
+  [{ $metadata: { httpStatusCode: 503 } }, 'the bucket is up'],
+  [{ Code: 'InvalidAccessKeyId', $metadata: { httpStatusCode: 403 } }, 'credentials'],
+  [new Error('Could not load credentials from any providers'), 'credentials'],
+])('credentials are not blamed for a bucket that is down: %#', ([cause, hint]) => {
+  expect(bucketError('larder', cause).hint).toContain(hint);
 });

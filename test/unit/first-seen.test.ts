@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
@@ -71,7 +72,7 @@ async function withNewVersion() {
     const list = (...versions) => versions.map((version) => ({ version }));
     return { store, records, note: (...versions) => records.note(DIRECTORY, list(...versions)) };
   };
-  files.texts.set('state/store-id', 'id');
+  files.texts.set('state/store-id', randomUUID());
   const first = await start();
   await first.note('1.0.0');
   const dates = await first.note('1.0.0', '2.0.0');
@@ -108,9 +109,9 @@ test('a store that has vanished does not make a list the first one', async () =>
   expect(files.texts.size).toBe(0);
 });
 
-test('a damaged record without a copy holds all versions back until it is removed', async () => {
+test.for(['[]', '{}'])('a record of %s without a copy holds all versions back until it is removed', async (text) => {
   const { files, start } = await withNewVersion();
-  files.texts.set(RECORD, '[]').delete(COPY);
+  files.texts.set(RECORD, text).delete(COPY);
   const { store, note } = await start();
   expect((await note('1.0.0'))['1.0.0']).toBeGreaterThan(0);
   expect(store.warnings()).toEqual([expect.stringContaining(`${RECORD} is damaged`)]);

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { PINS_FILE } from '../../src/operations/retention.ts';
@@ -6,6 +7,7 @@ import { BLOCKS_FILE } from '../../src/policy/blocks.ts';
 import { TOKENS_FILE } from '../../src/policy/issued-tokens.ts';
 import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from '../../src/policy/tickets.ts';
 import { stateProblems } from '../../src/storage/metrics.ts';
+import { ProvenFiles } from '../../src/storage/proven-files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { openStore } from '../support/state.ts';
 import { useFakeClock } from './clock.ts';
@@ -59,7 +61,11 @@ test('a write that announces nothing arrives within two seconds, and unchanged b
 test.for<[string, string, (files: MemoryFiles) => unknown]>([
   ['a store that fails', 'unreachable', (files) => files.failing.add('')],
   ['an empty store', 'unreachable', (files) => files.texts.clear()],
-  ['another store', 'unreachable', (files) => files.texts.set('state/store-id', 'other').set(SEAL, '{"sealed":false}')],
+  [
+    'another store',
+    'unreachable',
+    (files) => files.texts.set('state/store-id', randomUUID()).set(SEAL, '{"sealed":false}'),
+  ],
   ['a file that fails', 'unreadable', (files) => files.failing.add(SEAL) && files.texts.set(SEAL, `${SEALED} `)],
   ['an empty file', 'damaged', (files) => files.texts.set(SEAL, '')],
   ['a wrong key', 'damaged', (files) => files.texts.set(SEAL, '{"seeled":true}')],
@@ -201,4 +207,66 @@ test('the removal of a file that this process has just written arrives within tw
   files.texts.delete(SEAL);
   await twoSeconds();
   expect(seal.value).toEqual({ sealed: false });
+});
+
+test('nothing is written to what stands in place of the store, and nothing is absent there', async () => {
+  const { files, store } = await startSealed();
+  const proven = new ProvenFiles(files, () => store.requireLastProof());
+  const before = files.texts;
+  files.texts = new Map();
+  await twoSeconds();
+  for (const use of [
+    () => proven.writeText('a', ''),
+    () => proven.createText('a', ''),
+    () => proven.add('local', 'a'),
+    () => proven.move('a', 'b'),
+    () => proven.remove('a'),
+    () => proven.size('a'),
+    () => proven.readText('a'),
+    () => proven.readTagged?.('a', undefined),
+    () => proven.list('a'),
+    () => proven.walk('a').next(),
+  ]) {
+    await expect(use()).rejects.toThrow('the store is unreachable');
+  }
+  expect(files.texts.size).toBe(0);
+  files.texts = before;
+  await twoSeconds();
+  expect([await proven.readText('a'), await proven.createText('a', 'text')]).toEqual([undefined, 'text']);
+});
+
+test('a maintenance page is no other store, and does not become the ID of a new process', async () => {
+  const { files, store } = await startSealed(createWitness());
+  files.texts.set('state/store-id', '<html>Back soon</html>');
+  await twoSeconds();
+  expect(store.failure).toContain('something else answers in place of the store');
+  expect(store.failure).not.toContain('remove');
+  await expect(start(files)).rejects.toThrow('something else answers');
+});
+
+test('a change by somebody else is logged once, with what it comes to', async () => {
+  const { files, store } = await startSealed();
+  await store.follow(BLOCKS_FILE).update(() => [{ pattern: 'a.example/b/c', reason: 'x', source: 'api' }]);
+  await twoSeconds();
+  files.texts.set(BLOCKS_FILE.path, '[]').set(SEAL, '{"sealed":false}');
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(vi.mocked(store.logger.info).mock.calls.flat().sort()).toEqual([
+    'state/blocks.json has changed from 1 entry to 0 entries',
+    'state/seal.json has changed from sealed to not sealed',
+  ]);
+});
+
+test.for([
+  ['{', 'line 1, column 2'],
+  ['{\n  "sealed": ture\n}', 'line 2, column 14'],
+  ['{\n  "sealed": true,\n}', 'line 3, column 1'],
+  ['{"sealed":true}}', 'line 1, column 16'],
+  ['<html>', 'line 1, column 1'],
+])('what is not JSON is named with its place, and with what a removal would open: %j', async ([text, place]) => {
+  const files = new MemoryFiles();
+  files.texts.set(SEAL, text);
+  await expect(openStore(files).follow(SEAL_FILE).read()).rejects.toMatchObject({
+    message: `${SEAL} is damaged: it is not JSON at ${place}`,
+    hint: expect.stringContaining('the mirror is open until'),
+  });
 });

@@ -336,7 +336,7 @@ test('tells an upstream in trouble from a disk that is full and from a missing g
   const full = { repack: async () => ({ problem: 'ENOSPC in write' }) };
   await expect(pack(git('acme/net.git'), '', full)).rejects.toMatchObject({
     code: 'STORAGE',
-    hint: 'the disk is full',
+    hint: expect.stringMatching(/the disk is full.*larder purge.*limits\.disk/),
   });
   vi.stubEnv('PATH', scratch);
   await expect(pack(git('acme/net.git')).finally(vi.unstubAllEnvs)).rejects.toThrow('spawn git ENOENT');

@@ -37,6 +37,9 @@ export function statusRoutes(getStatus: () => Promise<Status>): Route[] {
         registries: z.array(registry),
         stored,
         traffic: z.array(minute),
+        unknown: z
+          .array(z.enum(['stored', 'traffic']))
+          .describe('The fields whose figures could not be read, and mean nothing'),
       }),
       handle: getStatus,
     }),

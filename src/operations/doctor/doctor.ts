@@ -16,6 +16,7 @@ import { hasCooldowns } from '../../policy/rules.ts';
 import type { SignIn } from '../../policy/sign-in.ts';
 import type { Files } from '../../storage/files.ts';
 import { within } from '../../storage/guard.ts';
+import { isActingForOwner } from '../../storage/owner.ts';
 import type { Redis } from '../../storage/redis.ts';
 import type { State } from '../../storage/state.ts';
 import type { StateStore } from '../../storage/state-store.ts';
@@ -82,7 +83,7 @@ export async function diagnose(
         subject: store,
         steps: [],
         targets: [
-          ['state', () => checkState(dependencies)],
+          ['state', () => checkState(dependencies, arrival === undefined)],
           ...(hasCooldowns(config) ? [['cooldown', () => checkDates(dependencies)] satisfies Step] : []),
           ['write', () => checkStore(dependencies)],
         ] satisfies Step[],
@@ -144,13 +145,13 @@ function ofPublisher({ client, upstreams }: Dependencies, cli: Provider): Examin
   return { subject: cli.hostname, steps: [...connection, ['releases', list]] };
 }
 
-function ofGitHost({ config, client }: Dependencies, host: string, repositories: URL[]): Examination {
+function ofGitHost({ config, client, store }: Dependencies, host: string, repositories: URL[]): Examination {
   const settings = settingsOf(config.git, { host });
   const { url: standIn, token, tokenFile, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
   const options = { hosts: config.git, client, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
-    const scratch = await createScratch(config.data);
+    const scratch = await createScratch(store.failure && !config.s3.bucket ? tmpdir() : config.data);
     const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
     await remote.requireRefs(scratch).finally(() => rm(scratch, { recursive: true, force: true }));
     const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
@@ -232,9 +233,12 @@ async function checkRedis(redis: Redis | undefined): Outcome {
   return 'a key was written';
 }
 
-async function checkState({ store }: Dependencies): Outcome {
+async function checkState({ config, store }: Dependencies, isAlone: boolean): Outcome {
   await store.check();
-  return 'seal, blocks, tokens, keys and pins can be read';
+  const found = 'seal, blocks, tokens, keys and pins can be read';
+  if (!isAlone || config.s3.bucket || process.geteuid?.() !== 0) return found;
+  const asRoot = `${found} by root; what the server's user can read was not checked, so use --server or run this as that user`;
+  return isActingForOwner() ? { notChecked: asRoot } : asRoot;
 }
 
 async function checkDates({ files, store }: Dependencies): Outcome {

@@ -59,7 +59,7 @@ export async function upgradeFirstSeen(files: Files, metadata: Metadata): Promis
 /** Adds dates to the record at the path in lower case. The later date wins, so that no cooldown gets shorter. */
 export async function mergeFirstSeen(files: Files, path: string, json: string | undefined): Promise<void> {
   const added = parseDisposable(datesSchema, json);
-  if (!added) return;
+  if (!added || Object.keys(added).length === 0) return; // a record without dates counts as damaged
   const dates = parseDisposable(datesSchema, await files.readText(path.toLowerCase())) ?? {};
   for (const [version, date] of Object.entries(added)) dates[version] = Math.max(date, dates[version] ?? 0);
   await files.writeText(path.toLowerCase(), JSON.stringify(dates));
