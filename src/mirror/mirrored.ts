@@ -101,12 +101,13 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
    * Lists the versions that clients can have: those of the registry and those that are stored. While the mirror is
    * sealed, only the latter. Blocked versions of a module stay in the list, because the CLIs show a reason only when
    * its download fails.
+   * @param suffices tells whether a cached list has what the caller wants; one that does not expires within seconds
    * @throws NOT_FOUND, SEALED
    */
-  async versions(): Promise<Answer<Offer & News>> {
+  async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
     const stored = (await this.withoutOutage(this.listStored())) ?? [];
     if (stored.length === 0) this.refuseIfSealed(`${this.address}`);
-    const answer = await this.listed();
+    const answer = await this.listed(this.parts.isSealed() ? undefined : suffices);
     const isSealed = this.parts.isSealed();
     const available = isSealed ? [] : answer.value.versions;
     const { since: firstSeen, missingDates } = await this.readAges(available, async () => stored);
@@ -281,7 +282,7 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
   /** Returns what the registry lists for a version. @throws NOT_FOUND, SEALED; NOT_ALLOWED during its cooldown */
   protected async find(version: Version): Promise<ListedVersion> {
     this.refuseIfSealed(`${this.address} ${version}`);
-    const { value, stale } = await this.listed(version);
+    const { value, stale } = await this.listed((versions) => versions.includes(version));
     const found = value.versions.find((listed) => listed.version === version);
     if (!found) {
       const withheld = readWithheld(this.address, value).find((each) => each.version === version);
@@ -396,15 +397,14 @@ export abstract class Mirrored<A extends Provider | Module = Provider | Module, 
 
   /**
    * Returns the registry's list; an empty and stale one when the registry is in trouble and something is stored.
-   * @param version should be in the list
+   * @param suffices as for `versions`
    * @param list asks the registry
    */
   private listed(
-    version?: Version,
+    suffices?: (versions: Version[]) => boolean,
     list = (earlier: VersionList | undefined) => this.list(earlier),
   ): Promise<Answer<VersionList>> {
-    const isComplete = ({ versions }: VersionList) =>
-      version === undefined || versions.some((listed) => listed.version === version);
+    const isComplete = ({ versions }: VersionList) => suffices?.(versions.map(({ version }) => version)) ?? true;
     const findStored = async () => {
       const stored = (await this.withoutOutage(this.listStored())) ?? [];
       return stored.length > 0 ? { versions: [], warnings: [] } : undefined;

@@ -63,11 +63,14 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   // Later items may have taken the room of earlier ones.
   for (const [index, { name: item, find }] of planned.entries()) {
     if (signal.aborted || items[index]?.state === 'failed') continue;
-    const isGone = await find().then(
-      ({ size }) => size === undefined,
-      () => false,
+    const reason = await find().then(
+      ({ size }) => (size === undefined ? 'it was removed again; is limits.disk too small?' : undefined),
+      (error) => {
+        isUnreachable ||= hasCode(error, 'UPSTREAM_UNREACHABLE');
+        return `it could not be checked whether it is still stored: ${explain(error)}`;
+      },
     );
-    if (isGone) items[index] = { item, state: 'failed', reason: 'it was removed again; is limits.disk too small?' };
+    if (reason && !signal.aborted) items[index] = { item, state: 'failed', reason };
   }
   return isUnreachable;
 }

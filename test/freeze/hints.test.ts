@@ -59,6 +59,17 @@ test('purge, also in another process, lets the registry be asked for what it did
   await expect.poll(status).toBe(200);
 });
 
+test('warm asks again for a release that is newer than the cached list', { timeout: 40_000 }, async () => {
+  const warmVersion = async (version: string) => {
+    const providers = [`${HOST}/acme/fresh ${version}`];
+    return (await warm(larder, { client: 'terraform', platforms: ['linux_amd64'], providers })).items[0]?.state;
+  };
+  registry.provider(`${HOST}/acme/fresh`);
+  expect(await warmVersion('1.0.0')).toBe('stored');
+  registry.provider(`${HOST}/acme/fresh`, { versions: ['1.0.0', '1.1.0'] });
+  await expect.poll(() => warmVersion('1.1.0'), { timeout: 25_000, interval: 2_000 }).toBe('stored');
+});
+
 test('an archive that is wrongly labelled gzip is named as such', async () => {
   const url = registry.serve(`${FILES}/labelled.zip`, zip({ 'main.tf': '' }), { 'content-encoding': 'gzip' });
   registry.module(`${HOST}/acme/labelled/aws`, { '1.0.0': url });

@@ -54,7 +54,12 @@ export class Resolver {
   async archives(provider: Provider, constraints: readonly string[]): Promise<Item[]> {
     const open = () => this.mirror.openProvider(provider); // anew each time, because its answers have to come in time
     const pick = (versions: Version[]): Version | undefined => newestOf(versions, constraints);
-    const version = await this.choose(`${provider}`, constraints.join(', '), () => open().versions(), pick);
+    const version = await this.choose(
+      `${provider}`,
+      constraints.join(', '),
+      (suffices) => open().versions(suffices),
+      pick,
+    );
     return this.platforms.map((platform) => ({
       name: `${provider} ${version} ${platform}`,
       find: async () => {
@@ -94,7 +99,7 @@ export class Resolver {
     pick([]); // throws when the constraints cannot be read
     let name = `${module} ${constraints}`.trim();
     try {
-      const version = await this.choose(`${module}`, constraints, () => open().versions(), pick);
+      const version = await this.choose(`${module}`, constraints, (suffices) => open().versions(suffices), pick);
       name = `${module} ${version}`;
       return await remember(this.packages, `module ${name}`, async () => {
         const found = await open().locate(version);
@@ -129,11 +134,15 @@ export class Resolver {
   private choose(
     address: string,
     constraints: string,
-    list: () => Promise<{ value: Offer }>,
+    list: (suffices?: (versions: Version[]) => boolean) => Promise<{ value: Offer }>,
     pick: (versions: Version[]) => Version | undefined,
   ): Promise<Version> {
     return remember(this.choices, `${address} ${constraints}`, async () => {
-      const { versions, withheld } = (await remember(this.offers, address, list)).value;
+      const suffices = (versions: Version[]): boolean => pick(versions) !== undefined;
+      const known = (await remember(this.offers, address, () => list())).value;
+      const hasFit = suffices([...known.versions, ...known.withheld].map(({ version }) => version));
+      // The release may be newer than the cached list.
+      const { versions, withheld } = hasFit ? known : (await list(suffices)).value;
       const chosen = pick(versions.map(({ version }) => version));
       if (chosen !== undefined) return chosen;
       const refused = pick(withheld.map(({ version }) => version));
