@@ -7,7 +7,13 @@ import { archiveName } from '../address/address.ts';
 import { parseProviderAddress } from '../configuration/sources.ts';
 import { LarderError } from '../errors.ts';
 import type { InventoryEntry } from '../operations/inventory.ts';
-import { ignoreMissing, MANIFEST_FILE, type Manifest, parseManifest } from '../operations/manifest.ts';
+import {
+  explainRefusedManifest,
+  ignoreMissing,
+  MANIFEST_FILE,
+  type Manifest,
+  parseManifest,
+} from '../operations/manifest.ts';
 
 /** What the other side has. */
 export interface Carried extends Pick<Manifest, 'since'> {
@@ -36,7 +42,8 @@ function parse(file: string, bytes: Buffer, hint: string): Manifest {
   try {
     return parseManifest(dirname(file), bytes);
   } catch (cause) {
-    throw new LarderError('INVALID_REQUEST', `${file} is no manifest that this release can continue`, { hint, cause });
+    const message = `${file} is no manifest that this release can continue: ${explainRefusedManifest(bytes)}`;
+    throw new LarderError('INVALID_REQUEST', message, { hint, cause });
   }
 }
 

@@ -53,6 +53,23 @@ export function parseManifest(root: string, bytes: Buffer | undefined): Manifest
   throw new LarderError('INVALID_REQUEST', `${file} is damaged`, { hint: 'remove it, and export again' });
 }
 
+/** Says why `parseManifest` has refused these bytes. */
+export function explainRefusedManifest(bytes: Buffer): string {
+  const text = decodeText(bytes).trim();
+  if (text === '') return 'it is empty';
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return text.startsWith('{') && !text.endsWith('}') ? 'it is cut off' : 'it is not valid JSON';
+  }
+  const { format } = z.object({ format: z.number() }).safeParse(value).data ?? {};
+  if (format === undefined) return 'it has no format number';
+  if (format > FORMAT_SINCE) return `it has the format ${format}, which needs a later Larder`;
+  if (format < FORMAT) return `it has the format ${format}, which is too old`;
+  return `its field ${manifestSchema.safeParse(value).error?.issues[0]?.path.join('.')} is missing or wrong`;
+}
+
 export function writeManifest(root: string, { files, absent, blocks, since, earlier, refs }: Manifest): Promise<void> {
   const format = Object.keys(earlier ?? {}).length > 0 ? FORMAT_SINCE : FORMAT;
   const text = JSON.stringify({ format, since, absent, blocks, files, earlier, refs }, null, 2);
