@@ -14,6 +14,11 @@ interface Options {
   readonly dryRun?: true;
 }
 
+interface BlockAnswer {
+  readonly blocks: Block[];
+  readonly lifted?: Pick<Block, 'pattern' | 'reason' | 'origin'>[];
+}
+
 export const blockCommand: Command = serverCommand<Options>(
   'block [patterns...]',
   'refuse releases to all clients, stored or not; without patterns, list the blocks',
@@ -31,7 +36,12 @@ export const blockCommand: Command = serverCommand<Options>(
     const isChanged = patterns.length > 0 || undefined;
     const removed = options.remove ? patterns.map((pattern) => [pattern, 'the block was removed']) : [];
     const blocks = rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']];
-    return { value, rows: [...removed, ...blocks], notes, isChanged };
+    const lifted = (value.lifted ?? []).map(({ pattern, origin, reason }) => [
+      pattern,
+      `lifted here, still blocked at ${origin}`,
+      reason,
+    ]);
+    return { value, rows: [...removed, ...blocks, ...lifted], notes, isChanged };
   },
 )
   .option('--reason <text>', 'what users are told')
@@ -45,7 +55,7 @@ function describeOrigin({ source, by, at, origin }: Block): string {
     .join(' ');
 }
 
-function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<{ blocks: Block[] }> {
+function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<BlockAnswer> {
   if (patterns.length === 0 && (remove || reason))
     throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
   if (patterns.length === 0) return server.json('/admin/blocks');

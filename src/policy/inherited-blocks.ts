@@ -58,6 +58,12 @@ export class InheritedBlocks {
     return this.listed.blocks;
   }
 
+  /** Lists the blocks that an operator has lifted here, and that their origin still had in its last list. */
+  listLifted(): PassedBlock[] {
+    const lifted = Object.values(this.state.value).flatMap(({ blocks }) => blocks.filter(({ isLifted }) => isLifted));
+    return [...new Map(lifted.map((block) => [JSON.stringify([block.pattern, block.origin]), block])).values()];
+  }
+
   /** @throws STORAGE */
   async refresh(): Promise<void> {
     await this.state.read();

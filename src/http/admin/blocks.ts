@@ -15,9 +15,17 @@ const block = z.object({
   at: z.string().optional(),
   origin: z.string().optional().describe('The mirror at which it was made, if that is another one'),
 });
-const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.array(block) }) } as const;
+const lifted = z
+  .array(block.pick({ pattern: true, reason: true }).extend({ origin: z.string() }))
+  .optional()
+  .describe('The blocks of other mirrors that are lifted here and still hold there; missing when there are none');
+const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.array(block), lifted }) } as const;
 
 export function blockRoutes(blocks: Blocks, access: Access): Route[] {
+  const list = (): z.infer<typeof common.answer> => {
+    const lifted = blocks.inherited.listLifted().map(({ pattern, reason, origin }) => ({ pattern, reason, origin }));
+    return { blocks: blocks.list(), lifted: lifted.length > 0 ? lifted : undefined };
+  };
   return [
     route({
       ...common,
@@ -26,7 +34,7 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
       query: proposalQuery,
       answer: common.answer.extend({ proposals: proposals.optional() }),
       handle: ({ query: { pattern } }) => ({
-        blocks: blocks.list(),
+        ...list(),
         proposals: pattern.length > 0 ? blocks.propose(pattern) : undefined,
       }),
     }),
@@ -38,7 +46,7 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
       isChange: true,
       handle: async ({ body, res }) => {
         await blocks.add(body.patterns, body.reason, clientOf(res).name);
-        return { blocks: blocks.list() };
+        return list();
       },
     }),
     route({
@@ -49,7 +57,7 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
       isChange: true,
       handle: async ({ body }) => {
         await blocks.lift(body.patterns);
-        return { blocks: blocks.list() };
+        return list();
       },
     }),
     route({
