@@ -8,6 +8,7 @@ import type { Place } from '../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { ModuleRecord } from '../storage/catalog.ts';
+import { computeSha256 } from '../storage/files.ts';
 import { targetOf } from '../upstream/git/remote.ts';
 import { filesOf } from '../upstream/health.ts';
 import { fetchModule, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
@@ -175,11 +176,14 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   /** Keeps what the `locate` of another mirror says about a version, unless it is stored. Its package may follow. */
   async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
     if (await this.findStored(version)) return;
-    const { artifacts, catalog } = this.parts;
+    const { artifacts, catalog, files } = this.parts;
     const place = this.placeOf(name);
     await catalog.confirm(place.hashPath);
     if (!(await artifacts.stored.find(place))) {
-      await catalog.remove(place.path); // an unverified copy
+      // The new hash would vouch for an unverified copy. One with other bytes is kept aside, because the upload may fail.
+      const copy = await files.open(place.path);
+      const actual = copy && (await computeSha256(copy).finally(() => copy.close()));
+      if (actual && actual !== sha256) await catalog.setAside(place.path);
       await catalog.writeText(place.hashPath, sha256);
     }
     const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
