@@ -58,7 +58,11 @@ function reportGaps(gaps: Gaps): Report {
     ...notes.map((note) => [`note: ${note}`]),
   ];
   if (missing.some(({ code }) => code === 'SEALED'))
-    rows.push([''], ['This fetches what is not stored:'], [`  ${warmInstead(process.argv)}`]);
+    rows.push(
+      [''],
+      ['This fetches what is not stored (if the mirror is sealed, run larder seal --off first):'],
+      [`  ${warmInstead(process.argv)}`],
+    );
   return { value: gaps, rows, isBad };
 }
 

@@ -10,6 +10,7 @@ import { carry, reportCarried, type State } from './carry.ts';
 import { hasStored, serverCommand } from './command.ts';
 import { archiveAt, ExportReader, moduleAt } from './export-reader.ts';
 import { importBlocks } from './import-blocks.ts';
+import { type BlockPreview, previewBlocks, subjectAt } from './import-preview.ts';
 import type { Server } from './server.ts';
 
 interface ImportOptions {
@@ -31,10 +32,10 @@ export const importCommand = serverCommand<ImportOptions>(
   'larder import /mnt/usb',
   async (server, [directory = ''], options) => {
     const reader = await ExportReader.open(directory, options.sha256);
-    const importer = new Importer(server, reader, options);
     // First, because a version whose block has been lifted may come with the same export.
     const blocks = await importBlocks(server, reader.manifest, options.dryRun);
-    const items = await importer.addAll();
+    const preview = options.dryRun && (await previewBlocks(server, blocks.changes));
+    const items = await new Importer(server, reader, options, preview).addAll();
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
     if (items.length === 0 && !reader.manifest.blocks)
@@ -63,14 +64,16 @@ class Importer {
     private readonly server: Server,
     private readonly reader: ExportReader,
     private readonly options: ImportOptions,
+    private readonly preview: BlockPreview | undefined,
   ) {}
 
   async addAll(): Promise<ItemProgress[]> {
     const { paths, manifest } = this.reader;
     const items: ItemProgress[] = [];
-    for (const path of paths) if (MODULE_RECORD.test(path)) items.push(await carry(path, () => this.addVersion(path)));
+    for (const path of paths)
+      if (MODULE_RECORD.test(path)) items.push(await this.take(path, () => this.addVersion(path)));
     for (const path of paths) {
-      if (isArtifact(path) && !this.packages.has(path)) items.push(await carry(path, () => this.add(path)));
+      if (isArtifact(path) && !this.packages.has(path)) items.push(await this.take(path, () => this.add(path)));
       else if (UNPACKED.test(path)) items.push({ item: path, state: 'failed', reason: SKIPPED_UNPACKED });
     }
     const checked = hasStored(items) && !this.options.dryRun ? await this.confirmAll(items) : items;
@@ -80,6 +83,21 @@ class Importer {
       checked.push(await carry(path, () => this.requireEarlier(path)));
     }
     return checked;
+  }
+
+  /** Imports one item. A dry run gets the verdict that the item would have under the blocks of the export. */
+  private take(path: string, add: () => Promise<State>): Promise<ItemProgress> {
+    const { preview } = this;
+    if (!preview) return carry(path, add);
+    return carry(path, async () => {
+      const state = await add().catch((error): State => {
+        if (!hasCode(error, 'BLOCKED') || !preview.isLifted(path)) throw error;
+        return preview.isStored(path) ? 'present' : 'stored';
+      });
+      const block = preview.findBlock(path);
+      if (block) throw new LarderError('BLOCKED', `it would be blocked: ${block.reason}`);
+      return state;
+    });
   }
 
   /** Looks for each item again, because later ones may have taken its room. */
@@ -99,7 +117,15 @@ class Importer {
 
   /** Checks that the mirror has what this export leaves out. What is blocked cannot be checked, and no client misses it. */
   private async requireEarlier(path: string): Promise<State> {
-    const isThere = await this.hasEarlier(path).catch((error) => hasCode(error, 'BLOCKED') || Promise.reject(error));
+    const { preview } = this;
+    if (preview?.findBlock(path)) return 'present';
+    const isThere = await this.hasEarlier(path).catch((error) => {
+      if (hasCode(error, 'BLOCKED')) return preview?.isLifted(path) ? preview.isStored(path) : true;
+      if (!hasCode(error, 'INTEGRITY') || !BUNDLE.test(path)) throw error;
+      throw new LarderError('INTEGRITY', "the mirror's copy is damaged, and this export leaves it out", {
+        hint: `run larder verify; if that cannot repair it, ${exportAgain(path)}`,
+      });
+    });
     if (isThere) return 'present';
     throw this.skipped(path);
   }
@@ -119,11 +145,12 @@ class Importer {
     return tag !== undefined;
   }
 
-  private skipped(path: string): LarderError {
+  /** @param item the record, when the path is that of a module's package */
+  private skipped(path: string, item: string = path): LarderError {
     const at = this.reader.findEarlier(path)?.at;
     const transfer = at ? `the export of ${at}` : 'an earlier export';
     return new LarderError('NOT_FOUND', `the mirror lacks it, and it was in ${transfer}`, {
-      hint: 'import that one, or export again with --since the last one that arrived',
+      hint: `import that one, or ${exportAgain(item)}`,
     });
   }
 
@@ -142,7 +169,7 @@ class Importer {
     await this.server.json(`/admin/files/modules/${module}/${version}.json`, 'PUT', record);
     // Modules may share a package.
     if (await isStored()) return 'stored';
-    if (isLeftOut) throw this.skipped(packagePath);
+    if (isLeftOut) throw this.skipped(packagePath, path);
     await this.upload(packagePath, `/admin/files/${upgradeExportedPath(packagePath)}`);
     return 'stored';
   }
@@ -218,6 +245,10 @@ class Importer {
     const { body } = await this.server.send(target, { method: 'PUT', headers, body: createReadStream(file) });
     await body.dump();
   }
+}
+
+function exportAgain(path: string): string {
+  return `export ${subjectAt(path).address} without --since and import that`;
 }
 
 function otherBytes(): LarderError {

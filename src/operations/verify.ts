@@ -95,7 +95,9 @@ async function repairBundle(
   } catch (withoutHost) {
     await catalog.remove(hashPath); // so that neither an export nor an import takes the bundle for intact
     await repository.fetchAgain().catch((error) => {
-      throw new Error(`it is ${state} and cannot be fetched again: ${explain(error)}; ${explain(withoutHost)}`);
+      const reasons = `${explain(error)}; ${explain(withoutHost)}`;
+      const advice = `to import it, export ${address} without --since at a mirror that has it`;
+      throw new Error(`it is ${state} and cannot be fetched again: ${reasons}; ${advice}`);
     });
   }
   return 'stored';

@@ -1,5 +1,5 @@
-import { cpSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { publishModule, warm, writeFiles } from '../support/freeze.ts';
 import { GitRepositories } from '../support/git-host.ts';
@@ -84,11 +84,13 @@ test('three weekly exports carry a new release, a block and its end', { timeout:
   await expectBothChoose('1.1.0');
 
   await run(forgetful, 0, 'import', first);
+  expect(await run(forgetful, 1, 'import', third, '--dry-run')).toContain('4 present, 2 failed');
   const { at } = JSON.parse(readFileSync(join(second, MANIFEST), 'utf8')).blocks;
   const skipped = await run(forgetful, 1, 'import', third);
   for (const name of ['gadget_2.0.0_linux_amd64.zip', 'leaf.bundle'])
     expect(skipped).toMatch(new RegExp(`${name} +the mirror lacks it, and it was in the export of ${at}`));
   expect(skipped).toContain('4 present, 2 failed');
+  expect(skipped).toContain('export github.com/acme/leaf without --since');
 
   // Copied over each other, they are one network mirror.
   cpSync(second, first, { recursive: true });
@@ -113,5 +115,54 @@ test('an import names what had to make room again, and what it cannot take', { t
   expect(output).toMatch(new RegExp(`${unpacked} +it is skipped: an unpacked provider`));
   expect(output).toMatch(/loose.zip +it is skipped/);
   expect(output).toContain('3 failed, 2 stored');
-  expect(await run(outer, 2, 'export', directory, '--since', join(directory, 'loose.zip'))).toContain('is no manifest');
+  expect(await run(outer, 2, 'export', directory, '--since', join(directory, 'loose.zip'))).toMatch(
+    /is no manifest.*it is empty/,
+  );
+});
+
+test('a dry run judges by the blocks that it would leave, and the hints help', { timeout: 90_000 }, async () => {
+  const [first, skipped, third, again] = Array.from({ length: 4 }, () => temporaryDirectory());
+  const address = 'registry.terraform.io/late/widget';
+  const patterns = ['*/late/widget 1.1.0'];
+  registry.provider('late/widget', { versions: ['1.0.0', '1.1.0'] });
+  await store({ providers: ['late/widget 1.0.0', 'late/widget 1.1.0'] });
+  await outer.admin('PUT', '/blocks', { ...BLOCK, patterns });
+  await run(outer, 1, 'export', first, address);
+  await run(inner, 1, 'import', first);
+  await outer.admin('DELETE', '/blocks', { patterns });
+  await run(outer, 0, 'export', skipped, address, '--since', first);
+  await run(outer, 0, 'export', third, address, '--since', skipped);
+  expect(await run(inner, 0, 'import', skipped, '--dry-run')).toContain('1 stored, 1 present');
+  expect(await run(inner, 1, 'import', third, '--dry-run')).toContain('1 present, 1 failed');
+
+  await inner.admin('DELETE', '/blocks', { patterns });
+  expect(await run(inner, 0, 'block')).toContain(`lifted here, still blocked at ${outer.host}`);
+
+  const output = await run(inner, 1, 'import', third);
+  expect(output).toContain('1 present, 1 failed');
+  expect(output).toContain(`export ${address} without --since`);
+  expect(await inner.admin('GET', '/blocks')).toEqual({ blocks: [] });
+  await run(outer, 0, 'export', again, address);
+  expect(await run(inner, 0, 'import', again)).toContain('1 stored');
+});
+
+test('the record of an import destroys no package that lacks its hash', async () => {
+  publishModule(registry, 'late/net/aws', { '1.0.0': { 'main.tf': '' } });
+  await store({ modules: ['late/net/aws'] });
+  const path = 'modules/registry.terraform.io/late/net/aws/1.0.0';
+  const record = await outer.admin('GET', `/files/${path}.json`);
+  const bytes = readFileSync(join(outer.data, `${path}.tar.gz`));
+  const importRecord = async (copy: Buffer, module: string): Promise<void> => {
+    const file = join(inner.data, `${path.replace('net', module)}.tar.gz`);
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, copy);
+    await inner.admin('PUT', `/files/${path.replace('net', module)}.json`, {
+      ...record,
+      package: `late/${module}/aws/1.0.0`,
+    });
+  };
+  await importRecord(bytes, 'net');
+  expect(readFileSync(join(inner.data, `${path}.tar.gz`))).toEqual(bytes);
+  await importRecord(Buffer.from('other bytes'), 'dns');
+  expect(readFileSync(join(inner.data, `damaged/${path.replace('net', 'dns')}.tar.gz`), 'utf8')).toBe('other bytes');
 });
