@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { publishModule, warm, writeFiles } from '../support/freeze.ts';
@@ -165,4 +165,23 @@ test('the record of an import destroys no package that lacks its hash', async ()
   expect(readFileSync(join(inner.data, `${path}.tar.gz`))).toEqual(bytes);
   await importRecord(Buffer.from('other bytes'), 'dns');
   expect(readFileSync(join(inner.data, `damaged/${path.replace('net', 'dns')}.tar.gz`), 'utf8')).toBe('other bytes');
+});
+
+test('the hints for a damaged bundle without a clone lead to its repair', { timeout: 90_000 }, async () => {
+  const [first, second] = [temporaryDirectory(), temporaryDirectory()];
+  const address = 'github.com/acme/worn';
+  repositories.commit('acme/worn.git', { 'main.tf': '' }, 'v1');
+  await store({ modules: [`${address}?ref=v1`] });
+  await run(outer, 0, 'export', first, address);
+  await run(inner, 0, 'import', first);
+  await run(outer, 0, 'export', second, address, '--since', first);
+  const bundle = join(inner.data, `repositories/${address}.bundle`);
+  const bytes = readFileSync(bundle);
+  bytes[bytes.length - 25] ^= 1;
+  writeFileSync(bundle, bytes);
+  rmSync(join(inner.data, 'git'), { recursive: true });
+  expect(await run(inner, 1, 'import', second)).toMatch(/run larder verify; .*worn without --since/);
+  expect(await run(inner, 1, 'verify')).toContain(`export ${address} without --since`);
+  expect(await run(inner, 0, 'import', first)).toContain('1 stored');
+  await run(inner, 0, 'import', second);
 });
