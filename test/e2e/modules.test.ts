@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { Agent, request } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -221,4 +221,21 @@ test('says why a package cannot be made, at the URL that the client shows', asyn
   const errors = await Promise.all([...urls].map(async (url) => (await getPackage(url)).json().errors[0]));
   for (const reason of Object.values(reasons)) expect(errors).toContainEqual(expect.stringContaining(reason));
   await expect.poll(() => readdirSync(join(larder.data, 'partial'))).toEqual([]);
+});
+
+test('modules pass through while the data directory has vanished, and it is not made again', async () => {
+  repositories.commit('acme/passing.git', { 'main.tf': '' }, 'v1');
+  const locations = {
+    zipped: registry.serve(`${FILES}/passing.zip`, archive('')),
+    cloned: 'git::https://git.example.test/acme/passing.git?ref=v1',
+  };
+  const modules = Object.entries(locations).map(
+    ([name, location]) => `${registry.module(`${HOST}/passing/${name}/aws`, { '1.0.0': location })} 1.0.0`,
+  );
+  const lost = await startLarder({ registry, config });
+  renameSync(lost.data, `${lost.data}.away`);
+  const { exitCode, output } = await init({ door: 'host', larder: lost, modules });
+  expect(exitCode, output + lost.output()).toBe(0);
+  await lost.stop();
+  expect(existsSync(lost.data)).toBe(false);
 });

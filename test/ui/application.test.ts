@@ -1,4 +1,4 @@
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
@@ -245,4 +245,13 @@ test('"Sign in" leads back to the page on which it was clicked', async () => {
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: 'Sign out' }).waitFor();
   await page.getByRole('heading', { name: 'Connect', exact: true }).waitFor();
+});
+
+test('the overview shows no figures of a store that has vanished', async () => {
+  const lost = await startLarder({ registry });
+  renameSync(lost.data, `${lost.data}.away`);
+  const page = await openPage(`${lost.url}/#token=${LARDER_ADMIN_TOKEN}`);
+  await page.getByRole('link', { name: 'Overview' }).click();
+  await expect.poll(() => page.getByText('Not known while the store fails').count()).toBe(2);
+  expect(await page.locator('body').textContent()).not.toMatch(/Nothing is stored yet|Sent to clients|See all/);
 });
