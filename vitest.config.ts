@@ -10,6 +10,14 @@ const withPrograms = {
 };
 
 const unit = ['test/unit/**/*.test.ts', 'test/architecture.test.ts'];
+/** Tables that try every case with the built program, and the longest journeys. They would take `npm test` past 10 minutes. */
+const slow = [
+  'test/differential/*.test.ts',
+  'test/e2e/{egress,faults,kill,state,weekly-exports}.test.ts',
+  'test/freeze/{generated,inputs,limits}.test.ts',
+  'test/ui/*.test.ts',
+  'test/upgrade/store.test.ts',
+];
 /** They run what the manual and deploy/ publish, with programs that are slow to start. */
 const recipes = ['test/recipes/**/*.test.ts'];
 
@@ -18,7 +26,15 @@ export default defineConfig({
     maxWorkers: 3,
     projects: [
       { test: { name: 'unit', include: unit } },
-      { test: { name: 'server', include: ['test/**/*.test.ts'], exclude: [...unit, ...recipes], ...withPrograms } },
+      {
+        test: {
+          name: 'server',
+          include: ['test/**/*.test.ts'],
+          exclude: [...unit, ...slow, ...recipes],
+          ...withPrograms,
+        },
+      },
+      { test: { name: 'slow', include: slow, ...withPrograms } },
       { test: { name: 'recipes', include: recipes, ...withPrograms } },
     ],
   },

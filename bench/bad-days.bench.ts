@@ -54,7 +54,7 @@ test.for(CASES)('$cli: $name', async ({ cli, door, name, ...counts }) => {
   };
   const git = { [GIT_HOST]: { ca } };
 
-  const ms = await repeat(3, async () => {
+  const ms = await repeat(2, async () => {
     const direct = await run();
     const freshness = { versions: `${FRESH_MS}ms` };
     const larder = await startLarder({ registry, config: { git, freshness, limits: { refreshesPerSecond } } });

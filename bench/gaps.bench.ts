@@ -31,3 +31,25 @@ test('root modules that call one git module', async () => {
     report(`${work}, the server's peak memory, MB`, megabytes);
   }
 });
+
+test('directories with many git sources', async () => {
+  const { registry, repositories, config } = await startUpstreams();
+  const larder = await startLarder({ registry, config });
+  const call = (repository: string, tag: string): string => {
+    repositories.commit(repository, { 'main.tf': `# ${repository} ${tag}` }, tag);
+    return `module "${tag}" { source = "git::${GIT}/${repository}?ref=${tag}" }\n`;
+  };
+  const roots = Array.from({ length: 17 }, (_, index) => [
+    `r${index}/main.tf`,
+    ['v1', 'v2', 'v3'].map((tag) => call(`acme/r${index}.git`, tag)).join(''),
+  ]);
+  const directory = writeFiles(Object.fromEntries(roots));
+  await warm(larder, await needsIn(directory));
+  const { seconds } = await repeat(3, async () => {
+    const startedAt = performance.now();
+    const { exitCode, output } = await larder.command(['gaps', directory]);
+    expect(exitCode, output).toBe(0);
+    return { seconds: (performance.now() - startedAt) / 1_000 };
+  });
+  report('`larder gaps`, 17 roots that call 3 tags of a repository each, both clients, s', seconds);
+});

@@ -208,7 +208,7 @@ export class MirroredRepository {
     await this.restore();
     const known = existsSync(directory) ? await findCommit(directory, ref) : undefined;
     await this.update(known ? [] : [ref]);
-    await this.checkMoves();
+    if (!this.parts.isSealed() || !checked.has(address)) await this.checkMoves();
     const found = this.parts.isSealed() && known ? known : await findCommit(directory, ref);
     if (!found) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
     const { commit, isTip } = found;

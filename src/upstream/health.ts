@@ -123,7 +123,7 @@ class Host {
   private isReported = false;
   private trouble: Trouble | undefined;
   /** The requests that began after the last prompt answer and still wait, the oldest first. */
-  private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number }>();
+  private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
   /** How each path went wrong since the last prompt answer. */
   private readonly faults = new Map<string, 'late' | 'error' | 'unanswered'>();
   private latest: HostRequest | undefined;
@@ -163,7 +163,7 @@ class Host {
   }
 
   async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
-    const entry = { request, startedAt: performance.now() };
+    const entry = { request, startedAt: performance.now(), sentAt: performance.now() };
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
       const isLatestNews = this.waiting.delete(entry); // else the host has answered another request meanwhile
@@ -240,8 +240,10 @@ class Host {
   /** Downloads that still wait for their first byte would do so for minutes. */
   private noteSilence(): void {
     this.hasBeenSilent = true;
-    for (const { request, startedAt } of this.waiting) {
-      if (performance.now() - startedAt >= SUSPECT_MS) request.restart?.(false);
+    for (const entry of this.waiting) {
+      if (performance.now() - entry.sentAt < SUSPECT_MS) continue;
+      entry.sentAt = performance.now();
+      entry.request.restart?.(false);
     }
   }
 

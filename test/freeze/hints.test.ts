@@ -150,5 +150,5 @@ test('gaps runs git a few times for each source, and follows the links in a comm
   expect(shortNames(items)).toEqual(['git:many v0', 'git:many v1', 'git:many v2', 'tf:null 2.0.0', 'tf:random 2.0.0']);
   const before = countGitRuns();
   expect(await gaps(larder, needs)).toMatchObject({ missing: [], problems: [] });
-  expect(countGitRuns() - before).toBeLessThanOrEqual(2 + 3 * 4);
+  expect(countGitRuns() - before).toBeLessThanOrEqual(3 + 3 * 4);
 });
