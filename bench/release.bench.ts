@@ -49,10 +49,12 @@ test('warm answers with tokens', async () => {
   for (const [work, paths] of Object.entries(works)) {
     const requests = paths.map((path) => ({ path, headers }));
     const [connections, unit] = work.endsWith('MiB/s') ? ([4, 'MiB'] as const) : ([32, 'answers'] as const);
-    const rates = await repeat(7, async () => ({
-      now: await load(now.url, requests, connections, unit),
-      before: await load(before.url, requests, connections, unit),
-    }));
+    // At the same time and on the same core, so that a slow second of the machine meets both.
+    const rates = await repeat(7, async () => {
+      const loads = [now, before].map(({ url }) => load(url, requests, connections, unit));
+      const [ours = 0, theirs = 0] = await Promise.all(loads);
+      return { now: ours, before: theirs };
+    });
     report(`with tokens, against ${RELEASE}: ${work}`, rates.now, rates.before);
   }
 });
