@@ -38,10 +38,8 @@ test('warm answers with tokens', async () => {
   };
   const headers = { authorization: 'Bearer secret-of-a-team', 'accept-encoding': 'gzip' };
   const config = { access: { anonymous: 'none', tokens: [{ name: 'team', token: 'secret-of-a-team' }] } };
-  const [now, before] = [
-    await startLarder({ registry, config }),
-    await startLarder({ registry, config, main: await build(RELEASE) }),
-  ];
+  const main = await build(RELEASE); // first, so that neither server has been idle for longer
+  const [now, before] = await Promise.all([startLarder({ registry, config }), startLarder({ registry, config, main })]);
   for (const larder of [now, before]) {
     for (const path of Object.values(works).flat()) expect((await larder.get(path, { headers })).status).toBe(200);
     pin(larder.pid);
