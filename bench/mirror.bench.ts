@@ -74,7 +74,7 @@ test('cold archives', async () => {
   }
 });
 
-test('init', async () => {
+test('warm init', async () => {
   const registry = await startDistantRegistry();
   const larder = await startLarder({ registry });
   const nginx = await serveCopyOf(larder.url);
@@ -95,27 +95,14 @@ test('init', async () => {
       rmSync(directory, { recursive: true }); // or the system writes it to the disk during the next one
       return ms;
     };
-    for (const [index, provider] of providers.entries()) {
-      const signature = `${provider}/1.0.0/terraform-provider-n${index}_1.0.0_SHA256SUMS.sig`;
-      await download(`https://files.example.test/${signature}`, registry.proxy); // the registry signs on first use
-    }
-    const started = await startLarder({ registry });
-    const first = await run({ door: 'host', larder: started });
-    await started.stop();
-    const cold = await run({ door: 'host', larder });
+    await run({ door: 'host', larder });
     await run({ door: 'host', larder: nginx }); // fills its cache
     return {
-      first,
-      cold,
-      direct: await run({ door: 'direct', registry }),
       warm: await run({ door: 'host', larder }),
       nginx: await run({ door: 'host', larder: nginx }),
     };
   });
-  report('cold init, 10 providers of 10 MB and 5 modules, against the registry, ms', ms.cold, ms.direct);
-  report('the same as the first work of a new process', ms.first, ms.direct);
-  report('warm init, against the registry, ms', ms.warm, ms.direct);
-  report('warm init, against nginx with the same answers, ms', ms.warm, ms.nginx);
+  report('warm init, 10 providers of 10 MB and 5 modules, against nginx with the same answers, ms', ms.warm, ms.nginx);
 });
 
 test('80 providers at once', async () => {
