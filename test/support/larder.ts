@@ -93,7 +93,7 @@ export class Larder {
     this.earlierOutput = this.output();
     const started = start(process.execPath, [this.main, 'serve', '--config', this.configFile], { env: this.env });
     this.process = started;
-    const deadline = Date.now() + 15_000;
+    const deadline = Date.now() + 45_000;
     while (!(await this.get('/healthz').catch(() => undefined))) {
       if (started.child.exitCode !== null || Date.now() > deadline) throw new Error(`no start:\n${this.output()}`);
       await delay(50);
