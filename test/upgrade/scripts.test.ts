@@ -1,5 +1,5 @@
 /** What operators' scripts did with 0.1. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { LARDER_ADMIN_TOKEN, MAIN, startLarder } from '../support/larder.ts';
@@ -14,8 +14,10 @@ const tokenBlock = (token: string): string => `credentials "Registry.Example.tes
 const lockOf = (provider: unknown, more = ''): string => `provider "${provider}" {\n  version = "1.0.0"\n${more}}\n`;
 const post = (path: string, body: string) => larder.get(`/admin${path}`, { method: 'POST', headers, body });
 
+/** Replaces a file in one step, because the server may read it for a request that no client waits for. */
 function save(name: string, content: string | Buffer): string {
-  writeFileSync(join(directory, name), content, { mode: 0o755 });
+  writeFileSync(join(directory, 'next'), content, { mode: 0o755 });
+  renameSync(join(directory, 'next'), join(directory, name));
   return join(directory, name);
 }
 
