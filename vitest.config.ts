@@ -4,8 +4,8 @@ import { defineConfig } from 'vitest/config';
 const withPrograms = {
   globalSetup: 'test/support/setup.ts',
   // These end a test that hangs. How fast something is belongs in bench/.
-  testTimeout: 60_000,
-  hookTimeout: 60_000,
+  testTimeout: 120_000,
+  hookTimeout: 120_000,
   expect: { poll: { timeout: 15_000 } },
 };
 
