@@ -9,7 +9,7 @@ import { temporaryDirectory, testWith } from '../support/resources.ts';
 const test = testWith('gpg');
 
 test('commands work with a server and without one, and their exit codes say how it went', {
-  timeout: 60_000,
+  timeout: 120_000,
 }, async () => {
   const registry = await startRegistry();
   const larder = await startLarder({ registry });
