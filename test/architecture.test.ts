@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 /** Each part may import from those before it. */
 const PARTS =
-  'errors text priority logger metrics background address config connect configuration storage cache upstream policy mirror operations ui http upgrade settings worker workers base app cli main'.split(
+  'errors text priority logger metrics background async address config connect configuration storage cache upstream policy mirror operations ui http upgrade settings worker workers base app cli main'.split(
     ' ',
   );
 

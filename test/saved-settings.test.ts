@@ -2,9 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import selfsigned from 'selfsigned';
 import { expect, inject, test } from 'vitest';
+import { loadConfig } from '../src/cli/load-config.ts';
 import { readToken } from '../src/config.ts';
 import { readCertificate } from '../src/http/certificates.ts';
-import { loadConfig } from '../src/settings/load.ts';
 import { MAIN } from './support/larder.ts';
 import { start, temporaryDirectory } from './support/resources.ts';
 

@@ -1,8 +1,8 @@
 import { LRUCache } from 'lru-cache';
+import { unlessLate, within } from '../async.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { cacheLookups } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
-import { unlessLate, within } from '../storage/guard.ts';
 import type { Validity } from './validity.ts';
 
 /**

@@ -11,8 +11,8 @@ import { LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
 import type { Check } from '../operations/doctor/checks.ts';
 import { diagnose } from '../operations/doctor/doctor.ts';
-import { loadConfig } from '../settings/load.ts';
 import { actForOwnerOf, createForOwner } from '../storage/owner.ts';
+import { loadConfig } from './load-config.ts';
 import { printError } from './print.ts';
 
 /**

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
+import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { createSecret } from '../policy/secrets.ts';
-import { within } from '../storage/guard.ts';
 import { printError } from './print.ts';
 import type { Server } from './server.ts';
 

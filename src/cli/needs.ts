@@ -1,10 +1,10 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { Problem } from '../configuration/configuration.ts';
+import type { Coverage, Needs } from '../configuration/needs.ts';
 import { remember } from '../configuration/parser.ts';
 import { prepareFiles } from '../configuration/request.ts';
 import { guessName } from '../configuration/warm-list.ts';
-import type { Coverage, Needs } from '../operations/plan.ts';
 import { decodeText } from '../text.ts';
 import { describeProblems } from './command.ts';
 import { findFiles } from './find-files.ts';

@@ -10,7 +10,7 @@ import { LarderError } from '../errors.ts';
 import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
-import { loadConfig } from '../settings/load.ts';
+import { loadConfig } from './load-config.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */
 export async function runServer(file: string | undefined, version: string): Promise<void> {

@@ -2,13 +2,13 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Response } from 'express';
 import { LRUCache } from 'lru-cache';
 import type { Subject } from '../address/pattern.ts';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Validity } from '../cache/validity.ts';
 import { countAnswers, doorOf, outcomeOf } from '../metrics.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
-import { unlessLate } from '../storage/guard.ts';
 import { clientOf, tokenIn } from './access.ts';
 import type { Audit } from './audit.ts';
 import type { Rendered } from './rendered.ts';

@@ -1,5 +1,6 @@
 import { Pattern } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
+import type { Needs } from '../configuration/needs.ts';
 import { ignoreNotFound } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Mirrored, Offer } from '../mirror/mirrored.ts';
@@ -7,7 +8,6 @@ import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import { DAY_MS, type ListUse } from '../mirror/used-lists.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Job, Jobs } from './jobs.ts';
-import type { Needs } from './plan.ts';
 
 const RETRY_AFTER_MS = 600_000;
 const KEEP_MS = 365 * DAY_MS;

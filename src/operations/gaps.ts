@@ -1,8 +1,9 @@
+import type { Coverage, Needs } from '../configuration/needs.ts';
 import { type ErrorCode, explain, hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
 import type { Item } from './plan/findings.ts';
-import { type Coverage, type Needs, type PlanOptions, plan } from './plan.ts';
+import { type PlanOptions, plan } from './plan.ts';
 
 export interface Gaps extends Coverage {
   readonly missing: readonly Gap[];

@@ -3,12 +3,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
 import type { Problem } from '../configuration/configuration.ts';
+import type { Coverage, Needs } from '../configuration/needs.ts';
 import { explain, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { parseDisposable } from '../storage/disposable.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
-import type { Coverage, Needs } from './plan.ts';
 
 /** How far a job is. One that warms has a coverage once it is planned. */
 export interface Progress extends Partial<Coverage> {

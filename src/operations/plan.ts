@@ -1,9 +1,10 @@
 import { posix } from 'node:path';
 import { CLIS, type Platform, type Provider } from '../address/address.ts';
 import type { Config } from '../config.ts';
-import { CLI_NAMES, type CliName, type ConfigFile, type Problem, problemOf } from '../configuration/configuration.ts';
+import { CLI_NAMES, type CliName, type ConfigFile, problemOf } from '../configuration/configuration.ts';
 import { LOCK_FILE } from '../configuration/file-kinds.ts';
 import { FileTree } from '../configuration/file-tree.ts';
+import type { Coverage, Needs } from '../configuration/needs.ts';
 import { Parser, type Workers } from '../configuration/parser.ts';
 import { readCliVersion } from '../configuration/root-files.ts';
 import { filesOf, findRoots, findUnread } from '../configuration/roots.ts';
@@ -15,31 +16,6 @@ import type { Mirror } from '../mirror/mirror.ts';
 import { Findings, type OnItem } from './plan/findings.ts';
 import { Init, type InitContext } from './plan/init.ts';
 import { Resolver } from './plan/resolver.ts';
-
-/** What operators want to have: what configurations need, and what they list themselves. */
-export interface Needs {
-  readonly files?: readonly ConfigFile[] | undefined;
-  /** `SOURCE` or `SOURCE CONSTRAINTS`, such as `hashicorp/aws ~> 5.0`. */
-  readonly providers?: readonly string[] | undefined;
-  readonly modules?: readonly string[] | undefined;
-  /** Such as `terraform 1.11.4` or `tofu ~> 1.12.0`. */
-  readonly clis?: readonly string[] | undefined;
-  readonly platforms?: readonly Platform[] | undefined;
-  /** That of the sender, which counts when neither `platforms` nor the settings name one. */
-  readonly ownPlatform?: Platform | undefined;
-  /** Decides what `hashicorp/aws` means. By default the settings or the files tell, or else both are covered. */
-  readonly client?: CliName | undefined;
-}
-
-/** For whom a plan holds, and what it could not see. */
-export interface Coverage {
-  readonly clients: readonly CliName[];
-  readonly platforms: readonly Platform[];
-  /** What may hold a need and was not checked. */
-  readonly problems: readonly Problem[];
-  /** What the reader should know, but is no bad news. */
-  readonly notes: readonly string[];
-}
 
 /** What every plan of a server works with. */
 export interface Planning {

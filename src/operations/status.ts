@@ -1,7 +1,7 @@
+import { within } from '../async.ts';
 import type { Background } from '../background.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import { within } from '../storage/guard.ts';
 import { checkAuditLog } from './doctor/audit-log.ts';
 import type { Dependencies } from './doctor/doctor.ts';
 import { packagesOf } from './stored-files.ts';

@@ -1,10 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { IPolicy } from 'cockatiel';
+import type { Needs } from '../configuration/needs.ts';
 import { explain, hasCode } from '../errors.ts';
 import { countJob } from './job-metrics.ts';
 import type { ItemProgress, Progress } from './jobs.ts';
 import type { Item } from './plan/findings.ts';
-import { type Needs, type PlanOptions, plan } from './plan.ts';
+import { type PlanOptions, plan } from './plan.ts';
 
 interface WarmOptions extends PlanOptions {
   /** Lets so many items be fetched at the same time. */

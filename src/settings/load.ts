@@ -1,11 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type * as z from 'zod';
-import { Pattern } from '../address/pattern.ts';
 import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
 import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
 import { type LarderError, ProblemList } from '../errors.ts';
-import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from '../upgrade/settings.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
@@ -22,15 +20,19 @@ const TYPES: Record<string, string> = {
   number: 'a number',
 };
 
+/** Checks what the schema cannot: settings that only a later part, such as the policy, can read. */
+export type SettingsCheck = (config: Config, reports: { fail: Report; warn: Report }) => void;
+
 /**
  * Merges the defaults, the user's file and the environment, in this order.
  * @param onWarning is told what is accepted, but may not do what the user expects
  * @throws INVALID_REQUEST, which lists every problem with its file, line and key, and never a value
  */
-export function loadConfig(
+export function loadSettings(
   file: string | undefined,
   env: NodeJS.ProcessEnv,
-  onWarning: (message: string) => void = () => {},
+  check: SettingsCheck,
+  onWarning: (message: string) => void,
 ): Config {
   const defaults = read(join(CONFIG_DIRECTORY, 'default.yaml')).value as Tree;
   const user = file ? read(file) : undefined;
@@ -56,7 +58,7 @@ export function loadConfig(
     error: explainType,
   });
   for (const issue of error?.issues ?? []) report(issue, fail);
-  for (const { path, message } of config ? checkRules(config) : []) fail(path, message);
+  if (config) check(config, { fail, warn });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back');
   if (!config || problems.length > 0) throw unusable(problems);
@@ -64,14 +66,6 @@ export function loadConfig(
   removeSecretsFromUrls(config, warn);
   if (config.tls.mode === 'off' && config.publicUrl === null) {
     warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
-  }
-  for (const { path, roles, addresses } of listRights(config)) {
-    if (!addresses || !roles.includes('admin')) continue;
-    warn(path, 'addresses limit only reading; with the role admin it can change everything');
-  }
-  for (const [index, { address }] of config.cooldown.patterns.entries()) {
-    if (!isOnRegistry(new Pattern(address), config))
-      warn(['cooldown', 'patterns', index], 'it names none of upstreams.hosts');
   }
   addTokens(config, env, onWarning);
   return config;

@@ -1,5 +1,5 @@
+import { unlessLate } from '../async.ts';
 import { statusOf } from './bucket-client.ts';
-import { unlessLate } from './guard.ts';
 
 /** How long the bucket may be silent, before an answer and within it. */
 export const SILENCE_MS = 2_000;

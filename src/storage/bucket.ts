@@ -7,11 +7,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { GetObjectCommand, type GetObjectCommandInput, type S3 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
+import { within } from '../async.ts';
 import type { LarderError } from '../errors.ts';
 import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
-import { within } from './guard.ts';
 import { updateText } from './lock.ts';
 import { bucketRequests } from './metrics.ts';
 

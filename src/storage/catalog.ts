@@ -2,12 +2,12 @@ import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
 import { isVersion, type Version } from '../address/version.ts';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import { PackageIndex } from './catalog-packages.ts';
 import type { Files } from './files.ts';
-import { unlessLate } from './guard.ts';
 import {
   type Entry,
   isSameListing,

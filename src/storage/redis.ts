@@ -2,9 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import KeyvRedis, { type RedisClientType } from '@keyv/redis';
+import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import { Guard, within } from './guard.ts';
+import { Guard } from './guard.ts';
 import { unsharedLeases } from './metrics.ts';
 import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
 

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
-import { unlessLate } from './guard.ts';
 import { stateProblems, storeUp } from './metrics.ts';
 import { State, type StateFile } from './state.ts';
 import type { Witness } from './witness.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from './files.ts';
-import { unlessLate } from './guard.ts';
 import { updateText } from './lock.ts';
 
 const WRITE_EVERY_MS = 30_000;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { Pattern, parsePatterns } from '../../src/address/pattern.ts';
 import { isPossible } from '../../src/address/version.ts';
-import { loadConfig } from '../../src/settings/load.ts';
+import { loadConfig } from '../../src/cli/load-config.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
 import { startRegistry } from '../support/registry.ts';

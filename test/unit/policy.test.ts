@@ -1,13 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
+import { loadConfig } from '../../src/cli/load-config.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
 import { createClient, OPERATOR } from '../../src/policy/client.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { Policy } from '../../src/policy/policy.ts';
 import { readRules } from '../../src/policy/rules.ts';
-import { loadConfig } from '../../src/settings/load.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';

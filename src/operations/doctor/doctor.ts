@@ -7,6 +7,7 @@ import { dirname, join, resolve } from 'node:path';
 import { CLIS, type Provider, parseAddress } from '../../address/address.ts';
 import { Pattern } from '../../address/pattern.ts';
 import { compareVersions } from '../../address/version.ts';
+import { within } from '../../async.ts';
 import type { Config } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import { checkFirstSeen } from '../../mirror/first-seen.ts';
@@ -15,7 +16,6 @@ import { fetchKeys, type IssuerConfig } from '../../policy/issuer-keys.ts';
 import { hasCooldowns } from '../../policy/rules.ts';
 import type { SignIn } from '../../policy/sign-in.ts';
 import type { Files } from '../../storage/files.ts';
-import { within } from '../../storage/guard.ts';
 import { isActingForOwner } from '../../storage/owner.ts';
 import type { Redis } from '../../storage/redis.ts';
 import type { State } from '../../storage/state.ts';
@@ -31,8 +31,9 @@ import type { SealState } from '../seal.ts';
 import { checkAuditLog } from './audit-log.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from './checks.ts';
 import { withCooldown } from './cooldown.ts';
-import { connectionSteps, dayOf, ofRegistry } from './hosts.ts';
+import { connectionSteps, dayOf } from './hosts.ts';
 import { type Arrival, ofPublicUrl } from './public-url.ts';
+import { ofRegistry } from './registry.ts';
 
 /** The first that takes settings from the environment. */
 const OLDEST_GIT = '2.31';

@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import * as z from 'zod';
+import { within } from '../../async.ts';
 import { explain, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../storage/disposable.ts';
-import { within } from '../../storage/guard.ts';
 import type { Redis } from '../../storage/redis.ts';
 import { readLmdb } from './lmdb.ts';
 

@@ -1,0 +1,32 @@
+import { Pattern } from '../address/pattern.ts';
+import type { Config } from '../config.ts';
+import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
+import type { SettingsCheck } from '../settings/load.ts';
+import { loadSettings } from '../settings/load.ts';
+
+/**
+ * Reads the configuration file and the environment, with all checks.
+ * @param onWarning is told what is accepted, but may not do what the user expects
+ * @throws as `loadSettings`
+ */
+export function loadConfig(
+  file: string | undefined,
+  env: NodeJS.ProcessEnv,
+  onWarning: (message: string) => void = () => {},
+): Config {
+  return loadSettings(file, env, checkPolicy, onWarning);
+}
+
+const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
+  const problems = checkRules(config);
+  for (const { path, message } of problems) fail(path, message);
+  if (problems.length > 0) return; // the warnings read the same patterns
+  for (const { path, roles, addresses } of listRights(config)) {
+    if (!addresses || !roles.includes('admin')) continue;
+    warn(path, 'addresses limit only reading; with the role admin it can change everything');
+  }
+  for (const [index, { address }] of config.cooldown.patterns.entries()) {
+    if (!isOnRegistry(new Pattern(address), config))
+      warn(['cooldown', 'patterns', index], 'it names none of upstreams.hosts');
+  }
+};
