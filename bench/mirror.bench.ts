@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, inject, test } from 'vitest';
-import { hashZip } from '../src/mirror/hash-zip.ts';
+import { hashZip } from '../src/kinds/providers/hash-zip.ts';
 import { startLarder } from '../test/support/larder.ts';
 import { serveCopyOf } from '../test/support/nginx.ts';
 import { type Handler, type Registry, startRegistry } from '../test/support/registry.ts';

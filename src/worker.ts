@@ -1,6 +1,6 @@
 /** The functions that run in worker threads, because they take much processor time. A thread loads only what it uses. */
 import fs from 'node:fs';
-import type { ConfigFile } from './configuration/configuration.ts';
+import type { ConfigFile } from './terraform/configuration.ts';
 import type { RepackJob } from './upstream/repack.ts';
 
 // The HCL parser is a Go program, which writes through this global only when it crashes, as it does at the memory limit.
@@ -8,11 +8,9 @@ import type { RepackJob } from './upstream/repack.ts';
 const fsForGo = { constants: fs.constants, writeSync: (): never => process.exit(1) };
 Object.defineProperty(globalThis, 'fs', { get: () => fsForGo, set: () => {} });
 
-export { hashZip } from './mirror/hash-zip.ts';
-export const parseFile = async (file: ConfigFile) => (await import('./configuration/parse.ts')).parseFile(file);
-export const parseTemplate = async (text: string) =>
-  (await import('./configuration/expression.ts')).parseTemplate(text);
+export { hashZip } from './kinds/providers/hash-zip.ts';
+export const parseFile = async (file: ConfigFile) => (await import('./terraform/parse.ts')).parseFile(file);
+export const parseTemplate = async (text: string) => (await import('./terraform/expression.ts')).parseTemplate(text);
 export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);
-export const hclToJson = async (file: ConfigFile) => (await import('./configuration/to-json.ts')).hclToJson(file);
-export const readWarmList = async (file: ConfigFile) =>
-  (await import('./configuration/warm-list.ts')).readWarmList(file);
+export const hclToJson = async (file: ConfigFile) => (await import('./terraform/to-json.ts')).hclToJson(file);
+export const readWarmList = async (file: ConfigFile) => (await import('./terraform/warm-list.ts')).readWarmList(file);

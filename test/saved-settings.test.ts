@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import selfsigned from 'selfsigned';
 import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../src/cli/load-config.ts';
-import { readToken } from '../src/config.ts';
 import { readCertificate } from '../src/http/certificates.ts';
+import { readToken } from '../src/settings/schema.ts';
 import { MAIN } from './support/larder.ts';
 import { start, temporaryDirectory } from './support/resources.ts';
 

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
+import type { Outcome } from '../admin/allowance-outcomes.ts';
 import { LarderError } from '../errors.ts';
-import type { Outcome } from '../operations/outcomes.ts';
 import type { Allowance } from '../policy/allowances.ts';
+import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 import { describeProposals, readProposals } from './proposals.ts';
-import type { Server } from './server.ts';
 
 const PATH = '/admin/allowed';
 const STATES = { offered: 'offered', withheld: 'not offered', absent: 'not found', unchecked: 'not checked' };

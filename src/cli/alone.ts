@@ -6,12 +6,12 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { createApp } from '../app.ts';
 import { createBase } from '../base.ts';
-import type { Config } from '../config.ts';
+import { diagnose } from '../doctor/doctor.ts';
 import { LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
-import type { Check } from '../operations/doctor/checks.ts';
-import { diagnose } from '../operations/doctor/doctor.ts';
+import type { Config } from '../settings/schema.ts';
 import { actForOwnerOf, createForOwner } from '../storage/owner.ts';
+import type { Check } from '../upstream/examination.ts';
 import { loadConfig } from './load-config.ts';
 import { printError } from './print.ts';
 

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { LarderError } from '../errors.ts';
 import type { Block } from '../policy/blocks.ts';
+import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
 import { describeProposals, readProposals } from './proposals.ts';
-import type { Server } from './server.ts';
 import { describeUsage, readUsage } from './usage.ts';
 
 const SHOWN_DOWNLOADS = 20;

@@ -8,8 +8,8 @@ import { createInterface } from 'node:readline';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { createSecret } from '../policy/secrets.ts';
+import type { Server } from './admin-client.ts';
 import { printError } from './print.ts';
-import type { Server } from './server.ts';
 
 /** As long as the mirror keeps an attempt. */
 const WAIT_MS = 600_000;

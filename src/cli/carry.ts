@@ -1,6 +1,6 @@
-import type { Problem } from '../configuration/configuration.ts';
 import { explain } from '../errors.ts';
-import type { ItemProgress } from '../operations/jobs.ts';
+import type { ItemProgress } from '../jobs/jobs.ts';
+import type { Problem } from '../terraform/configuration.ts';
 import { type Report, reportItems } from './command.ts';
 import { showProgress } from './print.ts';
 

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
-import type { Problem } from '../configuration/configuration.ts';
-import type { ItemProgress } from '../operations/jobs.ts';
+import type { ItemProgress } from '../jobs/jobs.ts';
+import type { Problem } from '../terraform/configuration.ts';
 import { printable } from '../text.ts';
+import { type Credential, type Server, type ServerOptions, type Target, withServer } from './admin-client.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
-import { type Credential, type Server, type ServerOptions, type Target, withServer } from './server.ts';
 
 /** What a command says. */
 export interface Report {

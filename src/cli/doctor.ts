@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Check } from '../operations/doctor/checks.ts';
+import type { Check } from '../upstream/examination.ts';
 import { type Report, serverCommand } from './command.ts';
 
 export const doctorCommand: Command = serverCommand(

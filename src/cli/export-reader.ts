@@ -3,7 +3,10 @@ import { join, posix } from 'node:path';
 import { type Archive, Module, Provider, parseArchiveName } from '../address/address.ts';
 import { parseVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
-import { type ExportedVersion, exportedVersionSchema } from '../mirror/mirrored-module.ts';
+import { parseDisposable } from '../json.ts';
+import { type ExportedVersion, exportedVersionSchema } from '../kinds/modules/mirrored-module.ts';
+import { parseClaims } from '../kinds/providers/format-1.ts';
+import { type Release, releaseSchema } from '../kinds/providers/registry.ts';
 import {
   hashBytes,
   hashFile,
@@ -12,11 +15,8 @@ import {
   type Manifest,
   parseManifest,
   readManifestFile,
-} from '../operations/manifest.ts';
-import { parseDisposable } from '../storage/disposable.ts';
-import { readOldRelease, upgradeExportedPath, upgradeManifest, upgradeModuleRecord } from '../upgrade/exports.ts';
-import { parseClaims } from '../upgrade/store/records.ts';
-import { type Release, releaseSchema } from '../upstream/provider-registry.ts';
+} from '../transfer/manifest.ts';
+import { readOldRelease, upgradeExportedPath, upgradeManifest, upgradeModuleRecord } from './export-format-1.ts';
 
 const AGAIN = 'copy or export it again';
 

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { parsePatterns } from '../address/pattern.ts';
-import type { Problem } from '../configuration/configuration.ts';
-import type { Gaps } from '../operations/gaps.ts';
-import type { InventoryEntry } from '../operations/inventory.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
+import type { Gaps } from '../needs/gaps.ts';
+import type { Problem } from '../terraform/configuration.ts';
+import type { Server } from './admin-client.ts';
 import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
-import type { Server } from './server.ts';
 
 interface Selection {
   readonly entries: readonly InventoryEntry[];

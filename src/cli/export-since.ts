@@ -4,16 +4,16 @@ import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { archiveName } from '../address/address.ts';
-import { parseProviderAddress } from '../configuration/sources.ts';
 import { LarderError } from '../errors.ts';
-import type { InventoryEntry } from '../operations/inventory.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
+import { parseProviderAddress } from '../terraform/sources.ts';
 import {
   explainRefusedManifest,
   ignoreMissing,
   MANIFEST_FILE,
   type Manifest,
   parseManifest,
-} from '../operations/manifest.ts';
+} from '../transfer/manifest.ts';
 
 /** What the other side has. */
 export interface Carried extends Pick<Manifest, 'since'> {

@@ -4,11 +4,13 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { archiveName, type Platform, type Provider } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
-import { parseProviderAddress } from '../configuration/sources.ts';
 import { explain, hasCode, ignoreNotFound, LarderError } from '../errors.ts';
-import type { ExportedVersion } from '../mirror/mirrored-module.ts';
-import type { InventoryEntry } from '../operations/inventory.ts';
-import type { ItemProgress } from '../operations/jobs.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
+import type { ItemProgress } from '../jobs/jobs.ts';
+import type { ExportedVersion } from '../kinds/modules/mirrored-module.ts';
+import type { Release } from '../kinds/providers/registry.ts';
+import type { BlockList } from '../policy/block-list.ts';
+import { parseProviderAddress } from '../terraform/sources.ts';
 import {
   hashBytes,
   hashFile,
@@ -17,16 +19,14 @@ import {
   readManifestFile,
   writeManifest,
   writeWhole,
-} from '../operations/manifest.ts';
-import type { BlockList } from '../policy/block-list.ts';
-import { isOldExport } from '../upgrade/exports.ts';
-import type { Release } from '../upstream/provider-registry.ts';
+} from '../transfer/manifest.ts';
+import type { Server } from './admin-client.ts';
 import { carry, reportCarried, type State } from './carry.ts';
 import { serverCommand } from './command.ts';
+import { isOldExport } from './export-format-1.ts';
 import { nameOf, select } from './export-selection.ts';
 import { type Carried, readBundleRefs, readCarried, selectStored } from './export-since.ts';
 import { type NeedOptions, withPlatforms } from './needs.ts';
-import type { Server } from './server.ts';
 
 export const exportCommand = withPlatforms(
   serverCommand<NeedOptions & { dryRun?: true; since?: string }>(

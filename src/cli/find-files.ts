@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse, relative, sep } from 'node:path';
 import { escapeRegExp, wildcardSource } from '../address/wildcards.ts';
-import { isCache, kindOf } from '../configuration/file-kinds.ts';
-import { type ChosenFile, isWanted } from '../configuration/request.ts';
 import { LarderError } from '../errors.ts';
+import { isCache, kindOf } from '../terraform/file-kinds.ts';
+import { type ChosenFile, isWanted } from '../terraform/request.ts';
 import { decodeText } from '../text.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { createInterface } from 'node:readline';
 import { LarderError } from '../errors.ts';
-import type { Gaps } from '../operations/gaps.ts';
+import type { Gaps } from '../needs/gaps.ts';
 import { shellWord } from '../text.ts';
+import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 import { describeCoverage, describeUnchecked, type NeedOptions, readNeeds, withNeeds } from './needs.ts';
 import { printError, showProgress } from './print.ts';
-import type { Server } from './server.ts';
 import { findTerragruntBypass } from './terragrunt-cache.ts';
 
 /** How often the progress is written where there is no terminal. */

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { explain, LarderError } from '../errors.ts';
-import { hashFile } from '../operations/manifest.ts';
+import { hashFile } from '../transfer/manifest.ts';
 import { print, printError } from './print.ts';
 
 export const hashCommand = new Command('hash')
@@ -22,7 +22,7 @@ export const hashCommand = new Command('hash')
 
 /** The hash of the unpacked files differs when the zip has entries for directories. */
 async function computeH1(file: string): Promise<{ h1: string; unpacked?: string }> {
-  const { hashZip } = await import('../mirror/hash-zip.ts');
+  const { hashZip } = await import('../kinds/providers/hash-zip.ts');
   const h1 = await hashZip(file);
   if (!h1) throw new Error('it is no zip file');
   const unpacked = await hashZip(file, { directories: false });

@@ -1,8 +1,8 @@
-import type { Problem } from '../configuration/configuration.ts';
 import { hasCode } from '../errors.ts';
-import { MANIFEST_FILE, type Manifest } from '../operations/manifest.ts';
 import type { ImportedBlocks } from '../policy/inherited-blocks.ts';
-import type { Server } from './server.ts';
+import type { Problem } from '../terraform/configuration.ts';
+import { MANIFEST_FILE, type Manifest } from '../transfer/manifest.ts';
+import type { Server } from './admin-client.ts';
 
 interface BlockReport {
   readonly changes?: ImportedBlocks;

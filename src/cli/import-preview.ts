@@ -1,12 +1,12 @@
 /** A dry run of `import` leaves the mirror's blocks as they are. This tells what the blocks of the export would change. */
 import { archiveName } from '../address/address.ts';
 import { Pattern, type Subject } from '../address/pattern.ts';
-import type { InventoryEntry } from '../operations/inventory.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
 import type { BlockChanges } from '../policy/inherited-blocks.ts';
+import type { Server } from './admin-client.ts';
 import { archiveAt, moduleAt } from './export-reader.ts';
 import { selectStored } from './export-since.ts';
-import type { Server } from './server.ts';
 
 type Rule = Pick<Block, 'pattern' | 'reason'> & { readonly host?: string | undefined };
 

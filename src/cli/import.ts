@@ -3,15 +3,15 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { archiveName } from '../address/address.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
-import type { ItemProgress } from '../operations/jobs.ts';
+import type { ItemProgress } from '../jobs/jobs.ts';
 import { isArtifact } from '../storage/listing.ts';
-import { upgradeExportedPath } from '../upgrade/exports.ts';
+import type { Server } from './admin-client.ts';
 import { carry, reportCarried, type State } from './carry.ts';
 import { hasStored, serverCommand } from './command.ts';
+import { upgradeExportedPath } from './export-format-1.ts';
 import { archiveAt, ExportReader, moduleAt } from './export-reader.ts';
 import { importBlocks } from './import-blocks.ts';
 import { type BlockPreview, previewBlocks, subjectAt } from './import-preview.ts';
-import type { Server } from './server.ts';
 
 interface ImportOptions {
   readonly sha256?: string;

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Job } from '../operations/jobs.ts';
+import type { Job } from '../jobs/jobs.ts';
+import type { Server } from './admin-client.ts';
 import { hasStored, type Report, reportItems } from './command.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
 import { showProgress } from './print.ts';
-import type { Server } from './server.ts';
 
 const LOOK_EVERY_MS = 500;
 

@@ -1,8 +1,8 @@
 import { Pattern } from '../address/pattern.ts';
-import type { Config } from '../config.ts';
 import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import type { SettingsCheck } from '../settings/load.ts';
 import { loadSettings } from '../settings/load.ts';
+import type { Config } from '../settings/schema.ts';
 
 /**
  * Reads the configuration file and the environment, with all checks.

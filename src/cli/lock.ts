@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { text as readStream } from 'node:stream/consumers';
-import type { Problem } from '../configuration/configuration.ts';
 import { LarderError } from '../errors.ts';
-import type { CompletedLockFile, LockedProvider } from '../operations/lock.ts';
+import type { CompletedLockFile, LockedProvider } from '../needs/lock-hashes.ts';
+import type { Problem } from '../terraform/configuration.ts';
 import { describeProblems, serverCommand } from './command.ts';
 import { withPlatforms } from './needs.ts';
 

@@ -3,10 +3,10 @@ import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { Command, Option } from 'commander';
 import { explain, hasCode, LarderError } from '../errors.ts';
+import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
 import { print, printError, printPrompt } from './print.ts';
-import { Server } from './server.ts';
 
 interface LoginOptions {
   readonly withToken?: true;

@@ -5,7 +5,7 @@ import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
-import { parseDisposable } from '../storage/disposable.ts';
+import { parseDisposable } from '../json.ts';
 import { decodeText } from '../text.ts';
 
 /** A token is sent to its `server` and to no other. `ca` is the file that was given with `--ca`. */

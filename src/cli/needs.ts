@@ -1,10 +1,10 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { Problem } from '../configuration/configuration.ts';
-import type { Coverage, Needs } from '../configuration/needs.ts';
-import { remember } from '../configuration/parser.ts';
-import { prepareFiles } from '../configuration/request.ts';
-import { guessName } from '../configuration/warm-list.ts';
+import type { Problem } from '../terraform/configuration.ts';
+import type { Coverage, Needs } from '../terraform/needs.ts';
+import { remember } from '../terraform/parser.ts';
+import { prepareFiles } from '../terraform/request.ts';
+import { guessName } from '../terraform/warm-list.ts';
 import { decodeText } from '../text.ts';
 import { describeProblems } from './command.ts';
 import { findFiles } from './find-files.ts';

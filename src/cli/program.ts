@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { upgradeCommands } from '../upgrade/commands.ts';
 import { allowCommand } from './allow.ts';
 import { blockCommand } from './block.ts';
 import { doctorCommand } from './doctor.ts';
+import { upgradeCommands } from './earlier-flags.ts';
 import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';

@@ -1,6 +1,6 @@
 import type { Proposal } from '../policy/other-registries.ts';
 import { shellWord } from '../text.ts';
-import type { Server } from './server.ts';
+import type { Server } from './admin-client.ts';
 
 /** Asks which patterns leave other registries out. A server of 0.3 knows of none. */
 export async function readProposals(server: Server, path: string, patterns: readonly string[]): Promise<Proposal[]> {

@@ -4,12 +4,12 @@ import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { type App, createApp } from '../app.ts';
-import type { Config } from '../config.ts';
 import { setupLine } from '../connect/lines.ts';
 import { LarderError } from '../errors.ts';
 import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
+import type { Config } from '../settings/schema.ts';
 import { loadConfig } from './load-config.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */

@@ -1,6 +1,6 @@
-import type { Status } from '../operations/status.ts';
+import type { Status } from '../doctor/status.ts';
+import type { ServerOptions } from './admin-client.ts';
 import { bytes, serverCommand } from './command.ts';
-import type { ServerOptions } from './server.ts';
 
 export const statusCommand = serverCommand<ServerOptions>(
   'status',

@@ -1,8 +1,8 @@
-import type { InventoryEntry } from '../operations/inventory.ts';
-import type { Purged } from '../operations/purge.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
+import type { Purged } from '../inventory/purge.ts';
+import type { Server } from './admin-client.ts';
 import { bytes, type Report, serverCommand } from './command.ts';
 import { runJob } from './jobs.ts';
-import type { Server } from './server.ts';
 
 const UNUSED = ['--unused <time>', 'only what nobody has used for so long, such as 90d'] as const;
 

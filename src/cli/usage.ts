@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import type { UsageReport } from '../operations/usage.ts';
+import type { UsageReport } from '../activity/usage.ts';
+import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
-import type { Server } from './server.ts';
 
 /** As many rows as a server keeps. */
 const ALL = 20_000;

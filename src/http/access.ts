@@ -2,11 +2,11 @@ import type { IncomingMessage } from 'node:http';
 import { hostname } from 'node:os';
 import { unescape as decodePath } from 'node:querystring';
 import type { Request, RequestHandler, Response } from 'express';
-import type { Config } from '../config.ts';
 import { loginService } from '../connect/snippets.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Tickets } from '../policy/tickets.ts';
+import type { Config } from '../settings/schema.ts';
 import { identifySession, sessionKeyIn } from './session.ts';
 
 /** Reads tokens and download links from requests, and writes links for answers. */

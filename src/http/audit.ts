@@ -1,9 +1,9 @@
 import { appendFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
+import type { Usage } from '../activity/usage.ts';
 import type { Subject } from '../address/pattern.ts';
+import type { Job } from '../jobs/jobs.ts';
 import type { Logger } from '../logger.ts';
-import type { Job } from '../operations/jobs.ts';
-import type { Usage } from '../operations/usage.ts';
 import type { Client } from '../policy/client.ts';
 import type { BlockChanges } from '../policy/inherited-blocks.ts';
 import type { ClientAddresses } from './client-address.ts';

@@ -3,8 +3,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Router } from 'express';
 import { collectDefaultMetrics, register } from 'prom-client';
 import type { Background } from '../background.ts';
-import type { Config } from '../config.ts';
 import { freeDisk, sealed } from '../metrics.ts';
+import type { Config } from '../settings/schema.ts';
 import type { StateStore } from '../storage/state-store.ts';
 
 const MEASURE_EVERY_MS = 2_000;

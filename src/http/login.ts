@@ -7,10 +7,10 @@ import { hash } from 'node:crypto';
 import express, { type CookieOptions, type Request, Router } from 'express';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
 import type { IssuedTokens } from '../policy/issued-tokens.ts';
 import type { SignIn } from '../policy/sign-in.ts';
-import { parseDisposable } from '../storage/disposable.ts';
-import { parse } from './admin/route.ts';
+import { parse } from './route.ts';
 import { findCookie, LONGEST_SESSION_MS } from './session.ts';
 
 const ATTEMPT_MS = 600_000;

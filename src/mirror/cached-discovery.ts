@@ -1,6 +1,6 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
 import { discover, discoveryKey, discoveryUrl, type Services } from '../upstream/discovery.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import { hideSecrets } from '../upstream/secret-paths.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 

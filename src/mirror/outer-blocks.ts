@@ -1,11 +1,11 @@
 import type { Background } from '../background.ts';
-import { type Config, readToken } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { blockListSchema } from '../policy/block-list.ts';
 import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
+import { type Config, readToken } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import { gitUpstream } from '../upstream/git/remote.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Upstreams } from './upstreams.ts';
 

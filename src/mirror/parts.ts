@@ -1,18 +1,18 @@
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { HeadStarts } from '../cache/head-starts.ts';
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import type { Config } from '../config.ts';
+import type { Release } from '../kinds/providers/registry.ts';
+import type { Repositories } from '../kinds/repositories/clones.ts';
 import type { Logger } from '../logger.ts';
 import type { Policy } from '../policy/policy.ts';
+import type { Config } from '../settings/schema.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
 import type { Services } from '../upstream/discovery.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Packer } from '../upstream/module-packer.ts';
-import type { Release } from '../upstream/provider-registry.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { FirstSeenRecords } from './first-seen.ts';
-import type { Repositories } from './repositories.ts';
 import type { UsedLists } from './used-lists.ts';
 
 /** What providers, modules and repositories are mirrored with. */

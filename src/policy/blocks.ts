@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { Pattern, type Subject } from '../address/pattern.ts';
-import type { Config } from '../config.ts';
 import { LarderError } from '../errors.ts';
+import type { Config } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import { type BlockList, overlap, type PassedBlock, spell } from './block-list.ts';
 import type { InheritedBlocks } from './inherited-blocks.ts';

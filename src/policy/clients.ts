@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
-import { type Config, readToken } from '../config.ts';
 import { LarderError } from '../errors.ts';
+import { type Config, readToken } from '../settings/schema.ts';
 import type { StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, createClient, EVERYTHING } from './client.ts';

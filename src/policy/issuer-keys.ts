@@ -3,14 +3,14 @@ import { readFile } from 'node:fs/promises';
 import { createLocalJWKSet, errors, type JWTVerifyGetKey } from 'jose';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
-import type { Config } from '../config.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
-import { parseDisposable } from '../storage/disposable.ts';
+import type { Config } from '../settings/schema.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { decodeText } from '../text.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import { namedHost } from '../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];

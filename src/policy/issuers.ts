@@ -4,7 +4,7 @@ import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
 import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';

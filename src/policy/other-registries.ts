@@ -1,5 +1,5 @@
 import { Pattern } from '../address/pattern.ts';
-import { remember } from '../configuration/parser.ts';
+import { remember } from '../terraform/parser.ts';
 
 /** A pattern that names one registry, while clients can ask others for the same release. */
 export interface Proposal {

@@ -1,8 +1,8 @@
 import { hostnameHint, isHostname, Pattern } from '../address/pattern.ts';
 import { isPossible } from '../address/version.ts';
-import type { Config } from '../config.ts';
-import { DEFAULT_HOSTS } from '../configuration/sources.ts';
 import { explain, LarderError } from '../errors.ts';
+import type { Config } from '../settings/schema.ts';
+import { DEFAULT_HOSTS } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
 

@@ -1,11 +1,11 @@
 import { LRUCache } from 'lru-cache';
 import type * as oidc from 'openid-client';
 import { fetch } from 'undici';
-import { type Config, readToken } from '../config.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { UpstreamClient } from '../upstream/client.ts';
+import { type Config, readToken } from '../settings/schema.ts';
 import { unreachable } from '../upstream/failures.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
 import { parseObject } from '../upstream/json.ts';
 import { namedHost } from '../upstream/named-host.ts';
 import { cleanName, explainOverflow, grantFor, listAbsent } from './claims.ts';

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import type { Config } from '../config.ts';
-import type { Tree } from '../configuration/yaml.ts';
+import type { Tree } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
 import { canonicalHostname } from './normalize.ts';
+import type { Config } from './schema.ts';
 
 /** The variables that replace a setting, by setting. */
 export const SHORTCUTS: Record<string, string> = {

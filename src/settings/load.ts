@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type * as z from 'zod';
-import { CONFIG_DIRECTORY, type Config, schema } from '../config.ts';
-import { isTree, type Tree, YamlFile } from '../configuration/yaml.ts';
 import { type LarderError, ProblemList } from '../errors.ts';
+import { isTree, type Tree, YamlFile } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
-import { upgradeSettings } from '../upgrade/settings.ts';
+import { upgradeSettings } from './earlier-names.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
 import { normalize, type Report } from './normalize.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
+import { CONFIG_DIRECTORY, type Config, schema } from './schema.ts';
 
 const TYPES: Record<string, string> = {
   string: 'text; put a number in quotes',

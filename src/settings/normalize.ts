@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
-import { schema } from '../config.ts';
-import { isTree, type Tree } from '../configuration/yaml.ts';
+import { isTree, type Tree } from '../terraform/yaml.ts';
 import { findFileProblem } from './named-files.ts';
+import { schema } from './schema.ts';
 
 type Shape = z.core.JSONSchema.BaseSchema;
 export type Report = (path: readonly PropertyKey[], message: string) => void;

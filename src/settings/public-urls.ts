@@ -1,5 +1,5 @@
-import type { Config } from '../config.ts';
 import type { Report } from './normalize.ts';
+import type { Config } from './schema.ts';
 
 /** Removes the login and the query from the URLs that links, errors and `doctor` show in full. */
 export function removeSecretsFromUrls(config: Config, warn: Report): void {

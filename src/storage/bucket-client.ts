@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises';
 import type { AgentOptions, Agent as HttpAgent } from 'node:http';
 import type { Agent as HttpsAgent } from 'node:https';
 import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/client-s3';
-import type { Config } from '../config.ts';
 import { hasCode, LarderError } from '../errors.ts';
+import type { Config } from '../settings/schema.ts';
 
 export type BucketSettings = Config['s3'] & {
   /** Creates the agents that follow the egress proxy and the trusted authorities. Without it, the SDK connects directly. */

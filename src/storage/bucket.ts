@@ -11,8 +11,8 @@ import { within } from '../async.ts';
 import type { LarderError } from '../errors.ts';
 import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
+import { updateText } from './file-lock.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
-import { updateText } from './lock.ts';
 import { bucketRequests } from './metrics.ts';
 
 /** For reading an archive. */

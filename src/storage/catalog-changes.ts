@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
-import { parseDisposable } from './disposable.ts';
+import { parseDisposable } from '../json.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
 
 const FILE = 'catalog/changes.json';

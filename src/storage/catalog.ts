@@ -4,9 +4,9 @@ import { LRUCache } from 'lru-cache';
 import { isVersion, type Version } from '../address/version.ts';
 import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
+import { PackageIndex } from '../kinds/modules/package-index.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
-import { PackageIndex } from './catalog-packages.ts';
 import type { Files } from './files.ts';
 import {
   type Entry,

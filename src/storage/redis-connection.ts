@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../settings/schema.ts';
 
 export type RedisSettings = Config['redis'] & {
   /** The TLS settings of all outgoing connections. `ca` replaces their authorities. */

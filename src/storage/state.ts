@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { explain, LarderError } from '../errors.ts';
+import { updateText } from './file-lock.ts';
 import { readChanged, type TaggedText } from './files.ts';
 import { locateSyntaxError } from './json-syntax.ts';
-import { updateText } from './lock.ts';
 import type { StateStore } from './state-store.ts';
 
 /** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */

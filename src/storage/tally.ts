@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
+import { updateText } from './file-lock.ts';
 import type { Files } from './files.ts';
-import { updateText } from './lock.ts';
 
 const WRITE_EVERY_MS = 30_000;
 /** How long a reader, or a process that stops, waits for its counts to be written. */

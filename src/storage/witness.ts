@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { Config } from '../config.ts';
 import type { Logger } from '../logger.ts';
+import type { Config } from '../settings/schema.ts';
 import { DiskFiles } from './files.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { declaration } from '../connect/snippets.ts';
-import type { VersionRow, Versions } from '../operations/browse.ts';
+import type { VersionRow, Versions } from '../inventory/browse.ts';
 import { json, startJob, useData, withQuery } from './api.ts';
 import { Action, bytes, Choice, Failure, Loading, Snippet } from './components.tsx';
 import { type PageProps, useParameters } from './page.ts';

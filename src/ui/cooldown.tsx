@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Outcome } from '../operations/outcomes.ts';
+import type { Outcome } from '../admin/allowance-outcomes.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { FailureRow, RecentFailures } from '../operations/failures.ts';
+import type { FailureRow, RecentFailures } from '../activity/failures.ts';
 import { useData } from './api.ts';
 import { Failure, Loading, Time } from './components.tsx';
 import { type Column, FilteredTable } from './table.tsx';

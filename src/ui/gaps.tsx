@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { ConfigFile } from '../configuration/configuration.ts';
-import { isWanted, prepareFiles } from '../configuration/request.ts';
-import type { Gaps as Answer } from '../operations/gaps.ts';
-import type { Job } from '../operations/jobs.ts';
+import type { Job } from '../jobs/jobs.ts';
+import type { Gaps as Answer } from '../needs/gaps.ts';
+import type { ConfigFile } from '../terraform/configuration.ts';
+import { isWanted, prepareFiles } from '../terraform/request.ts';
 import { json, startJob } from './api.ts';
 import { Action, Choice, Failure, Field, Problems, plural } from './components.tsx';
 import type { PageProps } from './page.ts';

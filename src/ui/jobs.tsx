@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ItemProgress, Job } from '../operations/jobs.ts';
+import type { ItemProgress, Job } from '../jobs/jobs.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from './components.tsx';
 import { parsePlatforms, Scope } from './gaps.tsx';

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
-import type { Status } from '../operations/status.ts';
+import type { Status } from '../doctor/status.ts';
 import { useData } from './api.ts';
 import { bytes, Failure, Loading, moment, plural } from './components.tsx';
 import { type Column, Table } from './table.tsx';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ModuleDetails, ProviderDetails, VersionRow } from '../operations/browse.ts';
+import type { ModuleDetails, ProviderDetails, VersionRow } from '../inventory/browse.ts';
 import { useData, withQuery } from './api.ts';
 import { Loading } from './components.tsx';
 import { Markdown } from './markdown.tsx';

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
-import type { Paged } from '../operations/paging.ts';
-import type { Found } from '../operations/search.ts';
+import type { Found } from '../inventory/search.ts';
+import type { Paged } from '../paging.ts';
 import { useData, withQuery } from './api.ts';
 import { Address, Choice, Failure, Field, Loading } from './components.tsx';
 import { linkTo, useParameters } from './page.ts';

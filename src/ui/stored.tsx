@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Found } from '../operations/search.ts';
+import type { Found } from '../inventory/search.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, bytes, Failure, Field, Form, Time } from './components.tsx';
 import type { PageProps } from './page.ts';

@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Paged } from '../operations/paging.ts';
+import type { Paged } from '../paging.ts';
 import { Field } from './components.tsx';
 
 export interface Column<T> {

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { UsageReport, UsageRow } from '../operations/usage.ts';
+import type { UsageReport, UsageRow } from '../activity/usage.ts';
 import { useData, withQuery } from './api.ts';
 import { Address, Failure, Loading, moment, Time } from './components.tsx';
 import { type Column, Pager, Table } from './table.tsx';

@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { isTree } from '../configuration/yaml.ts';
-import { type Input, parse, type Route, route } from '../http/admin/route.ts';
-import type { Gaps } from '../operations/gaps.ts';
-import type { Job, Jobs } from '../operations/jobs.ts';
-import type { CompletedLockFile } from '../operations/lock.ts';
+import { type Input, parse, type Route, route } from '../http/route.ts';
+import type { Job, Jobs } from '../jobs/jobs.ts';
+import type { Gaps } from '../needs/gaps.ts';
+import type { CompletedLockFile } from '../needs/lock-hashes.ts';
+import { isTree } from '../terraform/yaml.ts';
 import {
   describeGaps,
   describeJob,

@@ -1,5 +1,5 @@
+import type { Repositories } from '../kinds/repositories/clones.ts';
 import type { Logger } from '../logger.ts';
-import type { Repositories } from '../mirror/repositories.ts';
 
 /**
  * Stores the git mirrors that 0.2 kept only on the disk of a replica. They stay where they are, so one that cannot be

@@ -2,12 +2,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { Background } from '../background.ts';
 import { hasCode } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
+import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
+import type { ModuleSource } from '../kinds/modules/source.ts';
 import type { Parts } from '../mirror/parts.ts';
-import { parseDisposable } from '../storage/disposable.ts';
 import { parseStored } from '../storage/state.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
-import { fetchTrees, nameOf, rightsOf } from '../upstream/module-fetcher.ts';
-import type { ModuleSource } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 const STATE = 'state/private-packages.json';

@@ -1,8 +1,8 @@
 /** Translates the bodies that the admin API of 0.1 took. */
 import type { Request } from 'express';
 import * as z from 'zod';
-import { isTree } from '../configuration/yaml.ts';
 import { LarderError } from '../errors.ts';
+import { isTree } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
 
 const platform = z.union([z.string().transform((one) => [one]), z.array(z.string())]).optional();

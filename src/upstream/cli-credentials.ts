@@ -6,9 +6,9 @@ import { promisify } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
-import type { ConfigFile } from '../configuration/configuration.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { ConfigFile } from '../terraform/configuration.ts';
 import { decodeText } from '../text.ts';
 
 const HELPER_TIMEOUT_MS = 10_000;

@@ -1,4 +1,4 @@
-import { readToken } from '../config.ts';
+import { readToken } from '../settings/schema.ts';
 import { readAuthorities } from './trust.ts';
 import type { Upstream } from './upstream.ts';
 

@@ -15,7 +15,7 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
 import { Parser, type ReadEntry } from 'tar';
-import type { Config } from '../config.ts';
+import type { Config } from '../settings/schema.ts';
 import { readZip } from './zip.ts';
 
 export type Limits = Config['modules']['limits'];

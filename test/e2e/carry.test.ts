@@ -16,7 +16,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { create } from 'tar';
 import { expect, inject } from 'vitest';
-import { hashBytes } from '../../src/operations/manifest.ts';
+import { hashBytes } from '../../src/transfer/manifest.ts';
 import { GIT, needsIn, startUpstreams, warm, writeFiles } from '../support/freeze.ts';
 import { LARDER_ADMIN_TOKEN, type Larder, MAIN, startLarder } from '../support/larder.ts';
 import { serveDirectory } from '../support/nginx.ts';

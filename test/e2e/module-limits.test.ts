@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { hashZip } from '../../src/mirror/hash-zip.ts';
+import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';

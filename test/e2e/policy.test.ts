@@ -1,8 +1,8 @@
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
-import { listDoors } from '../../src/http/doors/doors.ts';
 import { Tickets } from '../../src/policy/tickets.ts';
+import { listDoors } from '../../src/protocols/protocols.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { startLarder } from '../support/larder.ts';

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
-import type { InventoryEntry } from '../../src/operations/inventory.ts';
+import type { InventoryEntry } from '../../src/inventory/inventory.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
-import type { InventoryEntry } from '../../src/operations/inventory.ts';
-import type { ItemProgress } from '../../src/operations/jobs.ts';
-import { removeOld } from '../../src/operations/retention.ts';
+import type { InventoryEntry } from '../../src/inventory/inventory.ts';
+import { removeOld } from '../../src/inventory/retention.ts';
+import type { ItemProgress } from '../../src/jobs/jobs.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, startRegistry, status } from '../support/registry.ts';

@@ -2,8 +2,8 @@ import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, inject } from 'vitest';
-import type { Needs } from '../../src/configuration/needs.ts';
-import type { Job } from '../../src/operations/jobs.ts';
+import type { Job } from '../../src/jobs/jobs.ts';
+import type { Needs } from '../../src/terraform/needs.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { LARDER_ADMIN_TOKEN, type Larder, startLarder } from '../support/larder.ts';
 import { over, startRegistry } from '../support/registry.ts';

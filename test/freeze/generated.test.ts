@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, expect, inject } from 'vitest';
-import { DEFAULT_HOSTS } from '../../src/configuration/sources.ts';
+import { DEFAULT_HOSTS } from '../../src/terraform/sources.ts';
 import {
   freeze,
   GIT,

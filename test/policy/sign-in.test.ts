@@ -6,7 +6,7 @@ import { generateKeyPair, SignJWT } from 'jose';
 import { expect, inject, test, vi } from 'vitest';
 import { explain } from '../../src/errors.ts';
 import { SignIn } from '../../src/policy/sign-in.ts';
-import { UpstreamClient } from '../../src/upstream/client.ts';
+import { UpstreamClient } from '../../src/upstream/http-client.ts';
 import { startProvider } from '../support/oidc.ts';
 import { listen } from '../support/proxy.ts';
 import { atEnd } from '../support/resources.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
-import { listInventory } from '../../src/operations/inventory.ts';
+import { listInventory } from '../../src/inventory/inventory.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { Repositories } from '../../src/mirror/repositories.ts';
+import { Repositories } from '../../src/kinds/repositories/clones.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { listRefs } from '../../src/upstream/git/bundle.ts';

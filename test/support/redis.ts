@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import type { Config } from '../../src/config.ts';
 import { createLogger } from '../../src/logger.ts';
+import type { Config } from '../../src/settings/schema.ts';
 import { Redis } from '../../src/storage/redis.ts';
 import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';
 

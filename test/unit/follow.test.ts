@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
-import { Follower } from '../../src/operations/follow.ts';
+import { Follower } from '../../src/needs/follow.ts';
 import { inMemory } from '../../src/storage/documents.ts';
 import { pass, useFakeClock } from './clock.ts';
 

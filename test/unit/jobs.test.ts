@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
-import { Jobs } from '../../src/operations/jobs.ts';
+import { Jobs } from '../../src/jobs/jobs.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { useFakeClock } from './clock.ts';
 

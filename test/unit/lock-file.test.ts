@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readLockFile } from '../../src/configuration/lock-file.ts';
+import { readLockFile } from '../../src/terraform/lock-file.ts';
 
 const LOCK = `\uFEFF# generated
 provider "registry.terraform.io/acme/widget" { 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { explainRefusedManifest } from '../../src/operations/manifest.ts';
+import { explainRefusedManifest } from '../../src/transfer/manifest.ts';
 
 test.each([
   [' \n', 'it is empty'],

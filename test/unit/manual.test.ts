@@ -7,8 +7,8 @@ import { basename, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { readWarmList } from '../../src/configuration/warm-list.ts';
 import { grantFor } from '../../src/policy/claims.ts';
+import { readWarmList } from '../../src/terraform/warm-list.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { mergeRelease } from '../../src/mirror/merge-release.ts';
-import type { Release } from '../../src/upstream/provider-registry.ts';
+import { mergeRelease } from '../../src/kinds/providers/merge-release.ts';
+import type { Release } from '../../src/kinds/providers/registry.ts';
 
 const linux = { filename: 'linux.zip', sha256: 'aa' };
 const darwin = { filename: 'darwin.zip', sha256: 'bb' };

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { afterEach, expect, test, vi } from 'vitest';
 import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
+import { withLock } from '../../src/storage/file-lock.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
-import { withLock } from '../../src/storage/lock.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
+import { Jobs } from '../../src/jobs/jobs.ts';
+import { Schedules } from '../../src/jobs/schedules.ts';
 import { createLogger } from '../../src/logger.ts';
-import { Jobs } from '../../src/operations/jobs.ts';
-import { Schedules } from '../../src/operations/schedules.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
-import { PINS_FILE } from '../../src/operations/retention.ts';
-import { SEAL_FILE, Seal } from '../../src/operations/seal.ts';
+import { PINS_FILE } from '../../src/inventory/retention.ts';
 import { BLOCKS_FILE } from '../../src/policy/blocks.ts';
 import { TOKENS_FILE } from '../../src/policy/issued-tokens.ts';
+import { SEAL_FILE, Seal } from '../../src/policy/seal.ts';
 import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from '../../src/policy/tickets.ts';
 import { stateProblems } from '../../src/storage/metrics.ts';
 import { ProvenFiles } from '../../src/storage/proven-files.ts';

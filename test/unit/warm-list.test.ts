@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { guessName, readWarmList } from '../../src/configuration/warm-list.ts';
+import { guessName, readWarmList } from '../../src/terraform/warm-list.ts';
 
 const read = (text: string) => readWarmList({ path: 'list', text });
 

@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
-import { hashBytes } from '../../src/operations/manifest.ts';
+import { hashBytes } from '../../src/transfer/manifest.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';

@@ -7,9 +7,9 @@ import { parse } from 'yaml';
 import * as z from 'zod';
 import '../../src/app.ts'; // declares the metrics
 import { createProgram } from '../../src/cli/program.ts';
-import { schema } from '../../src/config.ts';
-import { isTree, type Tree } from '../../src/configuration/yaml.ts';
-import { upgradeSettings } from '../../src/upgrade/settings.ts';
+import { upgradeSettings } from '../../src/settings/earlier-names.ts';
+import { schema } from '../../src/settings/schema.ts';
+import { isTree, type Tree } from '../../src/terraform/yaml.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 

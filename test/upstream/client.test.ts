@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, inject, test } from 'vitest';
-import { UpstreamClient } from '../../src/upstream/client.ts';
+import { UpstreamClient } from '../../src/upstream/http-client.ts';
 import { cutAfter, type Handler, over, startRegistry, status } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';
 

@@ -10,13 +10,20 @@ import type { BulkheadPolicy } from 'cockatiel';
 import * as z from 'zod';
 import { type Archive, archiveName, type Provider, parseArchiveName } from '../../address/address.ts';
 import { isVersion, type Version } from '../../address/version.ts';
-import { parseProviderAddress } from '../../configuration/sources.ts';
 import { hasCode } from '../../errors.ts';
-import { hashZip } from '../../mirror/hash-zip.ts';
-import { parseDisposable } from '../../storage/disposable.ts';
+import { parseDisposable } from '../../json.ts';
+import {
+  addPackage,
+  type Claim,
+  claimSchema,
+  packageRecordSchema,
+  parseClaims,
+  readRelease,
+} from '../../kinds/providers/format-1.ts';
+import { hashZip } from '../../kinds/providers/hash-zip.ts';
+import { releaseSchema } from '../../kinds/providers/registry.ts';
 import { computeSha256, type FileInfo, type Files, type OpenFile, storing } from '../../storage/files.ts';
-import { releaseSchema } from '../../upstream/provider-registry.ts';
-import { addPackage, type Claim, claimSchema, packageRecordSchema, parseClaims, readRelease } from './records.ts';
+import { parseProviderAddress } from '../../terraform/sources.ts';
 import { currentPath } from './survey.ts';
 
 export interface Upgrade {

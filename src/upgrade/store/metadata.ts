@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import * as z from 'zod';
 import { within } from '../../async.ts';
 import { explain, LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../storage/disposable.ts';
+import { parseDisposable } from '../../json.ts';
 import type { Redis } from '../../storage/redis.ts';
 import { readLmdb } from './lmdb.ts';
 

@@ -3,8 +3,8 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import * as z from 'zod';
 import { parsePatterns } from '../../address/pattern.ts';
 import { explain, LarderError } from '../../errors.ts';
+import { parseDisposable } from '../../json.ts';
 import type { Logger } from '../../logger.ts';
-import { parseDisposable } from '../../storage/disposable.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Metadata } from './metadata.ts';
 

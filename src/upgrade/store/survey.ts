@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
-import { parseDisposable } from '../../storage/disposable.ts';
+import { parseDisposable } from '../../json.ts';
+import { packageRecordSchema } from '../../kinds/providers/format-1.ts';
 import type { Files } from '../../storage/files.ts';
-import { packageRecordSchema } from './records.ts';
 
 /** What there is to do in a store that does not name its format. */
 export interface Survey {

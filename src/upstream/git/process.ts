@@ -3,9 +3,9 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { CONFIG_DIRECTORY } from '../../config.ts';
 import { LarderError } from '../../errors.ts';
 import { NICE_INCREMENT } from '../../priority.ts';
+import { CONFIG_DIRECTORY } from '../../settings/schema.ts';
 import { storageError } from '../../storage/files.ts';
 
 /** Longer than any git command that makes progress should take. */

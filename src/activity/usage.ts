@@ -1,0 +1,51 @@
+import { hostnameHint, isHostname, Pattern, type Subject } from '../address/pattern.ts';
+import type { Logger } from '../logger.ts';
+import { type Paged, type Paging, pageOf } from '../paging.ts';
+import type { Files } from '../storage/files.ts';
+import { Tally } from '../storage/tally.ts';
+
+/** How often one client has downloaded one version. */
+export interface UsageRow extends Subject {
+  readonly client: string;
+  readonly count: number;
+  /** In ISO 8601. */
+  readonly lastAt: string;
+}
+
+export interface UsageReport extends Paged<UsageRow> {
+  /** Earlier downloads may be missing. In ISO 8601. */
+  readonly since: string;
+}
+
+interface UsageQuery extends Paging {
+  /** Read as blocks read them, so that the report shows all that a block would refuse. */
+  readonly patterns: readonly string[];
+  /** Leaves out all other addresses. */
+  readonly address?: string | undefined;
+}
+
+/** Who has downloaded what. */
+export class Usage extends Tally<[kind: Subject['kind'], address: string, version: string, client: string]> {
+  constructor(files: Files, logger: Logger) {
+    super(files, 'state/counts-v1/usage.json', logger, { maxRows: 20_000 });
+  }
+
+  record(client: string, { kind, address, version = '' }: Subject): void {
+    this.add([kind, address, version, client]);
+  }
+
+  /** Lists the latest downloads first. @throws INVALID_ADDRESS, STORAGE */
+  async report(query: UsageQuery): Promise<UsageReport> {
+    const patterns = query.patterns.map((text) => new Pattern(text));
+    const incomplete = patterns.find(({ parts: [first = ''] }) => !isHostname(first));
+    if (incomplete) throw incomplete.invalid(hostnameHint(incomplete));
+    const { since, rows } = await this.read();
+    const found = rows.flatMap(([[kind, address, version, client], count, lastAt]) => {
+      const subject = { kind, address, version: version || undefined };
+      if (query.address && query.address.toLowerCase() !== address.toLowerCase()) return [];
+      if (!patterns.some((pattern) => pattern.covers(subject))) return [];
+      return { ...subject, client, count, lastAt: new Date(lastAt).toISOString() };
+    });
+    return { since: new Date(since).toISOString(), ...pageOf(found, query) };
+  }
+}

@@ -1,0 +1,43 @@
+import { type RequestHandler, Router } from 'express';
+import { LarderError } from '../errors.ts';
+import { clientOf } from '../http/access.ts';
+import { isJson, type Route } from '../http/route.ts';
+import { jsonBody } from './json-body.ts';
+
+/** Serves the routes of the admin API to clients that have been identified. */
+export function admin(routes: readonly Route[]): Router {
+  const router = Router();
+  const readBody = jsonBody();
+  for (const route of routes) {
+    const { method, path, role, body, takesBytes = false } = route;
+    router[method](path, requireRole(role), isJson(body) ? readBody(takesBytes) : [], respond(route));
+  }
+  return router;
+}
+
+function respond({ run, isChange, answer, status }: Route): RequestHandler {
+  return async (req, res) => {
+    const value = await run({ query: req.query, body: req.body, req, res });
+    if (isChange && res.statusCode < 400) {
+      const { job } = (value ?? {}) as { job?: string };
+      req.app.locals.audit.recordChange(req, clientOf(res), { body: isChange === true ? req.body : undefined, job });
+    }
+    if (!isJson(answer) || res.writableEnded) return;
+    // A slow handler may have sent white space to keep the connection open.
+    if (res.headersSent) res.end(JSON.stringify(value));
+    else res.status(status ?? res.statusCode).json(value);
+  };
+}
+
+/** @throws UNAUTHENTICATED, FORBIDDEN */
+function requireRole(role: Route['role']): RequestHandler {
+  return (_req, res, next) => {
+    const { name, token, addresses, isAdmin, isAnonymous, refusal } = clientOf(res);
+    if (isAdmin || (role === 'read' && addresses.length > 0)) return next();
+    if (refusal) throw refusal;
+    const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;
+    if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });
+    const code = isAnonymous ? 'UNAUTHENTICATED' : 'FORBIDDEN';
+    throw new LarderError(code, `${name} does not have the role ${role}`, { hint });
+  };
+}

@@ -1,0 +1,55 @@
+import type { Module, Provider } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
+import { explain, hasCode } from '../errors.ts';
+import type { Browser } from '../inventory/browse.ts';
+import type { Allowances } from '../policy/allowances.ts';
+import { OPERATOR } from '../policy/client.ts';
+
+/** What clients get of a version after it was let in or taken back. */
+export interface Outcome {
+  /** As the operator has written it. */
+  readonly pattern: string;
+  /** The address at one registry, and the version. */
+  readonly release: string;
+  readonly state: 'offered' | 'withheld' | 'absent' | 'unchecked';
+  readonly message: string;
+}
+
+/** Returns an outcome for each registry that a pattern fits. Those without the version are left out if another has it. */
+export async function findOutcomes(
+  patterns: readonly string[],
+  allowances: Allowances,
+  browser: Browser,
+): Promise<Outcome[]> {
+  const findAll = async (pattern: string): Promise<Outcome[]> => {
+    const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
+      pattern,
+      release: `${address} ${version}`,
+      ...(await findOutcome(browser, address, version)),
+    }));
+    const outcomes = await Promise.all(finding);
+    const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');
+    return isListed ? outcomes.filter(({ state }) => state !== 'absent') : outcomes;
+  };
+  return (await Promise.all(patterns.map(findAll))).flat();
+}
+
+/** Asks as a client would. Never rejects, because the change has been made and has to reach the audit log. */
+async function findOutcome(
+  browser: Browser,
+  address: Provider | Module,
+  version: Version,
+): Promise<Pick<Outcome, 'state' | 'message'>> {
+  try {
+    const query = { address: `${address}`, version, stored: false, offset: 0, limit: 1 };
+    const { selected, warnings } = await browser.versions(OPERATOR, query);
+    if (!selected)
+      return { state: 'absent', message: ['The mirror does not list this version.', ...warnings].join(' ') };
+    if (selected.withheld) return { state: 'withheld', message: selected.withheld.reason };
+    return { state: 'offered', message: selected.stored ? 'It is stored, and what is stored has no cooldown.' : '' };
+  } catch (error) {
+    const isRefused = hasCode(error, 'BLOCKED', 'NOT_ALLOWED', 'SEALED');
+    const state = isRefused ? 'withheld' : hasCode(error, 'NOT_FOUND') ? 'absent' : 'unchecked';
+    return { state, message: explain(error) };
+  }
+}

@@ -1,0 +1,90 @@
+import * as z from 'zod';
+import { type Access, clientOf } from '../http/access.ts';
+import { type Route, route } from '../http/route.ts';
+import { blockListSchema, passedBlockSchema } from '../policy/block-list.ts';
+import type { Blocks } from '../policy/blocks.ts';
+import { blockReason } from '../settings/schema.ts';
+import { proposalQuery, proposals } from './proposals.ts';
+
+const patterns = z.array(z.string()).min(1);
+const block = z.object({
+  pattern: z.string(),
+  reason: z.string(),
+  source: z.enum(['settings', 'api']),
+  by: z.string().optional(),
+  at: z.string().optional(),
+  origin: z.string().optional().describe('The mirror at which it was made, if that is another one'),
+});
+const lifted = z
+  .array(block.pick({ pattern: true, reason: true }).extend({ origin: z.string() }))
+  .optional()
+  .describe('The blocks of other mirrors that are lifted here and still hold there; missing when there are none');
+const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.array(block), lifted }) } as const;
+
+export function blockRoutes(blocks: Blocks, access: Access): Route[] {
+  const list = (): z.infer<typeof common.answer> => {
+    const lifted = blocks.inherited.listLifted().map(({ pattern, reason, origin }) => ({ pattern, reason, origin }));
+    return { blocks: blocks.list(), lifted: lifted.length > 0 ? lifted : undefined };
+  };
+  return [
+    route({
+      ...common,
+      method: 'get',
+      summary: 'List the blocks',
+      query: proposalQuery,
+      answer: common.answer.extend({ proposals: proposals.optional() }),
+      handle: ({ query: { pattern } }) => ({
+        ...list(),
+        proposals: pattern.length > 0 ? blocks.propose(pattern) : undefined,
+      }),
+    }),
+    route({
+      ...common,
+      method: 'put',
+      summary: 'Refuse what the patterns cover to all clients, stored or not',
+      body: z.strictObject({ patterns, reason: blockReason }),
+      isChange: true,
+      handle: async ({ body, res }) => {
+        await blocks.add(body.patterns, body.reason, clientOf(res).name);
+        return list();
+      },
+    }),
+    route({
+      ...common,
+      method: 'delete',
+      summary: 'Lift the blocks with these patterns',
+      body: z.strictObject({ patterns }),
+      isChange: true,
+      handle: async ({ body }) => {
+        await blocks.lift(body.patterns);
+        return list();
+      },
+    }),
+    route({
+      method: 'get',
+      path: '/files/blocks.json',
+      summary: 'Export the blocks',
+      role: 'admin',
+      answer: blockListSchema,
+      handle: async ({ req }) => {
+        await blocks.refresh(); // another replica may have changed them a moment ago
+        return blocks.pass(access.name(req));
+      },
+    }),
+    route({
+      method: 'put',
+      path: '/files/blocks.json',
+      summary: 'Import the blocks of another mirror, in place of those that it has sent before',
+      role: 'admin',
+      body: blockListSchema.extend({ dryRun: z.boolean().optional().describe('Change nothing') }),
+      isChange: true,
+      answer: z.object({
+        added: z.array(passedBlockSchema),
+        lifted: z.array(passedBlockSchema),
+        ignored: z.enum(['own', 'older']).optional().describe('This mirror wrote the list, or has a later one'),
+        previous: z.string().optional().describe('The time of the latest list of that mirror that came before'),
+      }),
+      handle: ({ body }) => blocks.inherited.takeFromExport(body, body.dryRun),
+    }),
+  ];
+}

@@ -1,0 +1,34 @@
+import type { Request } from 'express';
+import * as z from 'zod';
+import { type Dependencies, diagnose } from '../doctor/doctor.ts';
+import type { Arrival } from '../doctor/public-url.ts';
+import { type Route, route } from '../http/route.ts';
+
+const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
+
+const check = z.object({
+  subject: z.string(),
+  name: z.string(),
+  verdict: z.enum(['ok', 'warning', 'failed', 'not checked']),
+  detail: z.string(),
+});
+
+export function doctorRoutes(dependencies: Dependencies): Route[] {
+  const targets = z.array(z.string()).max(100).describe('Private addresses and URLs of repositories, for credentials');
+  return [
+    route({
+      method: 'post',
+      path: '/doctor',
+      summary: 'Check upstreams, sign-in, git, Redis, the store, the audit log, the certificate and publicUrl',
+      role: 'admin',
+      body: z.strictObject({ targets: targets.default([]) }).prefault({}),
+      answer: z.object({ checks: z.array(check) }),
+      handle: async ({ body, req }) => ({ checks: await diagnose(dependencies, body.targets, arrivalOf(req)) }),
+    }),
+  ];
+}
+
+function arrivalOf(req: Request): Arrival {
+  const hasProxyHeaders = PROXY_HEADERS.some((name) => name in req.headers);
+  return { host: req.get('host'), askedAt: req.get('larder-url'), hasProxyHeaders };
+}

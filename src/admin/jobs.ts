@@ -1,0 +1,107 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Response } from 'express';
+import * as z from 'zod';
+import { type Route, route } from '../http/route.ts';
+import { problems, startedJob, time } from '../http/schemas.ts';
+import type { Job, Jobs } from '../jobs/jobs.ts';
+import { coverage } from './needs.ts';
+
+/** How often the events of a job tell what has changed. */
+const EVENTS_EVERY_MS = 500;
+
+export const jobItem = z.object({
+  item: z.string(),
+  state: z.enum(['waiting', 'present', 'stored', 'failed']),
+  reason: z.string().optional(),
+});
+const job = z.object({
+  id: z.string(),
+  operation: z.enum(['warm', 'verify']),
+  heal: z.boolean().optional(),
+  name: z.string().optional().describe('What it fetches'),
+  ...coverage.partial().shape,
+  state: z.enum(['running', 'done', 'cancelled']),
+  startedAt: time,
+  updatedAt: time,
+});
+const jobSummary = job.extend({ size: z.number(), failures: z.number() });
+
+export function jobRoutes(jobs: Jobs): Route[] {
+  return [
+    route({
+      method: 'get',
+      path: '/jobs',
+      summary: 'List the jobs, the newest first',
+      role: 'admin',
+      answer: z.array(jobSummary),
+      handle: async () => (await jobs.list()).map(summarize),
+    }),
+    route({
+      method: 'get',
+      path: '/jobs/:id',
+      summary: 'Get a job with its items',
+      role: 'admin',
+      answer: job.extend({ items: z.array(jobItem), problems }),
+      handle: ({ params }) => jobs.get(params.id),
+    }),
+    route({
+      method: 'post',
+      path: '/jobs/:id/retry',
+      summary: 'Run a job again',
+      isChange: true,
+      role: 'admin',
+      status: 202,
+      answer: startedJob,
+      handle: async ({ params }) => {
+        await jobs.retry(params.id);
+        return { job: params.id };
+      },
+    }),
+    route({
+      method: 'post',
+      path: '/jobs/:id/cancel',
+      summary: 'Cancel a job',
+      isChange: true,
+      role: 'admin',
+      status: 202,
+      answer: startedJob,
+      handle: async ({ params }) => {
+        await jobs.cancel(params.id);
+        return { job: params.id };
+      },
+    }),
+    route({
+      method: 'get',
+      path: '/jobs/:id/events',
+      summary: 'Follow the items of a job as they change',
+      role: 'admin',
+      answer: 'text/event-stream',
+      handle: ({ params, res }) => sendEvents(jobs, params.id, res),
+    }),
+  ];
+}
+
+function summarize({
+  items,
+  problems,
+  ...job
+}: Job): Omit<Job, 'items' | 'problems'> & { size: number; failures: number } {
+  const failed = items.filter(({ state }) => state === 'failed');
+  return { ...job, size: items.length, failures: failed.length + problems.length };
+}
+
+/** Sends each item, and again whenever it changes. Ends with the job, or with this replica. */
+async function sendEvents(jobs: Jobs, id: string, res: Response): Promise<void> {
+  const sent = new Map<string, string>();
+  for (let isOver = false; !isOver && !res.req.socket.destroyed && !jobs.stopping.signal.aborted; ) {
+    const { items, state } = await jobs.get(id);
+    if (!res.headersSent) res.writeHead(200, { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store' });
+    const changed = items.filter((item) => sent.get(item.item) !== item.state);
+    for (const { item, state } of changed) sent.set(item, state);
+    // Without events, a comment keeps proxies from closing the connection.
+    res.write(changed.map((item) => `data: ${JSON.stringify(item)}\n\n`).join('') || ':\n\n');
+    isOver = state !== 'running';
+    if (!isOver) await delay(EVENTS_EVERY_MS);
+  }
+  res.end();
+}

@@ -1,0 +1,73 @@
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import { clientOf } from '../http/access.ts';
+import { type Route, route } from '../http/route.ts';
+import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import { checkReadable } from '../policy/rules.ts';
+import { type Config, duration } from '../settings/schema.ts';
+import { createdToken, issuedToken, tokenAddresses, tokenName } from './token-schemas.ts';
+
+/** Every replica reads all tokens after each change, and any person can add some. */
+const MAX_ADDRESSES_LENGTH = 2_000;
+
+/** The routes with which people manage their own tokens. Each needs the token of a sign-in to the web UI or a command. */
+export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
+  const common = { path: '/own-tokens', role: 'read' } as const;
+  const longestMs = (): number => {
+    if (config.access.login) return config.access.login.lifetime;
+    const hint = 'an operator can set access.login, or run larder create-token';
+    throw new LarderError('FORBIDDEN', 'this mirror signs no people in', { hint });
+  };
+  return [
+    route({
+      ...common,
+      method: 'get',
+      summary: 'List the other tokens of the person who has signed in, the newest first',
+      answer: z.object({ tokens: z.array(issuedToken), longestLifetime: z.string().describe('Such as 30d') }),
+      handle: async ({ res }) => ({
+        longestLifetime: formatDuration(longestMs()),
+        tokens: await tokens.listOwn(clientOf(res).id),
+      }),
+    }),
+    route({
+      ...common,
+      method: 'post',
+      summary: 'Create a token that reads within the rights of the person who has signed in',
+      isChange: true,
+      body: z.strictObject({
+        label: tokenName.describe('What it is used for'),
+        addresses: tokenAddresses
+          .refine((list = []) => list.join().length <= MAX_ADDRESSES_LENGTH, 'name fewer or shorter patterns')
+          .describe('By default all that the person may read'),
+        lifetime: duration.optional().describe('By default and at most access.login.lifetime'),
+      }),
+      status: 201,
+      answer: createdToken,
+      handle: ({ body: { label, addresses, lifetime = longestMs() }, res }) => {
+        if (lifetime <= 0 || lifetime > longestMs()) {
+          const message = `the lifetime must be above 0s and at most ${formatDuration(longestMs())}`;
+          throw new LarderError('INVALID_REQUEST', message, { hint: 'access.login.lifetime sets this limit' });
+        }
+        for (const address of addresses ?? []) checkReadable(address, config);
+        res.set('Cache-Control', 'no-store');
+        return tokens.createOwn(clientOf(res).id, label, addresses, lifetime);
+      },
+    }),
+    route({
+      ...common,
+      method: 'delete',
+      summary: 'Revoke tokens of the person who has signed in',
+      isChange: true,
+      body: z.strictObject({ ids: z.array(z.string()).min(1) }),
+      answer: z.object({ revoked: z.array(issuedToken) }),
+      handle: async ({ body, res }) => ({ revoked: await tokens.revokeOwn(clientOf(res).id, body.ids) }),
+    }),
+  ];
+}
+
+/** Writes milliseconds as a setting does, in the largest unit that divides them. */
+function formatDuration(ms: number): string {
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 });
+  const [unit, size] = units.find(([, size]) => ms % size === 0) ?? ['ms', 1];
+  return `${ms / size}${unit}`;
+}

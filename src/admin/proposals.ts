@@ -1,0 +1,15 @@
+import * as z from 'zod';
+import { patterns } from '../http/schemas.ts';
+
+/** For the routes that list blocks and allowances, and say what further patterns would leave out. */
+export const proposalQuery = z.object({
+  pattern: z
+    .union([z.string(), patterns])
+    .default([])
+    .transform((given) => [given].flat())
+    .describe('One that is about to be added; may be repeated'),
+});
+
+export const proposals = z
+  .array(z.object({ pattern: z.string(), otherRegistries: z.array(z.string()), proposed: z.string() }))
+  .describe('The patterns of the query that leave the same release at other registries out');

@@ -1,0 +1,100 @@
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import { clientOf, tokenIn } from '../http/access.ts';
+import { type Route, route } from '../http/route.ts';
+import { beginSession, endSession, sessionKeyIn } from '../http/session.ts';
+import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import { checkReadable } from '../policy/rules.ts';
+import { type Config, duration, rights } from '../settings/schema.ts';
+import { ownTokenRoutes } from './own-tokens.ts';
+import { createdToken, issuedToken, tokenAddresses, tokenName } from './token-schemas.ts';
+
+const LONGEST_LIFETIME_MS = 730 * 86_400_000;
+
+const request = z.strictObject({
+  name: tokenName,
+  roles: rights.roles.refine(({ length }) => length > 0, 'name a role'),
+  addresses: tokenAddresses,
+  lifetime: duration
+    .refine((ms) => ms > 0 && ms <= LONGEST_LIFETIME_MS, 'must be above 0s and at most 730d')
+    .prefault('90d'),
+});
+
+export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
+  const common = { path: '/tokens', role: 'admin' } as const;
+  return [
+    route({
+      ...common,
+      method: 'get',
+      summary: 'List the tokens that the mirror has issued, the newest first',
+      answer: z.object({ tokens: z.array(issuedToken) }),
+      handle: async () => ({ tokens: await tokens.list() }),
+    }),
+    route({
+      ...common,
+      method: 'post',
+      summary: 'Create a token',
+      isChange: true,
+      body: request,
+      status: 201,
+      answer: createdToken,
+      handle: ({ body: { lifetime, ...grant }, res }) => {
+        if (grant.name === 'anonymous' || config.access.tokens.some(({ name }) => name === grant.name))
+          throw new LarderError('INVALID_REQUEST', `another client has the name ${grant.name}`, {
+            hint: 'choose another',
+          });
+        for (const address of grant.addresses ?? []) checkReadable(address, config);
+        res.set('Cache-Control', 'no-store');
+        return tokens.create(grant, lifetime, clientOf(res).name);
+      },
+    }),
+    route({
+      ...common,
+      method: 'delete',
+      summary: 'Revoke tokens and their download links',
+      isChange: true,
+      body: z.strictObject({
+        tokens: z.array(z.string()).min(1).describe('IDs, SHA-256 hashes, or names for all of their tokens'),
+      }),
+      answer: z.object({
+        revoked: z.array(issuedToken),
+        remaining: z.array(issuedToken).describe('What their owners have created for others, which stays valid'),
+      }),
+      handle: async ({ body }) => {
+        const revoked = await tokens.revoke(body.tokens);
+        const remaining = (await tokens.list()).filter(({ by }) => revoked.some(({ name }) => name === by));
+        return { revoked, remaining };
+      },
+    }),
+    ...ownTokenRoutes(tokens, config),
+    route({
+      method: 'post',
+      path: '/session',
+      summary: "Put the client's token into a cookie, for the web UI",
+      role: 'read',
+      answer: z.object({ key: z.string().describe('The cookie counts only with this in the header Larder-Session') }),
+      handle: async ({ req, res }) => {
+        const { isAnonymous, refusal, expiresAt } = clientOf(res);
+        const token = tokenIn(req);
+        if (refusal) throw refusal;
+        if (!token || sessionKeyIn(req) !== undefined)
+          throw new LarderError('UNAUTHENTICATED', 'a session begins with a token, not with another session');
+        if (isAnonymous) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token');
+        res.set('Cache-Control', 'no-store');
+        return { key: await beginSession(res, token, expiresAt) };
+      },
+    }),
+    route({
+      method: 'post',
+      path: '/sign-out',
+      summary: "Revoke the client's own token, if it comes from a sign-in, and remove its cookie",
+      role: 'read',
+      answer: z.object({}),
+      handle: async ({ res }) => {
+        await tokens.signOut(clientOf(res).id);
+        endSession(res);
+        return {};
+      },
+    }),
+  ];
+}

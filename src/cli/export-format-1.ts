@@ -1,0 +1,98 @@
+/** Reads the exports of 0.1. They have providers in `providers/`, hostnames in Unicode, and the records of its store. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join, posix } from 'node:path';
+import * as z from 'zod';
+import { type Archive, archiveName, type Module } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
+import { parseDisposable } from '../json.ts';
+import type { ExportedVersion } from '../kinds/modules/mirrored-module.ts';
+import { addPackage, packageRecordSchema, readRelease, releasePaths } from '../kinds/providers/format-1.ts';
+import type { Release } from '../kinds/providers/registry.ts';
+import { parseProviderAddress } from '../terraform/sources.ts';
+import { hashBytes, ignoreMissing, type Manifest } from '../transfer/manifest.ts';
+import { currentPath } from '../upgrade/store/survey.ts';
+
+const listed = z.object({
+  address: z.string().regex(/^[^./\\][^/\\]*(?:\/[^./\\]+){2,3}$/),
+  version: z.string().regex(/^[\w.+-]+$/),
+  sha256: z.string(),
+});
+const manifestSchema = z.object({
+  format: z.literal(1),
+  archives: z.array(listed.extend({ platform: z.string().regex(/^\w+$/) })),
+  packages: z.array(listed.extend({ subdir: z.string() })),
+  releases: z.array(listed).default([]),
+});
+
+export function isOldExport(root: string, manifest: Buffer | undefined): boolean {
+  return existsSync(join(root, 'providers')) || parseDisposable(manifestSchema, manifest?.toString()) !== undefined;
+}
+
+/**
+ * Translates a manifest; returns undefined unless it is one of 0.1. That has no digest of each record, so a record that
+ * agrees with it gets its own here, and any other gets one that cannot match.
+ * @param paths what is in the directory
+ */
+export async function upgradeManifest(
+  root: string,
+  bytes: Buffer | undefined,
+  paths: readonly string[],
+): Promise<Manifest | undefined> {
+  const old = parseDisposable(manifestSchema, bytes?.toString());
+  if (!old) return undefined;
+  const spellings = new Map(paths.map((path) => [currentPath(path), path]));
+  const spell = (path: string): string => spellings.get(path) ?? path;
+  const read = (path: string): Promise<Buffer | undefined> => readFile(join(root, spell(path))).catch(ignoreMissing);
+  const files: Manifest['files'] = {};
+  for (const { address, version, platform, sha256 } of old.archives)
+    files[
+      spell(`providers/${address}/${archiveName({ provider: parseProviderAddress(address), version, platform })}`)
+    ] = sha256;
+  for (const { address, version, subdir, sha256 } of old.packages) {
+    const path = `modules/${address}/${version}`;
+    const record = await read(`${path}.json`);
+    const agrees = record && parseDisposable(packageRecordSchema, record.toString())?.subdir === subdir;
+    files[spell(`${path}.json`)] = agrees ? hashBytes(record) : '';
+    files[spell(`${path}.tar.gz`)] = sha256;
+  }
+  for (const { address, version, sha256 } of old.releases) {
+    const names = releasePaths(`providers/${address}`, parseProviderAddress(address).type, version);
+    const contents = await Promise.all(names.map(read));
+    const pieces = contents.flatMap((content) => [Buffer.from(`${content?.length ?? '-'}\n`), content ?? Buffer.of()]);
+    const agrees = hashBytes(Buffer.concat(pieces)) === sha256;
+    for (const [index, name] of names.entries()) {
+      const content = contents[index];
+      if (content || !agrees) files[spell(name)] = content && agrees ? hashBytes(content) : '';
+    }
+  }
+  return { files, absent: {} };
+}
+
+/** Returns the path that a file has in an export of today. */
+export function upgradeExportedPath(path: string): string {
+  return /^(?:providers|modules)\//.test(path) ? currentPath(path).replace(/^providers\//, '') : path;
+}
+
+/**
+ * Reads the release of an archive. Returns undefined when nothing says what the archive should be.
+ * @param read resolves to undefined for a file that is missing
+ * @param sha256 what the manifest says, for an archive without SHA256SUMS
+ */
+export async function readOldRelease(
+  read: (path: string) => Promise<Buffer | undefined>,
+  path: string,
+  archive: Archive,
+  sha256: string | undefined,
+): Promise<Release | undefined> {
+  if (!path.startsWith('providers/')) return undefined;
+  const release = await readRelease(read, posix.dirname(path), archive.provider, archive.version);
+  if (sha256) addPackage(release, archive, sha256);
+  return release.packages[archive.platform] && release;
+}
+
+/** Returns undefined unless the text is the record of a module in 0.1. */
+export function upgradeModuleRecord(text: string, { path }: Module, version: Version): ExportedVersion | undefined {
+  const old = parseDisposable(packageRecordSchema, text);
+  return old && { package: `${path}/${version}`, subdir: old.subdir, sha256: old.sha256, anyCase: true };
+}

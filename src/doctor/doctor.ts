@@ -1,0 +1,287 @@
+import { randomUUID, X509Certificate } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { access, constants, mkdtemp, rm } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { CLIS, type Provider, parseAddress } from '../address/address.ts';
+import { Pattern } from '../address/pattern.ts';
+import { compareVersions } from '../address/version.ts';
+import { within } from '../async.ts';
+import { LarderError } from '../errors.ts';
+import { cliReleases, filesUrl } from '../kinds/providers/cli-publisher.ts';
+import { withCooldown } from '../mirror/cooldown-check.ts';
+import { checkFirstSeen } from '../mirror/first-seen.ts';
+import type { Upstreams } from '../mirror/upstreams.ts';
+import { fetchKeys, type IssuerConfig } from '../policy/issuer-keys.ts';
+import { hasCooldowns } from '../policy/rules.ts';
+import type { SealState } from '../policy/seal.ts';
+import type { SignIn } from '../policy/sign-in.ts';
+import type { Config } from '../settings/schema.ts';
+import type { Files } from '../storage/files.ts';
+import { isActingForOwner } from '../storage/owner.ts';
+import type { Redis } from '../storage/redis.ts';
+import type { State } from '../storage/state.ts';
+import type { StateStore } from '../storage/state-store.ts';
+import { connectionSteps, dayOf } from '../upstream/connection-steps.ts';
+import type { Connections } from '../upstream/connections.ts';
+import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/examination.ts';
+import { runGit } from '../upstream/git/process.ts';
+import { gitUpstream, Remote, settingsOf } from '../upstream/git/remote.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
+import { hostOf } from '../upstream/proxy.ts';
+import { readAuthorities } from '../upstream/trust.ts';
+import { checkAuditLog } from './audit-log.ts';
+import { type Arrival, ofPublicUrl } from './public-url.ts';
+import { ofRegistry } from './registry.ts';
+
+/** The first that takes settings from the environment. */
+const OLDEST_GIT = '2.31';
+const GIT_MS = 30_000;
+const REDIS_MS = 2_000;
+
+export interface Dependencies {
+  readonly config: Config;
+  readonly files: Files;
+  readonly redis: Redis | undefined;
+  readonly client: UpstreamClient;
+  readonly upstreams: Upstreams;
+  readonly signIn: SignIn | null;
+  readonly store: StateStore;
+  readonly sealState: State<SealState>;
+  readonly isSealed: () => boolean;
+  /** Returns the server's certificate in PEM format, if it is in a file. */
+  readonly readCertificate: () => Promise<string | undefined>;
+}
+
+/**
+ * Checks all that the mirror depends on. Changes nothing.
+ * @param targets private providers, modules and URLs of repositories, with which credentials are checked
+ * @param arrival undefined without a server
+ * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
+ */
+export async function diagnose(
+  dependencies: Dependencies,
+  targets: readonly string[],
+  arrival?: Arrival,
+): Promise<Check[]> {
+  const { config, files, signIn } = dependencies;
+  const { audit } = config.log;
+  const client = dependencies.client.clone(); // so that no open connection or circuit hides what holds now
+  try {
+    const remote = listRemote({ ...dependencies, client }, targets);
+    const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
+    const notChecked = await explainSeal(dependencies);
+    const all = [
+      ...(notChecked
+        ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
+        : remote),
+      ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
+      ...(signIn ? [ofSignIn(signIn)] : []),
+      single('git', 'program', checkGit),
+      single('Redis', 'write', () => checkRedis(dependencies.redis)),
+      {
+        subject: store,
+        steps: [],
+        targets: [
+          ['state', () => checkState(dependencies, arrival === undefined)],
+          ...(hasCooldowns(config) ? [['cooldown', () => checkDates(dependencies)] satisfies Step] : []),
+          ['write', () => checkStore(dependencies)],
+        ] satisfies Step[],
+      },
+      ...(audit ? [single('audit log', 'write', () => checkAuditLog(audit))] : []),
+      single('certificate', 'names', () => checkCertificate(dependencies)),
+      ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, client }) }),
+    ];
+    return (await Promise.all(all.map(examine))).flat();
+  } finally {
+    await client.close();
+  }
+}
+
+function single(subject: string, ...step: Step): Examination {
+  return { subject, steps: [step] };
+}
+
+/** Says why no upstream may be asked; undefined when they may. */
+async function explainSeal({ config, sealState }: Dependencies): Promise<string | undefined> {
+  const state = await sealState.read().catch(() => undefined); // the check of the store reports an error
+  if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
+  return state ? undefined : 'state/seal.json cannot be read, so the mirror may be sealed; see the check "state"';
+}
+
+/** Lists the checks of all hosts that a sealed mirror does not ask. */
+function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
+  const { config, client, upstreams } = dependencies;
+  const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
+  const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
+  const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
+  const gitHosts = new Set([...Object.keys(config.git), ...repositories.map(({ host }) => host)]);
+  const remote: Examination[] = [];
+  for (const host of registries) {
+    const own = addresses.filter(({ hostname }) => hostname === host);
+    remote.push(withCooldown(ofRegistry(client, upstreams.get(host), own), config, client, upstreams.get(host)));
+  }
+  for (const cli of Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname)))
+    remote.push(withCooldown(ofPublisher(dependencies, cli), config, client, upstreams.get(cli.hostname)));
+  for (const host of gitHosts) {
+    const own = repositories.filter((url) => url.host === host);
+    remote.push(ofGitHost(dependencies, host, own));
+  }
+  for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));
+  return remote;
+}
+
+function parseRepository(text: string): URL {
+  const url = URL.parse(text);
+  if (url && /^(?:https|ssh):$/.test(url.protocol) && !url.password && !url.search) return url;
+  throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
+}
+
+function ofPublisher({ client, upstreams }: Dependencies, cli: Provider): Examination {
+  const upstream = upstreams.get(cli.hostname);
+  const list = async (): Outcome =>
+    `${(await cliReleases(client, upstream, cli).versions(cli)).versions.length} of ${cli.type} are listed`;
+  const connection = connectionSteps(client, upstream, filesUrl(upstream, cli));
+  return { subject: cli.hostname, steps: [...connection, ['releases', list]] };
+}
+
+function ofGitHost({ config, client, store }: Dependencies, host: string, repositories: URL[]): Examination {
+  const settings = settingsOf(config.git, { host });
+  const { url: standIn, token, tokenFile, sshKey } = settings;
+  const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
+  const options = { hosts: config.git, client, rightsFor: () => rights };
+  const list = async (url: URL): Outcome => {
+    const scratch = await createScratch(store.failure && !config.s3.bucket ? tmpdir() : config.data);
+    const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
+    await remote.requireRefs(scratch).finally(() => rm(scratch, { recursive: true, force: true }));
+    const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
+    const isServed = settings.serve?.some((text) => new Pattern(text, host).matches(address));
+    return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
+  };
+  const noRepository = async (): Outcome =>
+    standIn || token || tokenFile || sshKey
+      ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
+      : 'none are set';
+  const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
+  const url = new URL(standIn ?? `https://${host}`);
+  const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
+  return {
+    subject: `git ${host}`,
+    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(host, settings, rights), url),
+    targets: listings.length > 0 ? listings : [['credentials', noRepository]],
+  };
+}
+
+/** Creates a temporary directory, where the server has its own if it can: in a container, /tmp may be read-only. */
+function createScratch(data: string): Promise<string> {
+  const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
+  return createIn(join(data, 'partial'))
+    .catch(() => createIn(data))
+    .catch(() => createIn(tmpdir()))
+    .catch(({ code }) => {
+      const hint = 'check data, or set TMPDIR';
+      throw new LarderError('STORAGE', `git needs a temporary directory, and none can be created: ${code}`, { hint });
+    });
+}
+
+/** Returns connections that trust the mirror's own certificate, beside the usual authorities. */
+async function connectToSelf({ config, client, readCertificate }: Dependencies): Promise<Connections> {
+  const generated = config.tls.mode === 'selfsigned' ? readAuthorities(join(config.data, 'tls/ca.pem')) : [];
+  const ca = (await readCertificate().catch(() => undefined)) ?? generated.join('\n');
+  return client.connectionsOf({ certificates: () => ({ ca, cert: undefined, key: undefined }), privateNetwork: true });
+}
+
+function ofIssuer(client: UpstreamClient, config: IssuerConfig): Examination {
+  const count = async (): Outcome => `${(await fetchKeys(config, client)).keys.length} to verify tokens with`;
+  return single(config.issuer, 'keys', count);
+}
+
+function ofSignIn(signIn: SignIn): Examination {
+  const unknown = { notChecked: 'the provider does not tell; only a sign-in shows it' };
+  const checkProvider = (): Outcome => signIn.discover().then(() => 'the provider answers');
+  const checkClient = async (): Outcome => {
+    const accepted = await signIn.checkClient();
+    return accepted ? `${signIn.config.clientId} is accepted with ${accepted}` : unknown;
+  };
+  const checkCallback = async (): Outcome =>
+    (await signIn.checkCallback()) ? `${signIn.callback} is accepted` : unknown;
+  return {
+    subject: signIn.config.issuer,
+    steps: [
+      ['sign-in', checkProvider],
+      ['client', checkClient],
+      ['redirect URI', checkCallback],
+    ],
+  };
+}
+
+async function checkGit(): Outcome {
+  const found = await runGit('/', ['version']).catch(() => {
+    throw new LarderError('NOT_FOUND', 'git cannot be run', { hint: 'install it, and put it on PATH' });
+  });
+  if (compareVersions(/\d+\.\d+/.exec(found)?.[0] ?? '0', OLDEST_GIT) >= 0) return found;
+  throw new LarderError('INVALID_REQUEST', `${found} is too old`, { hint: `install ${OLDEST_GIT} or newer` });
+}
+
+async function checkRedis(redis: Redis | undefined): Outcome {
+  if (!redis) return { notChecked: 'redis.url is not set; one replica needs none' };
+  await redis.ready;
+  const writing = redis.client.set('larder1:lease:doctor', '', { expiration: { type: 'PX', value: REDIS_MS } });
+  await within(REDIS_MS, writing, () => new Error('it does not answer')).catch(({ message }) => {
+    throw new LarderError('STORAGE', message, { hint: 'check its memory, and the rights of its user (docs/redis.md)' });
+  });
+  return 'a key was written';
+}
+
+async function checkState({ config, store }: Dependencies, isAlone: boolean): Outcome {
+  await store.check();
+  const found = 'seal, blocks, tokens, keys and pins can be read';
+  if (!isAlone || config.s3.bucket || process.geteuid?.() !== 0) return found;
+  const asRoot = `${found} by root; what the server's user can read was not checked, so use --server or run this as that user`;
+  return isActingForOwner() ? { notChecked: asRoot } : asRoot;
+}
+
+async function checkDates({ files, store }: Dependencies): Outcome {
+  if (store.failure) return { notChecked: 'the check "state" has failed' };
+  return `the first-seen dates of ${await checkFirstSeen(files)} addresses can be read`;
+}
+
+async function checkStore({ config, files, store }: Dependencies): Outcome {
+  if (store.failure) return { notChecked: 'the check "state" has failed' }; // nothing is written where a mount has been
+  if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
+  const name = `doctor-${randomUUID()}`;
+  await files.writeText(`state/${name}`, name);
+  try {
+    if ((await files.readText(`state/${name}`)) === name && (await files.list('state')).includes(name))
+      return 'a file was written, read, listed and removed';
+    throw new LarderError('STORAGE', 'a new file does not show at once', { hint: 'use a store that is consistent' });
+  } finally {
+    await files.remove(`state/${name}`);
+  }
+}
+
+/** Creates nothing, because this may run as another user than the server. */
+async function checkNewStore(directory: string): Outcome {
+  if (!existsSync(directory)) return checkNewStore(dirname(directory));
+  await access(`${directory}/`, constants.W_OK).catch(({ code }) => {
+    throw new LarderError('STORAGE', `no store can be created in ${directory}: ${code}`, { hint: 'check data' });
+  });
+  return 'there is no store yet, and the first start can create it';
+}
+
+async function checkCertificate({ config: { tls, publicUrl }, readCertificate }: Dependencies): Outcome {
+  if (tls.mode === 'off') return { notChecked: 'tls.mode is off, so your proxy has it' };
+  const pem = await readCertificate();
+  if (!pem) return 'each start makes one for this machine, publicUrl and the registries';
+  const certificate = new X509Certificate(pem);
+  const names = certificate.subjectAltName?.replace(/DNS:|IP Address:/g, '') ?? 'no name';
+  const found = `it is for ${names}, until ${dayOf(certificate.validTo)}`;
+  if (!publicUrl) return { notChecked: `${found}; set publicUrl to have the mirror's name looked for` };
+  const name = hostOf(new URL(publicUrl));
+  // The CLIs ignore the common name.
+  if (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name, { subject: 'never' })) return found;
+  throw new LarderError('INVALID_REQUEST', `${found}, but not for ${name}`, {
+    hint: 'have one issued with this name, unless a proxy with its own certificate is in front',
+  });
+}

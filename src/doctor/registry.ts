@@ -1,0 +1,68 @@
+import { Module, type Provider } from '../address/address.ts';
+import { hasCode, LarderError } from '../errors.ts';
+import { connectionSteps } from '../upstream/connection-steps.ts';
+import type { Services } from '../upstream/discovery.ts';
+import { discover, discoveryUrl, serviceUrl } from '../upstream/discovery.ts';
+import type { Examination, Outcome, Step } from '../upstream/examination.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+
+/** How the answer of another Larder begins. */
+const SEALED_THERE = '"the mirror is sealed';
+
+/** Checks a registry. @param addresses private ones, with which it shows whether it accepts the credentials */
+export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses: (Provider | Module)[]): Examination {
+  const { hostname } = upstream;
+  let services: Services = {};
+  const checkDiscovery = async (): Promise<string> => {
+    services = await discover(client, upstream);
+    const [problem] = Object.values(services.problems ?? {});
+    if (problem) throw new LarderError('UPSTREAM_INVALID', problem);
+    return (['providers.v1', 'modules.v1'] as const).filter((id) => services[id]).join(' and ');
+  };
+  const checkAddressOf = (address: Provider | Module): Step => [
+    `credentials for ${address.path}`,
+    () => {
+      const base = serviceUrl(services, address instanceof Module ? 'modules.v1' : 'providers.v1', hostname);
+      return checkCredentials(client, upstream, new URL(`${address.path}/versions`, base), true);
+    },
+  ];
+  const checkAnyAddress = (): Outcome => {
+    const { 'providers.v1': providers, 'modules.v1': modules } = services;
+    const path = providers ? 'larder/doctor/versions' : 'larder/doctor/probe/versions';
+    return checkCredentials(client, upstream, new URL(path, providers ?? modules), false);
+  };
+  const [first] = Object.values(upstream.services ?? {});
+  const connection = connectionSteps(client, upstream, first ? new URL(`${first}`) : discoveryUrl(upstream));
+  return {
+    subject: hostname,
+    steps: [...connection, ['discovery', checkDiscovery]],
+    targets: addresses.length > 0 ? addresses.map(checkAddressOf) : [['credentials', checkAnyAddress]],
+  };
+}
+
+/**
+ * Asks with the token and without it. Only a different answer shows that the registry has accepted it.
+ * @param exists whether the URL is that of a real address
+ */
+async function checkCredentials(client: UpstreamClient, upstream: Upstream, url: URL, exists: boolean): Outcome {
+  if (upstream.forwardsToken) return { notChecked: 'clients send their own' };
+  const ask = (asked: Upstream): Promise<LarderError | undefined> =>
+    client.getJson(asked, url).then(
+      () => undefined,
+      (error) =>
+        hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED') || error.message.includes(SEALED_THERE)
+          ? error
+          : Promise.reject(error),
+    );
+  const unknown = { notChecked: `name a private address, as in larder doctor ${upstream.hostname}/acme/widget` };
+  const error = await ask(upstream);
+  if (error?.message.includes(SEALED_THERE)) return { notChecked: `${url.host} is a sealed mirror` };
+  // A good token may be limited to other addresses than the made-up one.
+  const isForAll = [' answered 401 ', `"${upstream.hostname} is not mirrored here"`];
+  if (error && (exists || isForAll.some((text) => error.message.includes(text)))) throw error;
+  if (!(await upstream.token())) return hasCode(error, 'UPSTREAM_REFUSED') ? unknown : 'none are set or asked for';
+  const without = await ask({ ...upstream, token: async () => undefined });
+  const isAccepted = exists ? without : error?.code !== 'UPSTREAM_REFUSED' && without?.code === 'UPSTREAM_REFUSED';
+  return isAccepted ? 'the token is accepted' : unknown;
+}

@@ -1,0 +1,89 @@
+import type { Request, Response } from 'express';
+import type { RouteParameters } from 'express-serve-static-core';
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+
+/** The type of a body that is not JSON. The handler reads or writes such a body itself. */
+type MediaType = `${string}/${string}`;
+export type Content = z.ZodType | MediaType;
+
+/** A route of the admin API, from which both the router and the OpenAPI document are made. */
+export interface Route {
+  readonly method: 'get' | 'post' | 'put' | 'delete';
+  /** Below `/admin`, in the syntax of Express. */
+  readonly path: string;
+  readonly summary: string;
+  /** With `read`, the handler has to keep within the client's addresses. */
+  readonly role: 'read' | 'admin';
+  readonly query?: z.ZodObject;
+  readonly body?: Content;
+  readonly answer: Content;
+  /** 200 by default. */
+  readonly status?: number;
+  /**
+   * Whether it changes what clients get or what is stored. Such requests are written to the audit log, with their body
+   * unless that is large or has the files of users.
+   */
+  readonly isChange?: boolean | 'without body';
+  /** Whether `run` gets the body as bytes, whatever its type is. */
+  readonly takesBytes?: boolean;
+  /** Checks the query and the body, and returns the answer. */
+  run(input: Input): Promise<unknown>;
+}
+
+export interface Input {
+  readonly query: unknown;
+  readonly body: unknown;
+  readonly req: Request;
+  readonly res: Response;
+  /** The caller chooses the status and the type by the result, so the handler must send nothing before it. */
+  readonly isHeld?: boolean;
+}
+
+type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
+type Result<Answer> = Answer extends z.ZodType ? DeepReadonly<z.input<Answer>> : unknown;
+
+interface Declaration<Path extends string, Query, Body, Answer>
+  extends Omit<Route, 'query' | 'body' | 'answer' | 'run'> {
+  readonly path: Path;
+  readonly query?: Query;
+  readonly body?: Body;
+  readonly answer: Answer;
+  handle(request: {
+    params: RouteParameters<Path>;
+    query: z.output<Query>;
+    body: z.output<Body>;
+    req: Request;
+    res: Response;
+    isHeld: boolean;
+  }): Result<Answer> | Promise<Result<Answer>>;
+}
+
+/** Declares a route. Its handler gets the checked query and body, and returns the answer. */
+export function route<Path extends string, Query extends z.ZodObject, Body extends Content, Answer extends Content>(
+  declaration: Declaration<Path, Query, Body, Answer>,
+): Route {
+  const { handle, ...declared } = declaration;
+  const run = async ({ req, res, isHeld = false, ...input }: Input): Promise<unknown> => {
+    const params = req.params as RouteParameters<Path>;
+    const query = parse('query', declared.query, input.query);
+    const body = parse('body', declared.body, input.body);
+    return handle({ params, query, body, req, res, isHeld });
+  };
+  return { ...declared, run };
+}
+
+export function isJson(content: Content | undefined): content is z.ZodType {
+  return typeof content === 'object';
+}
+
+/** @throws INVALID_REQUEST */
+export function parse<Schema extends Content>(
+  part: string,
+  schema: Schema | undefined,
+  value: unknown,
+): z.output<Schema> {
+  const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
+  if (!error) return data as z.output<Schema>;
+  throw new LarderError('INVALID_REQUEST', `the ${part} of the request is wrong:\n${z.prettifyError(error)}`);
+}

@@ -1,0 +1,81 @@
+import type { Subject } from '../address/pattern.ts';
+import type { Version } from '../address/version.ts';
+import { type Paged, type Paging, pageOf } from '../paging.ts';
+import type { InventoryEntry } from './inventory.ts';
+
+/** What is stored of a provider, a module or a repository. */
+export interface Found extends Omit<Subject, 'version'> {
+  /** Of the stored versions. A repository has none. */
+  readonly newest?: Version | undefined;
+  readonly versions: number;
+  readonly bytes: number;
+  /** In ISO 8601. */
+  readonly usedAt: string;
+}
+
+export interface SearchQuery extends Paging {
+  /** Words that an address has to contain. */
+  readonly query: string;
+  readonly kind?: Subject['kind'] | undefined;
+  /** Without it, names that are one of the words come first. */
+  readonly sort?: 'name' | 'kind' | 'versions' | 'bytes' | 'usedAt' | undefined;
+  readonly order: 'ascending' | 'descending';
+}
+
+/** Searches the addresses of what is stored. @param inventory with the oldest version first */
+export function search(
+  inventory: readonly InventoryEntry[],
+  isVisible: (subject: Subject) => boolean,
+  query: SearchQuery,
+): Paged<Found> {
+  const words = query.query.toLowerCase().match(/\S+/g) ?? [];
+  const matches = ({ kind, address }: Subject): boolean => {
+    // Or "terraform" would find all of registry.terraform.io.
+    const contains = (word: string): boolean =>
+      (/[.:]/.test(word) ? address.toLowerCase() : nameOf(address)).includes(word);
+    return (query.kind ?? kind) === kind && words.every(contains);
+  };
+  const found = sumUp(inventory).filter((subject) => matches(subject) && isVisible(subject));
+
+  const ranked = found.map((item) => ({ item, name: nameOf(item.address), rank: rankOf(item, query.sort, words) }));
+  const sign = query.order === 'descending' ? -1 : 1;
+  ranked.sort(
+    (a, b) => sign * compare(a.rank, b.rank) || compare(a.name, b.name) || compare(a.item.address, b.item.address),
+  );
+  return pageOf(
+    ranked.map(({ item }) => item),
+    query,
+  );
+}
+
+function sumUp(entries: readonly InventoryEntry[]): Found[] {
+  const found = new Map<string, Found>();
+  for (const { kind, address, version, bytes, usedAt } of entries) {
+    const key = `${kind} ${address}`;
+    const known = found.get(key) ?? { versions: 0, bytes: 0, usedAt };
+    found.set(key, {
+      kind,
+      address,
+      newest: version || undefined,
+      versions: known.versions + (version ? 1 : 0),
+      bytes: known.bytes + bytes,
+      usedAt: compare(usedAt, known.usedAt) > 0 ? usedAt : known.usedAt,
+    });
+  }
+  return [...found.values()];
+}
+
+function rankOf(item: Found, sort: SearchQuery['sort'], words: readonly string[]): string | number {
+  const name = nameOf(item.address);
+  if (sort) return sort === 'name' ? name : item[sort];
+  return words.includes(name) || words.includes(name.split('/')[1] ?? '') ? 0 : 1;
+}
+
+/** Returns an address without its hostname, in lower case. */
+function nameOf(address: string): string {
+  return address.slice(address.indexOf('/') + 1).toLowerCase();
+}
+
+function compare(a: string | number, b: string | number): number {
+  return Number(a > b) - Number(a < b);
+}

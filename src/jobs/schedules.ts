@@ -1,0 +1,63 @@
+import { hash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { Cron } from 'croner';
+import { ignoreNotFound } from '../errors.ts';
+import type { Logger } from '../logger.ts';
+import type { Config } from '../settings/schema.ts';
+import { updateText } from '../storage/file-lock.ts';
+import type { Files } from '../storage/files.ts';
+import { decodeText } from '../text.ts';
+import type { Jobs } from './jobs.ts';
+
+type Schedule = Config['warm']['schedules'][number];
+
+/** Starts warm jobs at set times. A time is skipped while the mirror is sealed or the schedule's last job runs. */
+export class Schedules {
+  private timers: Cron[] = [];
+
+  constructor(
+    private readonly files: Files,
+    private readonly jobs: Jobs,
+    private readonly isSealed: () => boolean,
+    private readonly logger: Logger,
+  ) {}
+
+  start(schedules: readonly Schedule[]): void {
+    this.timers = schedules.map((schedule) => {
+      const report = (error: unknown) =>
+        this.logger.error('a scheduled job cannot start', { file: schedule.file, error });
+      return new Cron(schedule.cron, { unref: true, catch: report }, () => this.run(schedule));
+    });
+  }
+
+  close(): void {
+    for (const timer of this.timers) timer.stop();
+  }
+
+  private async run(schedule: Schedule): Promise<void> {
+    const { file, platforms } = schedule;
+    if (this.isSealed()) return void this.logger.info('a scheduled job is skipped: the mirror is sealed', { file });
+    const text = decodeText(await readFile(file));
+    const directory = `state/schedules/${hash('sha256', JSON.stringify(schedule))}`;
+    if (!(await this.claimMinute(`${directory}/minute`))) return;
+
+    const lastId = await this.files.readText(`${directory}/job`);
+    const last = lastId ? await this.jobs.get(lastId).catch(ignoreNotFound) : undefined;
+    if (last?.state === 'running')
+      return void this.logger.warn('a scheduled job is skipped: the last one still runs', { file });
+    const id = await this.jobs.start('warm', { files: [{ path: basename(file), text }], platforms });
+    await this.files.writeText(`${directory}/job`, id);
+  }
+
+  /** Returns true for one of the replicas that ask in the same minute. */
+  private async claimMinute(path: string): Promise<boolean> {
+    const minute = `${Math.floor(Date.now() / 60_000)}`;
+    let isFirst = false;
+    await updateText(this.files, path, (last) => {
+      isFirst = last !== minute;
+      return minute;
+    });
+    return isFirst;
+  }
+}

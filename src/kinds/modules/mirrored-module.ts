@@ -1,0 +1,342 @@
+import { createHash, hash } from 'node:crypto';
+import { posix } from 'node:path';
+import * as z from 'zod';
+import { Module } from '../../address/address.ts';
+import { compareVersions, isVersion, type Version } from '../../address/version.ts';
+import type { Incoming } from '../../cache/artifact-cache.ts';
+import type { Place } from '../../cache/stored-artifacts.ts';
+import { hasCode, LarderError } from '../../errors.ts';
+import { type Download, Mirrored } from '../../mirror/mirrored.ts';
+import { OPERATOR } from '../../policy/client.ts';
+import type { ModuleRecord } from '../../storage/catalog.ts';
+import { computeSha256 } from '../../storage/files.ts';
+import { targetOf } from '../../upstream/git/remote.ts';
+import { filesOf } from '../../upstream/health.ts';
+import { hideSecrets } from '../../upstream/secret-paths.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { ListedVersion } from '../../upstream/version-list.ts';
+import { fetchModule, nameOf, rightsOf } from './fetch-source.ts';
+import { ModuleRegistry } from './registry.ts';
+import type { ModuleLocation, ModuleSource } from './source.ts';
+
+/** Where the files of a version are, at its registry and in the mirror. Cached and stored as JSON. */
+interface ModuleRelease {
+  readonly location: ModuleLocation;
+  /** The path of its package below the registry's modules, such as `acme/net/aws/1.0.0`. */
+  readonly package: string;
+  /** Whether a secret of a configured URL was taken out of the location. The registry is asked again for the files. */
+  readonly isHidden?: boolean | undefined;
+  /** Whether a record in a lower-case directory counts for every spelling of the address. */
+  readonly anyCase?: boolean | undefined;
+  /** Set when the package is that of another spelling of the address. It counts only while it has this SHA-256. */
+  readonly twinSha256?: string | undefined;
+}
+
+const recordSchema = z.looseObject({ location: z.looseObject({}), package: z.string() });
+/** The searches for a twin that are under way, by the path of the package, so that clients share them. */
+const twinSearches = new Map<string, Promise<string>>();
+const SHA256 = /^[0-9a-f]{64}$/;
+
+/** A version whose package is stored. */
+export const exportedVersionSchema = z.object({
+  package: z.string().regex(/^[^/.]+\/[^/.]+\/[^/.]+\/[^/]+$/),
+  subdir: z.string(),
+  sha256: z.string().regex(SHA256),
+  anyCase: z.boolean().optional(),
+});
+export type ExportedVersion = z.infer<typeof exportedVersionSchema>;
+
+/** A module. Its registry is not asked about versions whose package is stored. */
+export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
+  protected readonly recordSchema = recordSchema;
+
+  /**
+   * Returns the package of a version without making it, with its SHA-256 once it is stored; or `elsewhere`, an address
+   * that cannot be mirrored.
+   * @throws NOT_FOUND, SEALED
+   */
+  async locate(version: Version) {
+    this.check(version);
+    const stored = await this.withoutOutage(this.findStored(version));
+    if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
+    if (!stored) await this.checkWithCooldown(version); // its record may be older than the cooldown
+    const { location, package: name } = stored ?? (await this.release(version));
+    if ('elsewhere' in location) {
+      if (this.parts.unsupported === 'pass') return location;
+      const message = `${this.address} ${version} is in s3, gcs, hg or oci and cannot be mirrored`;
+      const hint = 'with modules.unsupported: pass, clients fetch it themselves';
+      throw new LarderError('NOT_MIRRORED', message, { hint });
+    }
+    return { package: name, subdir: location.subdir, sha256: stored?.sha256, anyCase: stored?.anyCase };
+  }
+
+  /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */
+  async findVersion(version: Version): Promise<Download> {
+    this.check(version);
+    const recorded = async (): Promise<ModuleRelease | undefined> =>
+      (await this.findStored(version)) ?? this.readRecord(`${version}.json`);
+    const release = (await this.withoutOutage(recorded())) ?? (await this.release(version));
+    const own = `${this.address.path}/${version}`;
+    const path = release.twinSha256 && !(await this.withoutOutage(this.findStored(version))) ? own : release.package;
+    const download = await this.openPackage(path, version);
+    if (path !== own || download.size !== undefined || this.parts.isSealed()) return download;
+    const open = async (): Promise<Download> => this.openPackage(await this.choosePackage(version, release), version);
+    return { ...download, open: async () => (await open()).open(), store: async () => (await open()).store() };
+  }
+
+  /**
+   * Returns the path of a version's package that is not stored yet. That is the package of its twin, the spelling of the
+   * address that was fetched first, if both have the same bytes. Registries decide whether the case of letters matters,
+   * so only the bytes can tell.
+   */
+  private choosePackage(version: Version, release: ModuleRelease): Promise<string> {
+    const own = `${this.address.path}/${version}`;
+    const choose = async (): Promise<string> => {
+      const twin = await this.findTwin(version).catch((error) => {
+        if (!(error instanceof LarderError)) throw error; // otherwise this spelling is fetched by itself
+      });
+      const isSame = twin && twin.sha256 === (await this.hashPackage(own, version));
+      const path = isSame ? twin.package : own;
+      if (isSame || release.twinSha256)
+        await this.writeRecord(`${version}.json`, {
+          ...release,
+          package: path,
+          twinSha256: isSame ? twin.sha256 : undefined,
+        });
+      return path;
+    };
+    const key = `${this.address.hostname}/${own}`;
+    const search = twinSearches.get(key) ?? choose().finally(() => twinSearches.delete(key));
+    twinSearches.set(key, search);
+    return search;
+  }
+
+  /** Stores the version of the spelling that was fetched first, and returns it; undefined if that is this spelling. */
+  private async findTwin(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
+    const { hostname, path } = this.address;
+    const open = (spelling: string): MirroredModule => {
+      const [namespace = '', name = '', system = ''] = spelling.split('/');
+      return new MirroredModule(this.parts, this.upstream, Module.parse(hostname, namespace, name, system), OPERATOR);
+    };
+    const lowerCase = path.toLowerCase();
+    // Earlier releases have not noted the first spelling.
+    const findFirst = async (): Promise<string> =>
+      lowerCase !== path && (await this.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
+    const key = `spelling ${hostname}/${lowerCase} ${version}`;
+    const { value: first } = await this.parts.metadata.read(key, Number.POSITIVE_INFINITY, findFirst);
+    if (first === path) return undefined;
+    const twin = open(first);
+    const stored = await this.withoutOutage(twin.findStored(version));
+    if (stored) return stored;
+    await (await twin.openPackage(`${first}/${version}`, version)).store();
+    return twin.findStored(version);
+  }
+
+  /** Makes a package only to return its SHA-256. */
+  private async hashPackage(path: string, version: Version): Promise<string> {
+    const digest = createHash('sha256');
+    for await (const chunk of (await this.packWithRetry(path, version, undefined)).body) digest.update(chunk);
+    return digest.digest('hex');
+  }
+
+  /**
+   * Returns a package by its name in the store.
+   * @param name the last part of its path
+   * @param upload its bytes, if another mirror has made it; `importVersion` comes first
+   */
+  async findPackage(name: string, upload?: Incoming): Promise<Download> {
+    if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
+    const path = `${this.address.path}/${name}`;
+    if (isVersion(name)) this.check(name);
+    else await this.checkShared(path, upload !== undefined);
+    return this.openPackage(path, name, upload);
+  }
+
+  /** Refuses a shared package while a refused version of this module is in it. */
+  private async checkShared(path: string, isImport: boolean): Promise<void> {
+    for (const record of await this.listRecords()) {
+      if (record.path !== this.placeOf(path).path) continue;
+      if (isImport) this.check(record.version);
+      else await this.checkWithCooldown(record.version);
+    }
+  }
+
+  /** @param name the version or package that was asked for */
+  private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
+    const place = this.placeOf(path);
+    if (!this.parts.isSealed()) await this.parts.confirmPackage(place.path);
+    return this.downloadOf({
+      ...place,
+      expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
+      fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
+      hash: (sha256) => sha256,
+    });
+  }
+
+  /** Keeps what the `locate` of another mirror says about a version, unless it is stored. Its package may follow. */
+  async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
+    if (await this.findStored(version)) return;
+    const { artifacts, catalog, files } = this.parts;
+    const place = this.placeOf(name);
+    await catalog.confirm(place.hashPath);
+    if (!(await artifacts.stored.find(place))) {
+      // The new hash would vouch for an unverified copy. One with other bytes is kept aside, because the upload may fail.
+      const copy = await files.open(place.path);
+      const actual = copy && (await computeSha256(copy).finally(() => copy.close()));
+      if (actual && actual !== sha256) await catalog.setAside(place.path);
+      await catalog.writeText(place.hashPath, sha256);
+    }
+    const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
+    const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
+    await catalog.writeText(`${this.directory}/${version}.json`, JSON.stringify(record));
+  }
+
+  protected async listStored(): Promise<ListedVersion[]> {
+    const { artifacts, catalog } = this.parts;
+    const versions = new Set<Version>();
+    for (const { version, path } of await this.listRecords()) {
+      if (path === undefined) continue;
+      catalog.relate(this.directory, posix.dirname(path));
+      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(`${path}.sha256`)]);
+      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
+    }
+    return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
+  }
+
+  /** A new version probably has its files where the newest stored one had them. */
+  protected override async relateFileHost(stored: readonly ListedVersion[]): Promise<string> {
+    const newest = stored
+      .map(({ version }) => version)
+      .sort(compareVersions)
+      .at(-1);
+    const release = newest && (await this.withoutOutage(this.findStored(newest)));
+    if (release && 'source' in release.location)
+      this.parts.client.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
+    return filesOf(this.address);
+  }
+
+  private findFileHost(source: ModuleSource): URL {
+    const { hosts } = this.parts.git;
+    const url = new URL('git' in source ? source.git : source.archive);
+    return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;
+  }
+
+  private async listRecords(): Promise<ModuleRecord[]> {
+    const { catalog } = this.parts;
+    const read = async (directory: string): Promise<ModuleRecord[]> => {
+      const records = await catalog.readModule(directory, await catalog.list(directory));
+      return records.filter(({ anyCase }) => anyCase || directory === this.directory);
+    };
+    return (await Promise.all(this.recordDirectories().map(read))).flat();
+  }
+
+  private recordDirectories(): string[] {
+    this.parts.catalog.relate(this.directory, this.directory.toLowerCase());
+    return [...new Set([this.directory, this.directory.toLowerCase()])];
+  }
+
+  protected registry(base: string, upstream: Upstream): ModuleRegistry {
+    return new ModuleRegistry(this.parts.client, upstream, base);
+  }
+
+  /** Returns undefined unless the package of the version is stored. */
+  private async findStored(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
+    for (const directory of this.recordDirectories()) {
+      const release = await this.readRecord<ModuleRelease>(`${version}.json`, directory);
+      if (!release || (directory !== this.directory && !release.anyCase)) continue;
+      const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
+      if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
+        return { ...release, sha256: stored.sha256 };
+    }
+  }
+
+  private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
+    const load = async () => {
+      const location = await this.askLocation(version);
+      const hidden = hideLocation(location);
+      const release = hidden
+        ? { location: hidden, package: `${this.address.path}/${version}`, isHidden: true }
+        : { location, package: await this.packageOf(version, location) };
+      // A version whose package is stored keeps it, wherever the registry points now.
+      if (!(await this.withoutOutage(this.findStored(version)))) await this.writeRecord(`${version}.json`, release);
+      return release;
+    };
+    const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // not imported
+    return (await this.readRelease(version, `${version}.json`, freshMs, load, isComplete)).value;
+  }
+
+  private async askLocation(version: Version): Promise<ModuleLocation> {
+    const listed = await this.find(version);
+    return this.ask((registry) => registry.location(this.address, listed));
+  }
+
+  /**
+   * Returns the path of a version's package. Modules in one repository share a package, so that the mirror fetches the
+   * repository once. The package belongs to the module that was asked for first. Its location is recorded separately,
+   * because that module may have moved when the package is made.
+   */
+  private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
+    const source = 'source' in location && 'git' in location.source ? location.source : undefined;
+    const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // a branch changes
+    if (!isFixed) return `${this.address.path}/${version}`;
+    const id = hash('sha256', JSON.stringify(source), 'base64url');
+    const { hostname, path } = this.address;
+    const { metadata } = this.parts;
+    const key = `repository ${hostname} ${id}`;
+    const { value } = await metadata.read(key, Number.POSITIVE_INFINITY, async () => `${path}/${id}`);
+    const release: ModuleRelease = { location, package: value };
+    await this.writeRecord(`${value}.json`, release, `modules/${hostname}`);
+    return value;
+  }
+
+  /** Returns where a package and its hash are stored. */
+  private placeOf(name: string): Place {
+    const { catalog } = this.parts;
+    const path = `modules/${this.address.hostname}/${name}.tar.gz`;
+    const hashPath = `${path}.sha256`;
+    catalog.relate(this.directory, posix.dirname(path));
+    return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
+  }
+
+  private noPackage(name: string): LarderError {
+    return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
+  }
+
+  /** Makes a package. Asks the registry again if its location has expired: some are valid for seconds only. */
+  private packWithRetry(path: string, name: string, signal: AbortSignal | undefined): Promise<Incoming> {
+    return this.pack(path, name, signal).catch((error) => {
+      if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
+      throw error;
+    });
+  }
+
+  /** @param name the version or package that was asked for */
+  private async pack(path: string, name: string, signal: AbortSignal | undefined, freshMs?: number) {
+    const { client, packer, git } = this.parts;
+    if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
+    const isShared = !isVersion(posix.basename(path));
+    const directory = `modules/${this.address.hostname}`;
+    let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));
+    if (!release && isVersion(name)) release = await this.release(name, freshMs);
+    if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
+    const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
+    if ('elsewhere' in location) throw this.noPackage(name);
+    const options = { client, upstream: this.upstream, hosts: git.hosts };
+    const file = await packer.pack(
+      nameOf(location.source),
+      (workspace) => fetchModule(location, { ...options, ...workspace }),
+      { signal },
+    );
+    return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
+  }
+}
+
+/** Returns a location without the secrets of configured URLs; undefined when it has none. */
+function hideLocation(location: ModuleLocation): ModuleLocation | undefined {
+  if ('elsewhere' in location) return undefined;
+  const { source } = location;
+  const url = 'git' in source ? source.git : source.archive;
+  const hidden = hideSecrets(url, new URL(url).host);
+  if (hidden === url) return undefined;
+  return { ...location, source: 'git' in source ? { ...source, git: hidden } : { ...source, archive: hidden } };
+}

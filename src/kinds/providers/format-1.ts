@@ -1,0 +1,103 @@
+/** Reads what 0.1 wrote beside archives and packages. Its stores and its exports have the same records. */
+import * as z from 'zod';
+import { type Archive, archiveName, type Platform, type Provider } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
+import { parseDisposable } from '../../json.ts';
+import { digestsIn, type Release, releaseSchema } from './registry.ts';
+
+/** What a file was like when it was verified. `providers mirror` of the CLIs writes hashes only. */
+export const claimSchema = z
+  .object({
+    sha256: z.string().regex(/^[0-9a-f]{64}$/),
+    url: z.string(),
+    h1: z.string(),
+    size: z.number(),
+    mtime: z.number(),
+  })
+  .partial();
+export type Claim = z.infer<typeof claimSchema>;
+
+/** `VERSION.json` of a module. */
+export const packageRecordSchema = claimSchema.required({ sha256: true }).extend({ subdir: z.string() }).loose();
+
+/** `VERSION.json` of a provider. */
+const archivesSchema = z.object({
+  archives: z.record(z.string(), claimSchema.extend({ hashes: z.array(z.string()).default([]) })),
+});
+
+const statementSchema = z.object({
+  signing_keys: releaseSchema.shape.signingKeys,
+  protocols: z.array(z.string()),
+  packages: z
+    .record(z.string(), z.looseObject({ hashes: z.array(z.string()).catch([]) }))
+    .optional()
+    .catch(undefined),
+});
+
+/** SHA256SUMS, its signature, and the JSON file with the keys. */
+type ReleaseFiles = { readonly [Name in 'shasums' | 'signature' | 'statement']?: Buffer | undefined };
+
+/** Reads what `VERSION.json` says about the archives of a version. */
+export function parseClaims(text: string | undefined): Map<Platform, Claim> {
+  const { archives = {} } = parseDisposable(archivesSchema, text) ?? {};
+  const claims = new Map<Platform, Claim>();
+  for (const [platform, { hashes, ...rest }] of Object.entries(archives)) {
+    const find = (scheme: string): string | undefined => hashes.find((hash) => hash.startsWith(scheme));
+    claims.set(platform, { ...rest, sha256: find('zh:')?.slice('zh:'.length), h1: find('h1:') });
+  }
+  return claims;
+}
+
+/** Returns the paths of SHA256SUMS, its signature, and the file with the keys. */
+export function releasePaths(directory: string, type: string, version: Version): string[] {
+  return ['SHA256SUMS', 'SHA256SUMS.sig', 'release.json'].map(
+    (name) => `${directory}/terraform-provider-${type}_${version}_${name}`,
+  );
+}
+
+/** Reads the release of a version. @param read resolves to undefined for a file that is missing */
+export async function readRelease(
+  read: (path: string) => Promise<Buffer | undefined>,
+  directory: string,
+  provider: Provider,
+  version: Version,
+): Promise<Release> {
+  const [shasums, signature, statement] = await Promise.all(
+    releasePaths(directory, provider.type, version).map((path) => read(path)),
+  );
+  return toRelease(provider, version, { shasums, signature, statement });
+}
+
+/** Translates the files of a version. Without SHA256SUMS, the release has no packages. */
+export function toRelease({ type }: Provider, version: Version, files: ReleaseFiles): Release {
+  const shasums = files.shasums?.toString() ?? '';
+  const statement = parseDisposable(statementSchema, files.statement?.toString());
+  const digests = [...digestsIn(shasums)];
+  const usual = digests.filter(
+    ([name]) => name.startsWith(`terraform-provider-${type}_${version}_`) && name.endsWith('.zip'),
+  );
+  const packages: Release['packages'] = {};
+  for (const [filename, sha256] of usual.length > 0 ? usual : digests) {
+    const [, platform] = /_([a-z0-9]+_[a-z0-9]+)\.zip$/.exec(filename) ?? [];
+    if (platform === undefined) continue;
+    const hashes = statement?.packages?.[platform]?.hashes ?? [];
+    const h1 = hashes.includes(`zh:${sha256}`) ? hashes.find((hash) => hash.startsWith('h1:')) : undefined;
+    packages[platform] ??= { filename, sha256, h1 };
+  }
+  return {
+    packages,
+    shasums,
+    signature: files.signature?.toString('base64'),
+    protocols: statement?.protocols ?? [],
+    signingKeys: statement?.signing_keys ?? { gpg_public_keys: [] },
+    registryHashes: statement?.packages,
+  };
+}
+
+/** Adds an archive to a release, unless that has its platform. SHA256SUMS may list it under any name. */
+export function addPackage(release: Release, archive: Archive, sha256: string): void {
+  if (release.packages[archive.platform]) return;
+  const [filename = archiveName(archive)] =
+    [...digestsIn(release.shasums)].find(([, listed]) => listed === sha256) ?? [];
+  release.packages[archive.platform] = { filename, sha256 };
+}

@@ -1,0 +1,36 @@
+import { Provider } from '../../address/address.ts';
+import { hasCode, LarderError } from '../../errors.ts';
+import type { Parts } from '../../mirror/parts.ts';
+import type { Client } from '../../policy/client.ts';
+import { serviceUrl } from '../../upstream/discovery.ts';
+import type { MirroredProvider } from './mirrored-provider.ts';
+
+/**
+ * Returns the provider that a type without a namespace stands for, such as `integrations/github` for `github`. The CLIs
+ * ask for it in the namespace `-` when `hashicorp/TYPE` does not exist, and print it after "Did you intend to use".
+ * @param missing the provider that the client did not find
+ * @throws NOT_FOUND, also when the client may not have the provider that the registry names
+ */
+export async function findSuggestion(parts: Parts, client: Client, missing: MirroredProvider): Promise<Provider> {
+  const { upstream, address } = missing;
+  const { hostname, type } = address;
+  const load = async (): Promise<string> => {
+    const base = serviceUrl(await parts.discover(upstream), 'providers.v1', hostname);
+    const { json } = await parts.client.getJson(upstream, new URL(`-/${type}/versions`, base));
+    return `${json['moved_to'] || json['id']}`;
+  };
+  const { value } = await parts.metadata.read(`suggestion ${hostname}/-/${type}`, parts.freshness.packages, load);
+  const suggested = parseName(hostname, value);
+  if (suggested && !parts.policy.refusal(client, { kind: 'provider', address: `${suggested}` })) return suggested;
+  throw new LarderError('NOT_FOUND', `${hostname} suggests no provider for ${type} that this mirror offers`);
+}
+
+/** Reads `NAMESPACE/TYPE`. Ignores a hostname before it, as the CLIs do. */
+function parseName(hostname: string, name: string): Provider | undefined {
+  const [namespace = '', type = ''] = name.split('/').slice(-2);
+  try {
+    return Provider.parse(hostname, namespace, type);
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
+  }
+}

@@ -1,0 +1,133 @@
+import { createHash } from 'node:crypto';
+import { Router } from 'express';
+import { LRUCache } from 'lru-cache';
+import { archiveName, type Provider } from '../../address/address.ts';
+import { parseVersion, type Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import { clientOf } from '../../http/access.ts';
+import { sendArtifact, sendJson } from '../../http/send.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { Files } from '../../storage/files.ts';
+import { archiveIn, type OpenProvider, type ProviderParams, providerIn } from '../params.ts';
+import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
+
+const REPOSITORY = '/providers/:hostname/:namespace/:type';
+const ARTIFACT = 'application/vnd.opentofu.provider';
+/** What artifacts have instead of the configuration of an image. */
+const EMPTY = { mediaType: 'application/vnd.oci.empty.v1+json', digest: digestOf('{}'), size: 2, data: 'e30=' };
+
+/** The end of a URL, such as `manifests/sha256:…`, and what is there: a manifest, or the name of an archive. */
+type Entry = readonly [path: string, text: string];
+
+/**
+ * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
+ * registry's archives. Clients ask for the rest by digest, perhaps at another replica, so each digest has a file in the store.
+ * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
+ */
+export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {
+  const router = Router();
+  /** The files that could not be written. With these, clients are served while the store is full or down. */
+  const unwritten = new LRUCache<string, string>({ max: 10_000 });
+  const fileOf = (provider: MirroredProvider, path: string) => `oci/${provider.address}/${path.replace(':', '-')}`;
+
+  /** @throws NOT_FOUND */
+  const find = async (provider: MirroredProvider, path: string): Promise<string> => {
+    const file = fileOf(provider, path);
+    const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (unwritten.get(file) ?? (await files.readText(file)));
+    if (text && (path.startsWith('blobs/') || path === `manifests/${digestOf(text)}`)) return text;
+    if (typeof text === 'string') {
+      const hint = `an operator can remove oci/${provider.address}, which is made again`;
+      throw new LarderError('STORAGE', `${file} is damaged`, { hint });
+    }
+    throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
+  };
+
+  /** Returns a manifest by its digest, if the client may have the version of the archives that it leads to. */
+  const findManifest = async (provider: MirroredProvider, params: ProviderParams, digest: string): Promise<string> => {
+    const text = await find(provider, `manifests/${digest}`);
+    const { manifests: [target] = [], layers: [layer] = [] }: Record<string, { digest: string }[]> = JSON.parse(text);
+    if (target) await findManifest(provider, params, target.digest);
+    if (!layer) return text;
+    const { version } = archiveIn({ ...params, file: await find(provider, `blobs/${layer.digest}`) });
+    await provider.checkWithCooldown(version);
+    return text;
+  };
+
+  /** Stores the index of a version and all that it refers to. Returns the index. */
+  const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
+    const [index, others] = describe(provider.address, version, await provider.archives(version));
+    const write = ([path, text]: Entry) => files.writeText(fileOf(provider, path), text);
+    try {
+      if ((await files.size(fileOf(provider, index[0]))) !== undefined) return index[1];
+      await Promise.all(others.map(write));
+      await write(index); // last, because it says that the others are there
+    } catch {
+      for (const [path, text] of [index, ...others]) unwritten.set(fileOf(provider, path), text);
+    }
+    return index[1];
+  };
+
+  router.get('/', (_req, res) => {
+    const client = clientOf(res);
+    if (policy.admits(client)) return void res.json({});
+    if (client.refusal) throw client.refusal;
+    throw new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint: 'send it as the password' });
+  });
+
+  router.get<ProviderParams>(`${REPOSITORY}/tags/list`, async (req, res) => {
+    const provider = await open(res, providerIn(req.params));
+    const { value, stale } = await provider.offer();
+    const tags = value.versions.map(({ version }) => version.replace('+', '_')).sort();
+    sendJson(req, res, { name: `providers/${provider.address}`, tags }, stale);
+  });
+
+  router.get<ProviderParams & { reference: string }>(`${REPOSITORY}/manifests/:reference`, async (req, res) => {
+    const provider = await open(res, providerIn(req.params));
+    const { reference } = req.params;
+    const text = reference.includes(':')
+      ? await findManifest(provider, req.params, reference)
+      : await publish(provider, parseVersion(reference.replace('_', '+')));
+    res.set({ 'Content-Type': JSON.parse(text).mediaType, 'Docker-Content-Digest': digestOf(text) });
+    res.send(Buffer.from(text)); // Express adds a charset to the type of a text
+  });
+
+  router.get<ProviderParams & { digest: string }>(`${REPOSITORY}/blobs/:digest`, async (req, res) => {
+    const provider = await open(res, providerIn(req.params));
+    const { digest } = req.params;
+    if (digest === EMPTY.digest) return void res.set('Docker-Content-Digest', digest).send(Buffer.from('{}'));
+    const { version, platform } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });
+    const archive = await provider.findArchive(version, platform);
+    if (archive.sha256 && digest !== `sha256:${archive.sha256}`)
+      throw new LarderError('NOT_FOUND', `${provider.address} ${version} was published again with other bytes`);
+    res.set('Docker-Content-Digest', digest);
+    await sendArtifact(req, res, archive);
+  });
+
+  return router;
+}
+
+/** Returns the index of a version, and all that it refers to. The same archives give the same bytes. */
+function describe(provider: Provider, version: Version, archives: ArchiveFile[]): [index: Entry, others: Entry[]] {
+  const others: Entry[] = [];
+  const manifests = archives.map(({ platform, sha256, size }) => {
+    const layer = { mediaType: 'archive/zip', digest: `sha256:${sha256}`, size };
+    const { text, ...target } = manifestOf('manifest', `${ARTIFACT}-target`, { config: EMPTY, layers: [layer] });
+    others.push([`blobs/${layer.digest}`, archiveName({ provider, version, platform })]);
+    others.push([`manifests/${target.digest}`, text]);
+    const [os, architecture] = platform.split('_');
+    return { ...target, platform: { architecture, os } };
+  });
+  const { digest, text } = manifestOf('index', ARTIFACT, { manifests });
+  return [[`manifests/${digest}`, text], others];
+}
+
+/** Returns the text of a manifest and its descriptor. */
+function manifestOf(kind: 'index' | 'manifest', artifactType: string, content: object) {
+  const mediaType = `application/vnd.oci.image.${kind}.v1+json`;
+  const text = JSON.stringify({ schemaVersion: 2, mediaType, artifactType, ...content });
+  return { mediaType, artifactType, digest: digestOf(text), size: text.length, text };
+}
+
+function digestOf(text: string): string {
+  return `sha256:${createHash('sha256').update(text).digest('hex')}`;
+}

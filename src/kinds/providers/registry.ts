@@ -1,0 +1,340 @@
+import { readFile } from 'node:fs/promises';
+import * as z from 'zod';
+import type { Platform, Provider } from '../../address/address.ts';
+import { canonicalVersion } from '../../address/version.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
+import { isHostDown } from '../../upstream/failures.ts';
+import { filesOf } from '../../upstream/health.ts';
+import { resolveUrl, type UpstreamClient } from '../../upstream/http-client.ts';
+import { anyCase, listOf } from '../../upstream/json.ts';
+import { verifySignature } from '../../upstream/signature.ts';
+import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
+
+const checksumsSchema = z.object({
+  /** The registry's own bytes, which are what the signature covers; empty when it publishes none. */
+  shasums: z.string(),
+  /** Base64; missing when the release is not signed. */
+  signature: z.string().optional(),
+  /** `signing_keys` of the registry's answer, passed on unchanged. */
+  signingKeys: z.object({ gpg_public_keys: z.array(z.looseObject({ ascii_armor: z.string() })) }),
+});
+export type Checksums = z.infer<typeof checksumsSchema>;
+
+/** What a registry says about one version of a provider. Cached, stored and exported as JSON. */
+export const releaseSchema = z.object({
+  packages: z.record(
+    z.string(),
+    z.object({
+      /** Its name in SHA256SUMS. */
+      filename: z.string(),
+      /** Hexadecimal. */
+      sha256: z.string(),
+      /** The `h1:` hash, when the registry publishes it. */
+      h1: z.string().optional(),
+      /** In bytes, when the registry publishes it. */
+      size: z.number().optional(),
+      /** When the platform has a SHA256SUMS of its own. */
+      checksums: checksumsSchema.optional(),
+    }),
+  ),
+  ...checksumsSchema.shape,
+  /** Of a CLI: everything that signs SHA256SUMS, in base64, by what follows this in the name. */
+  signatures: z.record(z.string(), z.string()).optional(),
+  protocols: z.array(z.string()),
+  /** Why the registry could not tell about some platforms, by platform. */
+  unanswered: z.record(z.string(), z.string()).optional(),
+  /** `packages` of the registry's answer, passed on unchanged. */
+  registryHashes: z.unknown().optional(),
+});
+export type Release = z.infer<typeof releaseSchema>;
+
+/** A registry, or the publisher of a CLI. */
+export type ProviderSource = Pick<ProviderRegistry, keyof ProviderRegistry>;
+
+/**
+ * The provider registry protocol, as a client of one registry.
+ * @see https://opentofu.org/docs/internals/provider-registry-protocol/
+ */
+export class ProviderRegistry {
+  /** @param base the URL of the registry's service `providers.v1` */
+  constructor(
+    private readonly client: UpstreamClient,
+    private readonly upstream: Upstream,
+    private readonly base: string,
+  ) {}
+
+  /** @throws NOT_FOUND when the registry has no such provider */
+  async versions({ path }: Provider, earlier?: VersionList): Promise<VersionList> {
+    return this.client.getList(this.upstream, new URL(`${path}/versions`, this.base), earlier, (json) => {
+      const parsed = anyCase(versionsDocument).safeParse(json);
+      if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
+      const versions = parsed.data.versions.flatMap((entry) => {
+        const version = canonicalVersion(entry.version);
+        if (version === undefined) return []; // the CLIs skip these too
+        const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
+        return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
+      });
+      return { versions, warnings: parsed.data.warnings };
+    });
+  }
+
+  /**
+   * Reads a release from one package document, SHA256SUMS and its signature. Reads the documents of other platforms
+   * only when the names in SHA256SUMS do not tell which archives are theirs.
+   * @throws NOT_FOUND when there is no package; INTEGRITY when digests or signature do not match
+   */
+  async release(provider: Provider, listed: ListedVersion): Promise<Release> {
+    const name = `${provider} ${listed.version}`;
+    const document = await this.anyPackage(provider, listed);
+    this.noteFileHost(provider, document);
+    const checksums = await this.checksums(name, document);
+    const packages = packagesOf(document, checksums.shasums);
+    const release: Release = {
+      packages,
+      ...checksums,
+      protocols: document.protocols,
+      registryHashes: document.packages,
+    };
+    const findPackages = async (platform: Platform): Promise<Release['packages']> => {
+      const other = await this.package(provider, listed, platform);
+      const found = packagesOf(other, checksums.shasums);
+      if (found[platform]) return found;
+      const own = await this.checksums(name, other);
+      return { [platform]: { filename: other.filename, sha256: other.shasum, checksums: own } };
+    };
+    const missing = listed.platforms.filter((platform) => !packages[platform]);
+    const results = await Promise.allSettled(missing.map(findPackages));
+    for (const [index, result] of results.entries()) {
+      if (result.status === 'fulfilled') Object.assign(packages, result.value);
+      else if (!hasCode(result.reason, 'NOT_FOUND'))
+        release.unanswered = { ...release.unanswered, [`${missing[index]}`]: result.reason.message };
+    }
+    return release;
+  }
+
+  /** Fetches and verifies the SHA256SUMS of a package document. @throws INTEGRITY */
+  private checksums(name: string, document: PackageDocument): Promise<Checksums> {
+    return this.client.watchTrouble(this.upstream, async () => {
+      const keys = document.signing_keys?.gpg_public_keys ?? [];
+      const [shasums, signature] = await Promise.all([
+        this.optionalFile(document, document.shasums_url),
+        this.optionalFile(document, document.shasums_signature_url),
+      ]);
+      await verifyShasums(this.upstream, name, keys, shasums, signature);
+      const text = shasums?.toString() ?? '';
+      if (packagesOf(document, text)[document.platform])
+        return { shasums: text, signature: signature?.toString('base64'), signingKeys: { gpg_public_keys: keys } };
+      const said = `SHA256SUMS of ${name} does not list ${document.filename} with the SHA-256 that its registry gives`;
+      throw new LarderError('INTEGRITY', said);
+    });
+  }
+
+  /** Starts the download of an archive. Asks the registry for its URL again if that has expired. */
+  async openArchive(
+    provider: Provider,
+    listed: ListedVersion,
+    platform: Platform,
+    offset: number,
+    signal: AbortSignal,
+  ) {
+    const open = async (maxAgeMs: number) => {
+      const document = await this.package(provider, listed, platform, maxAgeMs);
+      this.noteFileHost(provider, document);
+      const { url, needsToken } = this.archiveOf(document);
+      return this.client.open(this.upstream, url, offset, signal, needsToken);
+    };
+    return open(RECENT_MS).catch((error) => {
+      if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return open(0);
+      throw error;
+    });
+  }
+
+  /** Returns the size of an archive in bytes, which its host knows. */
+  async archiveSize(provider: Provider, listed: ListedVersion, platform: Platform): Promise<number> {
+    const { url, needsToken } = this.archiveOf(await this.package(provider, listed, platform, RECENT_MS));
+    return this.client.getSize(this.upstream, url, needsToken);
+  }
+
+  /** Returns where an archive is, and whether it has to be requested with the registry's token. */
+  private archiveOf(document: PackageDocument): { url: URL; needsToken: boolean } {
+    const url = resolveUrl(document.download_url, document.url);
+    return { url, needsToken: document.use_mirror_credentials && isOwnFile(this.upstream, new URL(this.base), url) };
+  }
+
+  /** Returns the package document of any platform, because some may have none or fail. */
+  private async anyPackage(provider: Provider, listed: ListedVersion): Promise<PackageDocument> {
+    const { platforms } = listed;
+    const likely = LIKELY_PLATFORMS.filter((platform) => platforms.length === 0 || platforms.includes(platform));
+    let problem = new LarderError(
+      'NOT_FOUND',
+      `${this.upstream.hostname} has no package of ${provider} ${listed.version}`,
+    );
+    let failures = 0;
+    for (const platform of new Set([...likely, ...platforms])) {
+      try {
+        return await this.package(provider, listed, platform);
+      } catch (error) {
+        if (!hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'UPSTREAM_UNREACHABLE')) throw error;
+        if (error.code === 'UPSTREAM_UNREACHABLE') failures += 1;
+        if (isHostDown(error) || failures === MAX_FAILED_PLATFORMS) throw error;
+        if (error.code !== 'NOT_FOUND') problem = error;
+      }
+    }
+    throw problem;
+  }
+
+  private async package(
+    { path }: Provider,
+    listed: ListedVersion,
+    platform: Platform,
+    maxAgeMs = 0,
+  ): Promise<PackageDocument> {
+    const { json, url } = await inEitherSpelling(listed, (version) => {
+      const document = new URL(`${path}/${version}/download/${platform.replace('_', '/')}`, this.base);
+      return this.client.getJson(this.upstream, document, maxAgeMs);
+    });
+    const { published } = listed;
+    const parsed = anyCase(packageDocument).safeParse(json);
+    if (!parsed.success) throw this.invalid(`a complete package document for ${path} ${published} ${platform}`);
+    const { os, arch } = parsed.data;
+    if (os && arch && `${os}_${arch}` !== platform)
+      throw this.invalid(`the package of ${path} ${published} for ${platform}, but with that of another platform`);
+    return { ...parsed.data, platform, url };
+  }
+
+  private noteFileHost(provider: Provider, { download_url, url }: PackageDocument): void {
+    const files = URL.parse(download_url, url.href);
+    if (files) for (const owner of [provider, provider.hostname]) this.client.health.relate(filesOf(owner), files);
+  }
+
+  private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {
+    if (!location) return undefined;
+    return this.client.getFile(this.upstream, resolveUrl(location, url)).catch(ignoreNotFound);
+  }
+
+  private invalid(what: string): LarderError {
+    return this.client.invalid(this.upstream, `${this.upstream.hostname} did not answer with ${what}`);
+  }
+}
+
+/**
+ * Verifies a release that does not come from its registry.
+ * @throws INTEGRITY when its digests are not those of SHA256SUMS, or the signature is not valid
+ */
+export async function verifyRelease(upstream: Upstream, name: string, release: Release): Promise<void> {
+  const packages = Object.values(release.packages);
+  const sharing = packages.filter(({ checksums }) => !checksums);
+  await verifyPackages(upstream, name, release, sharing);
+  for (const each of packages) if (each.checksums) await verifyPackages(upstream, name, each.checksums, [each]);
+}
+
+async function verifyPackages(
+  upstream: Upstream,
+  name: string,
+  { shasums, signature, signingKeys }: Checksums,
+  packages: readonly Release['packages'][Platform][],
+): Promise<void> {
+  const known = upstream.key && (await readFile(upstream.key, 'utf8')); // an import must not bring another one
+  const keys = known ? [{ ascii_armor: known }] : signingKeys.gpg_public_keys;
+  const signed = signature === undefined ? undefined : Buffer.from(signature, 'base64');
+  await verifyShasums(upstream, name, keys, Buffer.from(shasums), signed);
+  const digests = digestsIn(shasums);
+  const wrong = packages.find(({ filename, sha256 }) => digests.get(filename) !== sha256);
+  if (wrong && shasums !== '')
+    throw new LarderError('INTEGRITY', `SHA256SUMS of ${name} does not list ${wrong.filename} with its SHA-256`);
+}
+
+/** Verifies the signature of SHA256SUMS as configured for its registry. @throws INTEGRITY, UPSTREAM_INVALID */
+async function verifyShasums(
+  { hostname, signatures }: Upstream,
+  name: string,
+  keys: Release['signingKeys']['gpg_public_keys'],
+  shasums: Buffer | undefined,
+  signature: Buffer | undefined,
+): Promise<void> {
+  if (signatures === 'require' && keys.length === 0) {
+    throw new LarderError(
+      'INTEGRITY',
+      `${name} is not signed, and its registry is configured with signatures: require`,
+    );
+  }
+  if (signatures === 'ignore' || keys.length === 0) return;
+  if (!shasums || !signature)
+    throw new LarderError('UPSTREAM_INVALID', `${hostname} did not answer with SHA256SUMS and a signature for ${name}`);
+  const armored = keys.map((key) => key.ascii_armor);
+  await verifySignature(name, shasums, signature, armored);
+}
+
+/** Reads SHA256SUMS: the digests by file name. The first line for a name counts, as for the CLIs. */
+export function digestsIn(shasums: string): Map<string, string> {
+  const digests = new Map<string, string>();
+  for (const [, sha256 = '', name = ''] of shasums.matchAll(/^[ \t]*([0-9a-f]{64})[ \t]+\*?(\S+)/gim))
+    if (!digests.has(name)) digests.set(name, sha256.toLowerCase());
+  return digests;
+}
+
+/** When so many platforms answer 5xx, the registry is in trouble and is spared the others. */
+const MAX_FAILED_PLATFORMS = 3;
+
+/** How old a package document may be when a download begins: clients have usually just asked for the release. */
+const RECENT_MS = 30_000;
+
+/** Asked for first, because clients probably download one of these next. */
+const LIKELY_PLATFORMS = ['linux_amd64', 'linux_arm64', 'darwin_arm64', 'windows_amd64'];
+
+const listedVersion = z.object({
+  version: z.string(),
+  protocols: listOf(z.string()).catch([]),
+  platforms: listOf(z.object({ os: z.string(), arch: z.string() })).catch([]),
+});
+const versionsDocument = z.object({
+  versions: listOf(listedVersion),
+  warnings: listOf(z.string()).catch([]),
+});
+
+const packageDocument = z.object({
+  os: z.string().nullish(),
+  arch: z.string().nullish(),
+  filename: z.string(),
+  download_url: z.string().min(1),
+  use_mirror_credentials: z.boolean().catch(false),
+  shasum: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/i)
+    .toLowerCase(),
+  shasums_url: z.string().nullish(),
+  shasums_signature_url: z.string().nullish(),
+  protocols: listOf(z.string()).catch([]),
+  signing_keys: z.object({ gpg_public_keys: listOf(z.looseObject({ ascii_armor: z.string() })).catch([]) }).nullish(),
+  packages: z
+    .record(z.string(), z.looseObject({ hashes: z.array(z.string()) }))
+    .optional()
+    .catch(undefined),
+});
+
+/** With the URL that it came from, which its relative URLs refer to. */
+type PackageDocument = z.infer<typeof packageDocument> & { readonly platform: Platform; readonly url: URL };
+
+/**
+ * Returns the packages of all platforms whose archives are named like that of the document. Returns none when
+ * SHA256SUMS and the document do not agree.
+ */
+function packagesOf(document: PackageDocument, shasums: string): Release['packages'] {
+  const { platform, filename, shasum, packages } = document;
+  const digests = digestsIn(shasums);
+  if (shasums !== '' && digests.get(filename) !== shasum) return {};
+  const found: Release['packages'] = { [platform]: { filename, sha256: shasum } };
+  const [prefix = ''] = filename.split(`${platform}.zip`);
+  for (const [name, sha256] of digests) {
+    const [, other] = name.startsWith(prefix)
+      ? (/^([a-z0-9]+_[a-z0-9]+)\.zip$/.exec(name.slice(prefix.length)) ?? [])
+      : [];
+    if (other === undefined) continue;
+    const published = packages?.[other];
+    const same = published?.hashes.includes(`zh:${sha256}`) ? published : undefined;
+    const h1 = same?.hashes.find((hash) => hash.startsWith('h1:'));
+    found[other] = { filename: name, sha256, h1, size: Number(same?.['package_size']) || undefined };
+  }
+  return found;
+}

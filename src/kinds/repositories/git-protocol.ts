@@ -1,0 +1,105 @@
+import { pipeline } from 'node:stream/promises';
+import { bulkhead } from 'cockatiel';
+import express, { type Request, type Response, Router } from 'express';
+import * as z from 'zod';
+import { parseHostname } from '../../address/address.ts';
+import { hasCode, LarderError } from '../../errors.ts';
+import { type Access, clientOf } from '../../http/access.ts';
+import { shellWord } from '../../text.ts';
+import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
+import type { Mirrors } from '../mirrors.ts';
+import type { MirroredRepository } from './mirrored-repository.ts';
+
+type Params = { hostname: string; path: string[] };
+
+/** How many git processes answer at the same time. Other clients wait. */
+const MAX_PROCESSES = 32;
+/** How long a client may read nothing. Node.js may take twice as long to notice. */
+const STALLED_MS = 30_000;
+
+const lfsBatch = z.object({ operation: z.literal('download'), objects: z.array(pointerSchema) });
+
+/** @throws INVALID_ADDRESS */
+export function repositoryIn({ hostname, path }: Params): URL {
+  // Git rewrites `git@HOST:/acme/net.git` to a URL with two slashes.
+  const encoded = path.slice(path[0] === '' ? 1 : 0).map((part) => part.replace(/[^+@]+/g, encodeURIComponent));
+  return new URL(`https://${parseHostname(hostname)}/${encoded.join('/')}`);
+}
+
+/** Adds the user's way out to the errors that a private repository gives. Hosts also hide one behind "not found". */
+function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
+  if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_ALLOWED', 'NOT_FOUND')) return error;
+  const owner = shellWord(`${host}/${pathname.split('/')[1]}`);
+  const direct = `to fetch a private repository with your own credentials, run setup.sh --direct ${owner}`;
+  const hint = error.hint ? `${error.hint}; ${direct}` : direct;
+  return new LarderError(error.code, error.message, { hint, cause: error.cause });
+}
+
+/**
+ * The parts of the protocols of git and Git LFS that read.
+ * @see https://git-scm.com/docs/http-protocol
+ */
+export function git(mirrors: Mirrors, access: Access): Router {
+  const router = Router({ mergeParams: true });
+  const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
+  const open = (res: Response, params: Params): MirroredRepository =>
+    mirrors.for(clientOf(res)).openRepository(repositoryIn(params));
+
+  const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
+    const repository = open(res, req.params);
+    const protocol = req.get('git-protocol') ?? '';
+    const wanted = `${body ?? ''}`.matchAll(/(?:want|ref-prefix) (?!HEAD\s|refs\/)([\w./+-]+)/g);
+    await repository.update(Array.from(wanted, ([, name = '']) => name));
+    res.setHeader('Content-Type', `application/x-git-upload-pack-${body ? 'result' : 'advertisement'}`);
+    res.setHeader('Cache-Control', 'no-cache');
+    const chunks = async function* () {
+      for await (const chunk of repository.answer(body, protocol)) {
+        // This line waits for git's first chunk, so that an earlier error still gets its status.
+        if (!res.headersSent && !body && !protocol.includes('version=2')) yield '001e# service=git-upload-pack\n0000';
+        yield chunk;
+      }
+    };
+    await limit.execute(() => pipeline(chunks, res.setTimeout(STALLED_MS), { end: false }));
+    res.end();
+    const subject = { kind: 'repository', address: repository.address } as const;
+    if (body?.includes('want ')) req.app.locals.audit.recordDownload(req, clientOf(res), subject);
+  };
+
+  router.get<Params>('/*path/info/refs', async (req, res) => {
+    if (req.query['service'] !== 'git-upload-pack')
+      throw new LarderError('FORBIDDEN', 'repositories can only be read here, with git 1.6.6 or newer');
+    await answer(req, res).catch((error) => {
+      throw withDirectHint(error, repositoryIn(req.params));
+    });
+  });
+  const raw = express.raw({ type: () => true, limit: '16mb' });
+  router.post<Params>('/*path/git-upload-pack', raw, async (req, res) => {
+    await answer(req, res, req.body ?? Buffer.alloc(0));
+  });
+
+  router.post<Params>('/*path/info/lfs/objects/batch', express.json({ type: () => true }), async (req, res) => {
+    const repository = open(res, req.params);
+    const { data } = lfsBatch.safeParse(req.body);
+    if (!data) throw new LarderError('INVALID_REQUEST', 'Git LFS files can only be downloaded here');
+    await repository.requireLargeFiles(data.objects);
+    const base = `${access.origin(req)}/git/${repository.address}.git/info/lfs/objects`;
+    const objects = data.objects.map(({ oid, size }) => ({
+      oid,
+      size,
+      actions: { download: { href: `${base}/${oid}/${size}` } },
+    }));
+    res.type(LFS_TYPE).json({ objects });
+  });
+  router.get<Params & { oid: string; size: string }>('/*path/info/lfs/objects/:oid/:size', async (req, res) => {
+    const repository = open(res, req.params);
+    const { data: pointer } = pointerSchema.safeParse({ oid: req.params.oid, size: Number(req.params.size) });
+    if (!pointer) throw new LarderError('INVALID_ADDRESS', 'no Git LFS file can have this name');
+    await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
+    res.type('application/octet-stream').set('Cache-Control', 'private');
+    await limit.execute(() => pipeline(repository.readLargeFile(pointer), res.setTimeout(STALLED_MS)));
+    const subject = { kind: 'repository', address: repository.address } as const;
+    if (req.method === 'GET') req.app.locals.audit.recordPart(req, clientOf(res), subject);
+  });
+
+  return router;
+}

@@ -1,0 +1,229 @@
+import { posix } from 'node:path';
+import { Module, type Provider } from '../address/address.ts';
+import { newestOf } from '../address/version.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
+import { type CliName, type ConfigFile, type Inputs, readModule } from '../terraform/configuration.ts';
+import { kindOf, LOCK_FILE } from '../terraform/file-kinds.ts';
+import type { FileTree, Place } from '../terraform/file-tree.ts';
+import type { Parser } from '../terraform/parser.ts';
+import { RequiredProviders, rootInputs } from '../terraform/root-files.ts';
+import { filesOf } from '../terraform/roots.ts';
+import { isLocal, parseModuleSource } from '../terraform/sources.ts';
+import { parseRegistrySource, type Unit, workingDirectory } from '../terraform/terragrunt.ts';
+import { notAmongFiles } from '../terraform/terragrunt-file.ts';
+import type { Copied } from '../terraform/terragrunt-stack.ts';
+import { type Findings, unavailable } from './findings.ts';
+import type { Resolver } from './resolver.ts';
+
+/** What the runs of one plan share. */
+export interface InitContext {
+  readonly parser: Parser;
+  readonly resolver: Resolver;
+  readonly findings: Findings;
+  /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
+  readonly registriesByName: ReadonlyMap<string, string>;
+  readonly comparesHashes: boolean;
+  /** Collects the modules that any run has read. */
+  readonly reached: Set<string>;
+}
+
+const MAX_DEPTH = 50;
+const MAX_CALLS = 10_000;
+
+/** Follows one run of `init`, and adds what it would download to the findings. */
+export class Init {
+  private readonly providers: RequiredProviders;
+  /** The modules that need the same whatever their inputs are, and have been read. */
+  private readonly settled = new Set<string>();
+  private calls = 0;
+  /** Whether a remote state, or a module that was not read, may need more providers. */
+  private mayNeedMore = false;
+  /** Where the backend `local` of the root module keeps the state. */
+  private statePath: string | undefined;
+
+  /** @param root where it runs; empty for what operators list themselves */
+  constructor(
+    private readonly context: InitContext,
+    private readonly cli: CliName,
+    private readonly root = '',
+  ) {
+    this.providers = new RequiredProviders(cli);
+  }
+
+  /** Adds all that the root module or Terragrunt unit needs. */
+  async run(request: FileTree, unit: Unit | undefined): Promise<void> {
+    const { findings, parser } = this.context;
+    const own = { tree: request, directory: this.root };
+    const place = unit ? workingDirectory(unit, request, (await this.findSource(request, unit)) ?? own) : own;
+    const files = place.tree.filesIn(place.directory);
+    if (unit?.hasBackend || filesOf(files, 'module').length === 0) this.mayNeedMore = true;
+    await this.follow(place, rootInputs(files, parser, unit), 0);
+    findings.report(this.providers.addStates(files));
+    if (!files.has(LOCK_FILE)) this.requireState(request);
+    await this.addLocked(files.get(LOCK_FILE), this.mayNeedMore);
+    await this.addProviders();
+  }
+
+  /** Adds a provider by itself. */
+  async addProvider(provider: Provider, constraints: string): Promise<void> {
+    this.providers.add(provider, constraints);
+    await this.addProviders();
+  }
+
+  /** Adds a module that is not local, and what it needs. @throws what cannot be checked */
+  async addModule(source: string, constraints: string): Promise<void> {
+    const place = await this.fetch(source, constraints);
+    if (place) await this.follow(place, undefined, 1);
+    await this.addProviders();
+  }
+
+  /** Adds the repository from which a stack copies. Returns its files, unless the mirror cannot have it. */
+  async fetchForStack(address: string): Promise<Copied | undefined> {
+    const { item, subdir, read } = await this.context.resolver.repository(address);
+    this.context.findings.add(item, this.root);
+    return read && { tree: await read(), directory: posix.normalize(subdir) };
+  }
+
+  /** Applies a lock file. @param isAllNeeded whether entries count that nothing is known to require */
+  async addLocked(file: ConfigFile | undefined, isAllNeeded: boolean): Promise<void> {
+    const { findings } = this.context;
+    const { unused, problems } = this.providers.lock(file);
+    findings.report(problems);
+    for (const [address, entry] of this.context.comparesHashes ? this.providers.locked : []) {
+      if (!isAllNeeded && !this.providers.byAddress.has(address)) continue;
+      for (const item of await this.context.resolver.mismatches(entry, `${file?.origin ?? file?.path}`))
+        findings.add(item, this.root);
+    }
+    for (const { provider, version } of unused) {
+      await this.addArchives(provider, [version]).catch((error) => {
+        const name = `${provider} ${version}`;
+        if (isAllNeeded || hasCode(error, 'UPSTREAM_UNREACHABLE')) findings.add(unavailable(name, error), this.root);
+        else findings.notes.add(`${file?.path}: ${name} is not available, but only the lock file names it`);
+      });
+    }
+  }
+
+  /** Adds the archives of the providers that have been collected. */
+  private async addProviders(): Promise<void> {
+    for (const { provider, constraints } of this.providers.byAddress.values()) {
+      await this.addArchives(provider, [...constraints]).catch((error) => {
+        this.context.findings.add(unavailable([provider, ...constraints].join(' '), error), this.root);
+      });
+    }
+  }
+
+  private async addArchives(provider: Provider, constraints: string[]): Promise<void> {
+    const { findings, parser, resolver } = this.context;
+    await parser.pause();
+    const { version } = this.providers.locked.get(`${provider}`) ?? {};
+    if (version && !newestOf([version], constraints)) {
+      const hint = 'run init -upgrade, or change the constraints';
+      throw new LarderError('INVALID_REQUEST', `the lock file has ${version}, which the constraints do not allow`, {
+        hint,
+      });
+    }
+    for (const item of await resolver.archives(provider, constraints)) findings.add(item, this.root);
+  }
+
+  /** Collects what a module and all that it calls need. */
+  private async follow({ tree, directory }: Place, inputs: Inputs | undefined, depth: number): Promise<void> {
+    const { findings, parser, reached } = this.context;
+    const id = posix.join(tree.name, directory);
+    await parser.pause();
+    if (this.settled.has(id)) return;
+    this.calls += 1;
+    if (depth > MAX_DEPTH || this.calls > MAX_CALLS) {
+      const message = `the calls are over the limit of ${MAX_DEPTH} levels or ${MAX_CALLS.toLocaleString('en')} modules`;
+      throw new LarderError('INVALID_REQUEST', message, { hint: 'does a module call itself?' });
+    }
+    reached.add(id);
+    let usesInputs = false;
+    const { providers, modules, hasBackend, statePath, problems } = await readModule(tree.filesIn(directory), {
+      cli: this.cli,
+      tests: depth === 0,
+      parser,
+      inputs: async (name) => {
+        usesInputs = true;
+        return inputs?.(name);
+      },
+    });
+    findings.report(problems);
+    if (depth === 0) this.statePath = statePath;
+    if (problems.length > 0 || (hasBackend && depth === 0)) this.mayNeedMore = true;
+    for (const { provider, constraints } of providers) this.providers.add(provider, constraints);
+    for (const { file, name, source, version, inputs } of modules) {
+      try {
+        const place = isLocal(source) ? enter({ tree, directory }, source) : await this.fetch(source, version);
+        if (place) await this.follow(place, inputs, depth + 1);
+      } catch (error) {
+        this.report(file, `module "${name}": ${explain(error)}`);
+      }
+    }
+    if (!usesInputs) this.settled.add(id);
+  }
+
+  /** Adds the package of a module. Returns where the module is, unless the mirror cannot have it. */
+  private async fetch(source: string, constraints: string): Promise<Place | undefined> {
+    const { findings, parser, resolver } = this.context;
+    await parser.pause();
+    const parsed = parseModuleSource(source, this.cli);
+    const { item, subdir, read } = parsed
+      ? await resolver.module(this.atRegistry(parsed.module), constraints)
+      : await resolver.repository(source);
+    findings.add(item, this.root);
+    if (read) return enter({ tree: await read(), directory: subdir }, parsed?.subdir ?? '');
+    this.mayNeedMore = true;
+  }
+
+  /** Returns the address of a module at its registry, also when it is written with a name of the mirror. */
+  private atRegistry({ hostname, path }: Module): Module {
+    const [namespace = '', name = '', system = ''] = path.split('/');
+    return Module.parse(this.context.registriesByName.get(hostname) ?? hostname, namespace, name, system);
+  }
+
+  /** Adds the module of a unit. Returns where it is, if that is known. */
+  private async findSource(request: FileTree, { file, source, problems }: Unit): Promise<Place | undefined> {
+    const { findings, registriesByName } = this.context;
+    for (const problem of problems) findings.report([problem], problem.file === file.path ? undefined : this.root);
+    if (problems.length > 0) this.mayNeedMore = true;
+    if (!source) return undefined;
+    try {
+      if ('directory' in source) return enter({ tree: request, directory: source.directory }, '');
+      const inRegistry = parseRegistrySource(source.address);
+      if (!inRegistry) return await this.fetch(source.address, '');
+      const { hostname, path, version } = inRegistry;
+      if (!registriesByName.has(hostname)) {
+        const fix = 'write tfr:///, or add the name to warm.mirrorNames if your DNS leads it to this mirror';
+        this.report(file.path, `source: Terragrunt asks ${hostname} itself, whatever host blocks say; ${fix}`);
+      }
+      return await this.fetch(`${registriesByName.get(hostname) ?? hostname}/${path}`, version);
+    } catch (error) {
+      this.report(file.path, `source: ${explain(error)}`);
+    }
+  }
+
+  /** Reports a local state that may exist without having been sent. Those that were sent count by themselves. */
+  private requireState(request: FileTree): void {
+    const path = this.statePath;
+    if (path === undefined || /^(?:\.\/)?[^/\\]+\.tfstate$/.test(path)) return;
+    if (kindOf(path) === 'state' && request.find(request.resolve(this.root, path))) return;
+    this.report(
+      this.root,
+      `the state ${path} is no .tfstate among the files; add a lock file, which covers its providers`,
+    );
+  }
+
+  private report(file: string, message: string): void {
+    this.mayNeedMore = true;
+    this.context.findings.report([{ file, message }]);
+  }
+}
+
+/** Returns the module that a relative path leads to. @throws NOT_FOUND, INVALID_REQUEST */
+function enter({ tree, directory: from }: Place, path: string): Place {
+  const directory = tree.resolve(from, path);
+  const isTopOfPackage = tree.name !== '' && directory === '.'; // some have configurations only in directories
+  if (isTopOfPackage || filesOf(tree.filesIn(directory), 'module', 'unit').length > 0) return { tree, directory };
+  if (tree.name === '') throw notAmongFiles(directory);
+  throw new LarderError('NOT_FOUND', `${posix.join(tree.name, directory)} is not among the files`);
+}

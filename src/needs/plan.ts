@@ -1,0 +1,206 @@
+import { posix } from 'node:path';
+import { CLIS, type Platform, type Provider } from '../address/address.ts';
+import { explain, LarderError } from '../errors.ts';
+import type { Mirror } from '../kinds/mirrors.ts';
+import type { Config } from '../settings/schema.ts';
+import { CLI_NAMES, type CliName, type ConfigFile, problemOf } from '../terraform/configuration.ts';
+import { LOCK_FILE } from '../terraform/file-kinds.ts';
+import { FileTree } from '../terraform/file-tree.ts';
+import type { Coverage, Needs } from '../terraform/needs.ts';
+import { Parser, type Workers } from '../terraform/parser.ts';
+import { readCliVersion } from '../terraform/root-files.ts';
+import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
+import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
+import { generateStacks } from '../terraform/terragrunt-stack.ts';
+import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
+import { Findings, type OnItem } from './findings.ts';
+import { Init, type InitContext } from './init.ts';
+import { Resolver } from './resolver.ts';
+
+/** What every plan of a server works with. */
+export interface Planning {
+  readonly workers: Workers;
+  readonly config: Pick<Config, 'warm' | 'upstreams' | 'publicUrl'>;
+}
+
+export interface PlanOptions extends Planning {
+  readonly mirror: Mirror;
+  readonly signal: AbortSignal;
+  /** Whether to compare the hashes of lock files with what is stored. */
+  readonly comparesHashes?: boolean;
+  /** Is told what is being done, such as `12 of 200 directories read`. */
+  readonly onProgress?: (text: string) => void;
+}
+
+const NOT_SEEN = 'remote state, -var and TF_VAR_ are not seen; a lock file covers the providers of a remote state';
+const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client or warm.client names one';
+
+/**
+ * Finds what `init` would download, in the versions that it would choose. Fetches modules, to read what they need.
+ * @param onItem is called for each item as soon as it is known
+ * @throws the reason of the signal
+ */
+export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): Promise<Coverage> {
+  const findings = new Findings(onItem);
+  const lists = await readLists(needs, options);
+  const platforms = needs.platforms?.length ? needs.platforms : lists.flatMap((list) => list.platforms);
+  const planner = new Planner({ ...needs, platforms }, options, findings);
+  const tree = new FileTree(needs.files ?? []);
+  const opened = await planner.addRoots(tree);
+  await planner.addSingleFiles(tree);
+  for (const { path, entries, problems } of lists) {
+    const file = path === undefined ? undefined : tree.find(posix.normalize(path));
+    if (file && opened.has(file)) continue; // it was named for Terragrunt's `file()`
+    findings.report(problems);
+    await planner.addList(entries);
+  }
+  options.signal.throwIfAborted();
+  return planner.finish();
+}
+
+/** Reads the lists in the request itself, and those among its files. */
+async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<(WarmList & { path?: string })[]> {
+  const entries = (['providers', 'modules', 'clis'] as const).flatMap((kind) =>
+    (needs[kind] ?? []).map((text, index) => ({ kind, text: normalizeEntry(text), file: kind, line: index + 1 })),
+  );
+  const own: WarmList = { entries, platforms: [], problems: [] };
+  const lists: (WarmList & { path?: string })[] = [own];
+  for (const file of needs.files?.filter(isWarmList) ?? []) {
+    try {
+      lists.push({ path: file.path, ...(await workers.run('readWarmList', file, { signal, background: true })) });
+    } catch (error) {
+      signal.throwIfAborted();
+      own.problems.push(problemOf(file.path, error));
+    }
+  }
+  return lists;
+}
+
+class Planner {
+  private readonly clients = new Set<CliName>();
+  private readonly platforms: readonly Platform[];
+  private readonly context: InitContext;
+
+  constructor(
+    private readonly needs: Needs,
+    private readonly options: PlanOptions,
+    private readonly findings: Findings,
+  ) {
+    const { config, mirror, signal, workers, comparesHashes = false } = options;
+    const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
+    this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
+    const parser = new Parser(workers, signal);
+    const resolver = new Resolver(mirror, parser, this.platforms, signal);
+    this.context = {
+      parser,
+      resolver,
+      findings,
+      comparesHashes,
+      registriesByName: registriesByName(config),
+      reached: new Set(),
+    };
+  }
+
+  /** Adds what root modules, units and stacks need. Returns the files that Terragrunt would open. */
+  async addRoots(tree: FileTree): Promise<ReadonlySet<ConfigFile>> {
+    const { context, findings } = this;
+    const { onProgress } = this.options;
+    const onDirectory = (index: number): void => onProgress?.(`${index} of ${tree.directories.size} directories read`);
+    const stacks = await generateStacks(tree, context.parser, (address, directory) =>
+      new Init(context, 'opentofu', directory).fetchForStack(address),
+    );
+    findings.report(stacks.problems);
+    const roots = await findRoots(tree, context.parser, stacks, onDirectory);
+    for (const [index, { directory, clients, unit, isChild }] of roots.entries()) {
+      onProgress?.(`${index} of ${roots.length} modules followed`);
+      if (isChild && context.reached.has(directory)) continue;
+      for (const cli of this.chooseClients(clients)) await new Init(context, cli, directory).run(tree, unit);
+    }
+    const opened = new Set([...stacks.opened.flat(), ...roots.flatMap(({ unit }) => unit?.opened ?? [])]);
+    findings.report(findUnread(tree, roots, opened));
+    if (roots.length > 0) findings.notes.add(NOT_SEEN);
+    return opened;
+  }
+
+  /** Adds what version files, and lock files under another name, say by themselves. */
+  async addSingleFiles(tree: FileTree): Promise<void> {
+    for (const files of tree.directories.values()) {
+      await this.context.parser.pause();
+      for (const file of filesOf(files, 'lock').filter((file) => file !== files.get(LOCK_FILE))) {
+        const told = CLI_NAMES.filter((cli) => file.text.includes(DEFAULT_HOSTS[cli]));
+        for (const cli of this.chooseClients(told)) await new Init(this.context, cli, file.path).addLocked(file, true);
+      }
+      for (const file of filesOf(files, 'cliVersion')) {
+        try {
+          const { provider, constraints } = readCliVersion(file);
+          await this.addCli(provider, constraints, file.path);
+        } catch (error) {
+          this.findings.report([problemOf(file.path, error)]);
+        }
+      }
+    }
+  }
+
+  /** Adds what operators list themselves. */
+  async addList(entries: readonly ListEntry[]): Promise<void> {
+    for (const { kind, text, file, line } of entries) {
+      await this.context.parser.pause();
+      const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
+      try {
+        if (kind === 'clis') await this.addCli(parseCli(source), constraints);
+        else await this.addListed(kind, source, constraints);
+      } catch (error) {
+        this.findings.report([{ file, line, message: explain(error) }]);
+      }
+    }
+  }
+
+  finish(): Coverage {
+    const { findings, platforms } = this;
+    // A request that needs nothing probably names the wrong files.
+    if (findings.isEmpty)
+      findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
+    if (this.clients.size === 0) this.chooseClients([]);
+    const clients = CLI_NAMES.filter((cli) => this.clients.has(cli));
+    return { clients, platforms, problems: findings.problems, notes: [...findings.notes] };
+  }
+
+  private async addListed(kind: 'providers' | 'modules', source: string, constraints: string): Promise<void> {
+    const told = CLI_NAMES.filter((cli) => source.startsWith(`${DEFAULT_HOSTS[cli]}/`));
+    for (const cli of this.chooseClients(told)) {
+      const init = new Init(this.context, cli);
+      const provider = kind === 'providers' && parseProviderSource(source, cli);
+      if (provider) await init.addProvider(provider, constraints);
+      if (kind === 'modules') await init.addModule(source, constraints);
+    }
+  }
+
+  private async addCli(provider: Provider, constraints: string, file?: string): Promise<void> {
+    const cli = provider === CLIS.tofu ? 'opentofu' : 'terraform';
+    // A CLI names the client only when nothing else does: the configurations may not have been checked for it.
+    if (this.clients.size === 0) this.clients.add(cli);
+    await new Init(this.context, cli, file).addProvider(provider, constraints);
+  }
+
+  /** Returns the clients to cover, and records them for the answer. @param told those that files tell of */
+  private chooseClients(told: readonly CliName[]): readonly CliName[] {
+    const { warm, upstreams } = this.options.config;
+    const named = this.needs.client ?? warm.client;
+    const mirrored = CLI_NAMES.filter((cli) => Object.hasOwn(upstreams.hosts, DEFAULT_HOSTS[cli]));
+    const clients = named ? [named] : ([told, mirrored].find(({ length }) => length > 0) ?? CLI_NAMES);
+    if (clients !== told && clients.length > 1) this.findings.notes.add(BOTH_CLIENTS);
+    for (const cli of clients) this.clients.add(cli);
+    return clients;
+  }
+}
+
+function registriesByName({ warm, upstreams, publicUrl }: Planning['config']): Map<string, string> {
+  const names = ['', ...warm.mirrorNames, ...(publicUrl ? [new URL(publicUrl).host] : [])];
+  return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : upstreams.default]));
+}
+
+/** @throws INVALID_ADDRESS */
+function parseCli(name: string): Provider {
+  if (name === 'terraform' || name === 'tofu') return CLIS[name];
+  throw new LarderError('INVALID_ADDRESS', `${name} is neither terraform nor tofu`);
+}

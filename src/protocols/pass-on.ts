@@ -1,0 +1,93 @@
+import { IncomingMessage } from 'node:http';
+import { Socket } from 'node:net';
+import { pipeline } from 'node:stream/promises';
+import util from 'node:util';
+import { createGunzip } from 'node:zlib';
+import type { Request, Response } from 'express';
+import { LarderError } from '../errors.ts';
+import { unreachable } from '../upstream/failures.ts';
+import type { PreparedRequest } from '../upstream/http-client.ts';
+import { hostOf, portOf } from '../upstream/proxy.ts';
+import { hasSecretPath, hideSecrets } from '../upstream/secret-paths.ts';
+
+// The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
+Object.assign(util, { _extend: Object.assign });
+
+/** Others could give a registry power over the mirror's own pages. */
+const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag', 'link', 'location', 'retry-after'];
+/** Of an answer that is searched for secrets. */
+const MAX_BYTES = 16 * 1024 * 1024;
+
+/** Answers a request with what an upstream says, whatever its status. Follows no redirect. @throws UPSTREAM_UNREACHABLE */
+export async function passOn(req: Request, res: Response, prepared: PreparedRequest): Promise<void> {
+  const { url, headers, agent, signal } = prepared;
+  const hasSecrets = hasSecretPath(url.host);
+  const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
+  await new Promise<void>((resolve, reject) => {
+    const proxy = createProxyMiddleware({
+      target: { protocol: url.protocol, host: hostOf(url), port: portOf(url) },
+      // The request has no path before this. The filter would read one with `url.parse`, which is deprecated, too.
+      pathFilter: () => true,
+      pathRewrite: () => url.pathname + url.search,
+      toProxy: true, // keeps the encoding of the path
+      agent,
+      headers: { ...headers, host: url.host, ...(hasSecrets && { 'accept-encoding': 'identity' }) },
+      selfHandleResponse: true,
+      ejectPlugins: true, // they would answer errors as text
+      plugins: [proxyEventsPlugin],
+      on: {
+        proxyReq: (sent) => {
+          const abort = (): void => void sent.destroy(signal.reason);
+          if (signal.aborted) return abort();
+          signal.addEventListener('abort', abort);
+          sent.once('close', () => signal.removeEventListener('abort', abort));
+        },
+        proxyRes: (answer) => resolve(hasSecrets ? relayWithoutSecrets(answer, res, url) : relay(answer, res)),
+        error: reject,
+      },
+    });
+    proxy(bareRequest(req), res, reject);
+  }).catch((error) => Promise.reject(unreachable(url, error)));
+}
+
+/** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */
+function bareRequest({ method, headers }: Request): IncomingMessage {
+  const { accept = '*/*', 'accept-encoding': encoding = 'identity' } = headers;
+  const bare = new IncomingMessage(new Socket());
+  bare.push(null);
+  return Object.assign(bare, { method, headers: { accept, 'accept-encoding': encoding }, complete: true });
+}
+
+async function relay(answer: IncomingMessage, res: Response): Promise<void> {
+  await pipeline(answer, copyHead(answer, res));
+}
+
+/** Relays the answer of a host that may repeat the secret path of its URL, as in the link to a next page. */
+async function relayWithoutSecrets(answer: IncomingMessage, res: Response, { host }: URL): Promise<void> {
+  const encoding = answer.headers['content-encoding'] ?? 'identity';
+  const chunks: Buffer[] = [];
+  const collect = async (body: AsyncIterable<Buffer>): Promise<void> => {
+    let bytes = 0;
+    for await (const chunk of body) {
+      bytes += chunk.length;
+      if (bytes > MAX_BYTES) throw new LarderError('UPSTREAM_INVALID', `${host} sent more than ${MAX_BYTES} bytes`);
+      chunks.push(chunk);
+    }
+  };
+  // Any other compression than gzip fails here, and so is not passed on unread.
+  await (encoding === 'identity' ? pipeline(answer, collect) : pipeline(answer, createGunzip(), collect));
+  const hide = (text: string): string => hideSecrets(text, host);
+  copyHead(answer, res, hide);
+  for (const name of ['content-encoding', 'content-length']) res.removeHeader(name);
+  res.end(hide(Buffer.concat(chunks).toString('latin1')), 'latin1'); // Latin-1 keeps all other bytes
+}
+
+function copyHead(
+  { headers, statusCode = 502 }: IncomingMessage,
+  res: Response,
+  edit = (text: string) => text,
+): Response {
+  for (const name of PASSED_ON) if (headers[name]) res.setHeader(name, edit(`${headers[name]}`));
+  res.set('Content-Security-Policy', 'sandbox'); // a page there must not read the token here
+  return res.status(statusCode);
+}

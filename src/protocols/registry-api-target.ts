@@ -1,0 +1,75 @@
+import { Module, Provider } from '../address/address.ts';
+import { canonicalModuleVersion, type Version } from '../address/version.ts';
+import { hasCode } from '../errors.ts';
+import type { Mirror } from '../kinds/mirrors.ts';
+import { confirmToken } from '../mirror/forwarded-tokens.ts';
+import type { Parts } from '../mirror/parts.ts';
+import type { Client } from '../policy/client.ts';
+import { apiUrl } from '../upstream/discovery.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+
+/** Where a request is passed on to, and with which credentials. */
+export interface ApiTarget {
+  readonly upstream: Upstream;
+  readonly url: URL;
+}
+
+/**
+ * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. A path that names no
+ * address may answer with any. It needs a client that may read the whole registry, and gets the mirror's credentials only
+ * if the whole registry is mirrored.
+ * @throws NOT_FOUND, or a refusal of the policy
+ */
+export async function locateApi(
+  parts: Parts,
+  mirror: Mirror,
+  client: Client,
+  upstream: Upstream,
+  path: string,
+): Promise<ApiTarget> {
+  const { hostname } = upstream;
+  const { address, version, isPlain } = parsePath(hostname, path) ?? {};
+  if (address) {
+    const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
+    if (version) await mirrored.checkWithCooldown(version);
+  }
+  const isNamed = isPlain && path.startsWith('v1/'); // IDs in `v2` look like names
+  const refusal = !isNamed && parts.policy.refusal(client, { kind: 'provider', address: hostname });
+  if (refusal) throw refusal;
+
+  const url = apiUrl(await parts.discover(upstream), path, hostname);
+  const name = `${hostname}/${path.replace(/\?.*/s, '')}`; // not the URL, whose path may hold a login
+  if (client.addresses.length === 0)
+    await confirmToken(parts, upstream, client, name, (asked) => parts.client.call(asked, url));
+  if (isNamed || upstream.forwardsToken || parts.policy.mirrorsAll(hostname)) return { upstream, url };
+  const certificates = () => ({ ...upstream.certificates(), cert: undefined, key: undefined });
+  return { upstream: { ...upstream, token: async () => undefined, certificates }, url };
+}
+
+/**
+ * Returns what a path is about; undefined when it names nothing. A registry might read a path otherwise that is not
+ * plain, so the rules of its address apply to it, but it does not count as limited to that address.
+ */
+function parsePath(
+  hostname: string,
+  path: string,
+): { address: Provider | Module; version: Version | undefined; isPlain: boolean } | undefined {
+  const segments = path
+    .replace(/\/?(?:\?.*)?$/s, '')
+    .split('/')
+    .map(decodeURIComponent);
+  const isPlain = segments.every((segment) => /^[\p{L}\p{N}_][\p{L}\p{N}_.+-]*$/u.test(segment));
+  // Some servers ignore empty segments, and parameters after a semicolon.
+  const lenient = segments.map((segment) => segment.replace(/;.*/s, '').trim()).filter(Boolean);
+  const [, kind, namespace = '', name = '', third = '', fourth = ''] = lenient;
+  try {
+    if (kind === 'providers')
+      return { address: Provider.parse(hostname, namespace, name), version: canonicalModuleVersion(third), isPlain };
+    if (kind === 'modules') {
+      const address = Module.parse(hostname, namespace, name, third);
+      return { address, version: canonicalModuleVersion(fourth), isPlain };
+    }
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
+  }
+}

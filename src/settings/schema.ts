@@ -1,0 +1,323 @@
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import { Cron } from 'croner';
+import * as z from 'zod';
+import { parseHostname, parsePlatform } from '../address/address.ts';
+import { parseAddressRange } from '../address/ip.ts';
+import { parseRedisUrl } from '../address/redis-url.ts';
+import { LarderError } from '../errors.ts';
+import { decodeText } from '../text.ts';
+
+/** Holds the default settings and the publishers' keys. */
+export const CONFIG_DIRECTORY = resolve(import.meta.dirname, '../config');
+
+const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
+const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kKMGT])(i)?)?B$/;
+
+/** In milliseconds. */
+export const duration = z
+  .string('write it like 30s, 5m or 7d')
+  .regex(DURATION, 'write it like 30s, 5m or 7d')
+  .transform((text) => {
+    const [, number, unit] = DURATION.exec(text) ?? [];
+    return Number(number) * UNITS[unit as keyof typeof UNITS];
+  });
+/** In bytes. */
+const size = z
+  .string('write it like 500GB or 2TiB')
+  .regex(SIZE, 'write it like 500GB or 2TiB')
+  .transform((text) => {
+    const [, number, prefix = ' ', binary] = SIZE.exec(text) ?? [];
+    return Math.round(Number(number) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix.toUpperCase()));
+  });
+/** Returns the schema for what a function reads, or throws an error for. */
+const parsed = (parse: (text: string) => string) =>
+  z.string().transform((text, context) => {
+    try {
+      return parse(text);
+    } catch (error) {
+      context.addIssue((error as Error).message);
+      return z.NEVER;
+    }
+  });
+const hostname = parsed(parseHostname).meta({ format: 'hostname' });
+const addressRange = parsed((text) => parseAddressRange(text) && text);
+const platforms = z.array(parsed(parsePlatform)).min(1, 'name a platform, such as linux_amd64');
+const cron = parsed((text) => {
+  if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
+  return text;
+});
+/** The loader resolves what has this format. */
+const path = z.string().meta({ format: 'path' });
+const file = path.refine(existsSync, 'there is no such file');
+const secret = { token: z.string().min(1).optional(), tokenFile: file.optional() };
+
+const redis = z
+  .strictObject({
+    url: z
+      .string()
+      .refine(
+        parseRedisUrl,
+        'write it like redis://HOST:PORT, redis+sentinel://HOST,HOST/MASTER or redis+cluster://HOST,HOST',
+      )
+      .nullable(),
+    ca: file.nullable(),
+    passwordFile: file.nullable(),
+    sentinel: z
+      .strictObject({ username: z.string().nullable(), password: z.string().nullable(), passwordFile: file.nullable() })
+      .refine(({ password, passwordFile }) => !(password && passwordFile), 'set one of password and passwordFile'),
+  })
+  .refine(({ url, ca }) => !ca || !url || /^rediss/i.test(url), {
+    path: ['ca'],
+    message: 'it needs a url with TLS: rediss://',
+  });
+
+const s3 = z
+  .strictObject({
+    bucket: z.string().min(1).nullable(),
+    prefix: z.string(),
+    endpoint: z.url({ protocol: /^https?$/ }).nullable(),
+    region: z.string().nullable(),
+    pathStyle: z.boolean().nullable(),
+    accessKeyId: z.string().min(1).nullable(),
+    secretAccessKey: z.string().min(1).nullable(),
+    secretAccessKeyFile: file.nullable(),
+    redirect: z.boolean(),
+    cache: size,
+  })
+  .refine(
+    (keys) => [keys.secretAccessKey, keys.secretAccessKeyFile].filter(Boolean).length === (keys.accessKeyId ? 1 : 0),
+    'set accessKeyId with one of secretAccessKey and secretAccessKeyFile, or none of them',
+  );
+
+/** Who is asked in place of a host. Without a slash at the end. */
+const standIn = z
+  .url({ protocol: /^https$/, abort: true })
+  .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set a token instead')
+  .transform((url) => new URL(url).href.replace(/\/+$/, ''));
+
+/** A name alone gets the registry's token. */
+const archiveHost = z.preprocess(
+  (value) => (typeof value === 'string' ? { host: value } : value),
+  z
+    .strictObject({ host: hostname, username: z.string().min(1).optional(), ...secret })
+    .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),
+);
+
+const upstream = z.strictObject({
+  credentials: z
+    .strictObject({ ...secret, forward: z.boolean().optional(), archiveHosts: z.array(archiveHost).optional() })
+    .refine(
+      ({ token, tokenFile, forward }) => [token, tokenFile, forward].filter(Boolean).length <= 1,
+      'set one of token, tokenFile and forward',
+    )
+    .default({}),
+  ca: file.optional(),
+  clientCertificate: z.strictObject({ cert: file, key: file }).optional(),
+  privateNetwork: z.boolean().default(false),
+  signatures: z.enum(['require', 'verify', 'ignore']).default('verify'),
+  include: z.array(z.string()).default([]),
+  exclude: z.array(z.string()).default([]),
+});
+
+/** Returns the schema for the publisher of a CLI. @param key the file with its public key */
+const publisher = (key: string) =>
+  upstream.extend({
+    url: z.url({ protocol: /^https$/ }).optional(),
+    key: file.default(resolve(CONFIG_DIRECTORY, key)),
+  });
+
+const registry = upstream.extend({
+  dates: z.boolean().optional(),
+  url: standIn.optional(),
+  services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
+});
+
+/** What a client may do. Without addresses it may read all of them. */
+export const rights = {
+  roles: z.array(z.enum(['read', 'admin'])).default(['read']),
+  addresses: z.array(z.string()).optional(),
+};
+
+const claimValues = z.preprocess(
+  (value) => [value].flat().map((each) => (typeof each === 'number' || typeof each === 'boolean' ? `${each}` : each)),
+  z.array(z.string('write a text; name a nested claim like kubernetes.io.namespace').min(1)).min(1, 'give it a value'),
+);
+const claimRules = z
+  .array(z.strictObject({ claims: z.record(z.string(), claimValues), name: z.string().min(1).optional(), ...rights }))
+  .min(1, 'add a rule, or nobody gets in');
+const httpsUrl = z.url({ protocol: /^https$/, error: 'write a URL that begins with https://' });
+
+const issuer = z
+  .strictObject({
+    issuer: z.string().min(1),
+    audience: z.string().min(1),
+    keysUrl: httpsUrl.optional(),
+    keysFile: file.optional(),
+    tokenFile: file.optional(),
+    ca: file.optional(),
+    rules: claimRules,
+  })
+  .refine(({ keysUrl, keysFile }) => !(keysUrl && keysFile), 'set one of keysUrl and keysFile')
+  .refine(({ issuer, keysUrl, keysFile }) => keysUrl || keysFile || httpsUrl.safeParse(issuer).success, {
+    path: ['issuer'],
+    message: 'write a URL that begins with https://, or set keysUrl or keysFile',
+  });
+
+const login = z
+  .strictObject({
+    issuer: httpsUrl,
+    clientId: z.string().min(1),
+    clientSecret: z.string().min(1).optional(),
+    clientSecretFile: file.optional(),
+    ca: file.optional(),
+    scopes: z.array(z.string()).default(['profile', 'email']),
+    lifetime: duration.refine((ms) => ms > 0, 'must be above 0s').prefault('30d'),
+    rules: claimRules,
+  })
+  .refine((keys) => !(keys.clientSecret && keys.clientSecretFile), 'set one of clientSecret and clientSecretFile');
+
+/** In a list of warnings, or in the status line of an answer. */
+export const blockReason = z
+  .string()
+  .trim()
+  .min(1)
+  .max(500)
+  .regex(/^\P{Cc}*$/u, 'write it in one line');
+
+const cooldown = z.strictObject({
+  default: duration.nullable().default(null),
+  patterns: z.array(z.strictObject({ address: z.string(), age: duration.nullable() })).default([]),
+  allow: z.array(z.string()).default([]),
+  undated: z.enum(['offer', 'hold']).default('offer'),
+});
+
+export const schema = z.strictObject({
+  listen: z.strictObject({
+    host: z.string(),
+    port: z.number('must be a number').int().min(0).max(65_535),
+    drainDelay: duration.nullable(),
+    keepAlive: duration,
+  }),
+  tls: z.discriminatedUnion('mode', [
+    z.strictObject({ mode: z.literal('selfsigned') }),
+    z.strictObject({ mode: z.literal('files'), cert: file, key: file }),
+    z.strictObject({ mode: z.literal('off') }),
+  ]),
+  publicUrl: z
+    .url({ protocol: /^https?$/ })
+    .transform((url) => url.replace(/\/+$/, ''))
+    .nullable(),
+  trustedProxies: z.array(addressRange),
+  data: path,
+  sealed: z.boolean(),
+  redis,
+  s3,
+  upstreams: z.strictObject({
+    default: hostname,
+    cliConfig: file.nullable(),
+    hosts: z.record(hostname, registry),
+  }),
+  clis: z.strictObject({
+    'releases.hashicorp.com': publisher('hashicorp.asc').optional(),
+    'get.opentofu.org': publisher('opentofu.asc').optional(),
+  }),
+  access: z.strictObject({
+    anonymous: z.enum(['read', 'none']),
+    tokens: z.array(
+      z
+        .strictObject({
+          name: z.string(),
+          ...secret,
+          sha256: z
+            .string()
+            .regex(/^[0-9a-f]{64}$/i, 'write it as 64 hexadecimal digits')
+            .toLowerCase()
+            .optional(),
+          ...rights,
+        })
+        .refine(
+          ({ token, tokenFile, sha256 }) => [token, tokenFile, sha256].filter(Boolean).length === 1,
+          'set one of token, tokenFile and sha256',
+        ),
+    ),
+    issuers: z.array(issuer),
+    login: login.nullable(),
+    links: z.strictObject({ lifetime: duration }),
+    jobTokens: z.strictObject({ lifetime: duration }),
+  }),
+  freshness: z.strictObject({
+    discovery: duration,
+    versions: duration,
+    packages: duration,
+    absent: duration,
+    keep: duration,
+  }),
+  cooldown: z.preprocess((value) => (typeof value === 'object' && value ? value : { default: value }), cooldown),
+  policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
+  limits: z.strictObject({
+    downloads: z.number().int().min(1),
+    refreshesPerSecond: z.number('write a number such as 1 or 0.2; 0 turns it off').min(0).max(100),
+    disk: size.nullable(),
+    metadataDeadline: duration.refine(
+      (ms) => ms > 0 && ms <= 9_000,
+      'must be above 0s and at most 9s: clients give up after 10s',
+    ),
+  }),
+  warm: z.strictObject({
+    client: z.enum(['terraform', 'opentofu']).nullable(),
+    platforms: platforms.nullable(),
+    follow: z.array(z.string()),
+    mirrorNames: z.array(hostname),
+    concurrency: z.number().int().min(1).nullable(),
+    schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
+  }),
+  modules: z.strictObject({
+    unsupported: z.enum(['pass', 'refuse']),
+    limits: z.strictObject({ download: size, unpacked: size, files: z.number().int().min(1), time: duration }),
+  }),
+  git: z.record(
+    z.string(),
+    z
+      .strictObject({
+        ...secret,
+        username: z.string().optional(),
+        sshKey: file.optional(),
+        knownHosts: file.optional(),
+        ca: file.optional(),
+        url: standIn.optional(),
+        registries: z.array(hostname).optional(),
+        serve: z.array(z.string()).optional(),
+      })
+      // Else a token for modules would open all that it can read to every client.
+      .transform(({ serve, ...host }) => ({
+        ...host,
+        serve: serve ?? (host.token || host.tokenFile || host.sshKey ? [] : ['*']),
+      })),
+  ),
+  log: z.strictObject({
+    level: z.enum(['debug', 'info', 'warn', 'error']),
+    format: z.enum(['auto', 'text', 'json']),
+    audit: path.nullable(),
+  }),
+});
+
+export type Config = z.infer<typeof schema>;
+
+/**
+ * Returns a configured token. Reads its file for each use, so that a new token is used at once.
+ * @param owner whom the token is for, named when its file cannot be read
+ * @throws UPSTREAM_UNREACHABLE
+ */
+export async function readToken(
+  { token, tokenFile }: { token?: string | undefined; tokenFile?: string | undefined },
+  owner: string,
+): Promise<string | undefined> {
+  if (!tokenFile) return token;
+  const bytes = await readFile(tokenFile).catch((cause) => {
+    throw new LarderError('UPSTREAM_UNREACHABLE', `the token for ${owner} cannot be read`, { cause });
+  });
+  return decodeText(bytes).trim();
+}

@@ -1,0 +1,115 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { dirname, join, sep } from 'node:path';
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
+import { blockListSchema } from '../policy/block-list.ts';
+import { computeSha256 } from '../storage/files.ts';
+import { decodeText } from '../text.ts';
+
+export const MANIFEST_FILE = 'larder-export.json';
+const FORMAT = 2;
+/** Of an export that leaves out what earlier ones had. Releases before 0.4 refuse it, because they would not check that. */
+const FORMAT_SINCE = 3;
+
+/** What operating systems keep at the top of a disk. */
+const OF_THE_SYSTEM = /^(?:[.$]|lost\+found$|System Volume Information$)/;
+
+const exportedPath = z.string().regex(/^(?!(?:.*\/)?\.\.?\/)[^\\]+$/);
+
+const manifestSchema = z.object({
+  format: z.literal([FORMAT, FORMAT_SINCE]),
+  /** The SHA-256 of each file that `import` reads, by its path. */
+  files: z.record(exportedPath, z.string()),
+  /** Why something that was asked for is not in the export, by its name. */
+  absent: z.record(z.string(), z.string()),
+  /** The blocks at the time of the export, and that time. Missing before 0.4. */
+  blocks: blockListSchema.optional(),
+  /** The time of the export that `--since` has named. */
+  since: z.iso.datetime().optional(),
+  /** The files that are left out, by path, each with the time of the export that had it. */
+  earlier: z.record(exportedPath, z.object({ sha256: z.string(), at: z.iso.datetime().optional() })).optional(),
+  /** The refs and their objects in each bundle, by path. A mirror writes its own bundles, so their SHA-256 tells nothing. */
+  refs: z.record(exportedPath, z.array(z.string())).optional(),
+});
+export type Manifest = Omit<z.infer<typeof manifestSchema>, 'format'>;
+
+/** Returns undefined when a directory has no manifest. */
+export function readManifestFile(root: string): Promise<Buffer | undefined> {
+  return readFile(join(root, MANIFEST_FILE)).catch(ignoreMissing);
+}
+
+/** @throws INVALID_REQUEST when it is damaged or of a later release */
+export function parseManifest(root: string, bytes: Buffer | undefined): Manifest {
+  if (!bytes) return { files: {}, absent: {} };
+  const [file, text] = [join(root, MANIFEST_FILE), decodeText(bytes)];
+  const manifest = parseDisposable(manifestSchema, text);
+  if (manifest) return manifest;
+  const { format = 0 } = parseDisposable(z.object({ format: z.number() }), text) ?? {};
+  if (format > FORMAT_SINCE)
+    throw new LarderError('INVALID_REQUEST', `${file} has the format ${format}`, { hint: 'use a later Larder' });
+  throw new LarderError('INVALID_REQUEST', `${file} is damaged`, { hint: 'remove it, and export again' });
+}
+
+/** Says why `parseManifest` has refused these bytes. */
+export function explainRefusedManifest(bytes: Buffer): string {
+  const text = decodeText(bytes).trim();
+  if (text === '') return 'it is empty';
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return text.startsWith('{') && !text.endsWith('}') ? 'it is cut off' : 'it is not valid JSON';
+  }
+  const { format } = z.object({ format: z.number() }).safeParse(value).data ?? {};
+  if (format === undefined) return 'it has no format number';
+  if (format > FORMAT_SINCE) return `it has the format ${format}, which needs a later Larder`;
+  if (format < FORMAT) return `it has the format ${format}, which is too old`;
+  return `its field ${manifestSchema.safeParse(value).error?.issues[0]?.path.join('.')} is missing or wrong`;
+}
+
+export function writeManifest(root: string, { files, absent, blocks, since, earlier, refs }: Manifest): Promise<void> {
+  const format = Object.keys(earlier ?? {}).length > 0 ? FORMAT_SINCE : FORMAT;
+  const text = JSON.stringify({ format, since, absent, blocks, files, earlier, refs }, null, 2);
+  return writeWhole(join(root, MANIFEST_FILE), `${text}\n`);
+}
+
+/** Writes a file so that its name never stands for a part of it. */
+export async function writeWhole(file: string, text: string): Promise<void> {
+  await mkdir(dirname(file), { recursive: true });
+  await writeFile(`${file}.partial`, text);
+  await rename(`${file}.partial`, file);
+}
+
+/** Lists the paths in an export, without the `._` files that macOS adds. */
+export async function listPaths(root: string): Promise<string[]> {
+  const paths: string[] = [];
+  for (const top of await readdir(root, { withFileTypes: true })) {
+    if (OF_THE_SYSTEM.test(top.name)) continue;
+    if (top.isFile()) {
+      paths.push(top.name);
+      continue;
+    }
+    for (const name of await readdir(join(root, top.name), { recursive: true }))
+      paths.push(`${top.name}/${name.replaceAll(sep, '/')}`);
+  }
+  return paths.filter((path) => !path.includes('/._'));
+}
+
+/** Returns the SHA-256 in hexadecimal; undefined when there is no such file. */
+export function hashFile(file: string): Promise<string | undefined> {
+  async function* read(): AsyncGenerator<Buffer> {
+    yield* createReadStream(file);
+  }
+  return computeSha256({ read }).catch(ignoreMissing);
+}
+
+export function hashBytes(bytes: string | Buffer): string {
+  return createHash('sha256').update(bytes).digest('hex');
+}
+
+export function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error;
+}
