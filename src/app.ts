@@ -1,7 +1,11 @@
+import { createKinds, KIND_CLASSES } from './kinds/index.ts';
+import type { Kind, SharedParts } from './kinds/kind.ts';
+import { Views } from './mirror/view.ts';
+import { protocols } from './protocols/protocols.ts';
+import { listStoredFiles } from './storage/stored-files.ts';
 import './upgrade/metrics.ts';
-import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { access as checkAccess, constants, rm } from 'node:fs/promises';
+import { access as checkAccess, constants } from 'node:fs/promises';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
@@ -9,7 +13,6 @@ import express from 'express';
 import { Failures } from './activity/failures.ts';
 import { Traffic } from './activity/traffic.ts';
 import { Usage } from './activity/usage.ts';
-import { Module, parseAddress } from './address/address.ts';
 import { admin } from './admin/admin.ts';
 import { allowanceRoutes } from './admin/allowances.ts';
 import { blockRoutes } from './admin/blocks.ts';
@@ -29,7 +32,6 @@ import { usageRoutes } from './admin/usage.ts';
 import type { Background } from './background.ts';
 import { createBase, upstreamDeadline } from './base.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
-import { HeadStarts } from './cache/head-starts.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import { doctorProbe } from './doctor/probe.ts';
 import { readStatus } from './doctor/status.ts';
@@ -43,26 +45,20 @@ import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
 import { login } from './http/login.ts';
 import { createServer } from './http/server.ts';
-import { Browser } from './inventory/browse.ts';
-import { listInventory } from './inventory/inventory.ts';
+import { Browse } from './inventory/browse.ts';
+import { listInventory, type Store } from './inventory/inventory.ts';
 import { PINS_FILE, Retention, removeOld } from './inventory/retention.ts';
 import { verify } from './inventory/verify.ts';
 import { Jobs } from './jobs/jobs.ts';
 import { Schedules } from './jobs/schedules.ts';
 import { Mirrors } from './kinds/mirrors.ts';
-import { Repositories } from './kinds/repositories/clones.ts';
-import { repositoryRoutes } from './kinds/repositories/transfer-routes.ts';
-import { fileRoutes } from './kinds/transfer-routes.ts';
-import { uploadRoutes } from './kinds/upload-routes.ts';
 import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
 import { discoverCached } from './mirror/cached-discovery.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
-import type { Mirrored } from './mirror/mirrored.ts';
 import { OuterBlocks } from './mirror/outer-blocks.ts';
-import type { Parts } from './mirror/parts.ts';
 import { Refresher } from './mirror/refresher.ts';
-import { type ListUse, UsedLists } from './mirror/used-lists.ts';
+import { UsedLists } from './mirror/used-lists.ts';
 import { Follower } from './needs/follow.ts';
 import { warm } from './needs/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
@@ -75,12 +71,11 @@ import { Issuers } from './policy/issuers.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
 import { Tickets } from './policy/tickets.ts';
-import { doors } from './protocols/protocols.ts';
 import type { Config } from './settings/schema.ts';
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
 import { DiskFiles } from './storage/files.ts';
-import { isActingForOwner, makeDirectory } from './storage/owner.ts';
+import { makeDirectory } from './storage/owner.ts';
 import { ProvenFiles } from './storage/proven-files.ts';
 import { SpareScratch } from './storage/spare-scratch.ts';
 import type { StateStore } from './storage/state-store.ts';
@@ -90,20 +85,13 @@ import { upgradePaths } from './upgrade/paths.ts';
 import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
-import { LONGEST_GIT_MS } from './upstream/git/process.ts';
 import { SLOW_MS } from './upstream/health.ts';
 import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
 
-/** A git host that answers may take longer for a fetch, because the tag that a client wants may be new. */
-const GIT_PATIENCE_MS = 10_000;
-
 /** How long a change by hand may go unnoticed. A bucket charges for lists, so there the scans of the catalog suffice. */
 const DISK_LISTING_MS = 5_000;
 const BUCKET_LISTING_MS = 600_000;
-
-/** The CLIs ask for all lists before the first release, and an `init` may have dozens. */
-const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
 
 const CLEAN_EVERY_MS = 3_600_000;
 
@@ -159,11 +147,17 @@ export async function createApp(config: Config, version: string, logger: Logger)
       app.locals.audit.recordInherited(host, changes);
     },
   });
-  const catalog = new Catalog(files, config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS, await readLastUses(files));
+  const layouts = KIND_CLASSES.map(({ layout }) => layout);
+  const catalog = new Catalog(
+    files,
+    layouts,
+    config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS,
+    await readLastUses(files),
+  );
   await catalog.start(background);
   const firstSeen = new FirstSeenRecords(catalog, store);
   if (hasCooldowns(config)) firstSeen.start(background);
-  const retention = new Retention(catalog, config.limits.disk, pins, isSealed);
+  const retention = new Retention(catalog, () => listStoredFiles(inventory.kinds), config.limits.disk, pins, isSealed);
   const spareScratch = new SpareScratch(requireData);
   const artifacts = new ArtifactCache(
     files,
@@ -177,11 +171,6 @@ export async function createApp(config: Config, version: string, logger: Logger)
   );
   info.set({ version }, 1);
   storedLimit.set(config.limits.disk ?? 0);
-  // Git refuses a clone of another user, so root makes its own, and leaves none behind.
-  const clones = isActingForOwner() ? join(scratch, randomUUID()) : join(config.data, 'git');
-  const repositories = new Repositories(clones, scratch, { files, catalog, artifacts, redis, requireData }, logger);
-  await storeGitMirrors(repositories, logger);
-  background.every('removing old git clones', CLEAN_EVERY_MS, () => repositories.clean(), 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
   upstreamClient.health.start(background, logger);
@@ -197,27 +186,25 @@ export async function createApp(config: Config, version: string, logger: Logger)
   };
 
   const usedLists = new UsedLists(documents);
-  const parts: Parts = {
-    client: upstreamClient,
+  const views = new Views(isSealed, metadata, new MetadataCache(documents, timing));
+  const parts: SharedParts = {
+    config,
+    views,
+    upstreams,
+    upstreamClient,
+    health: upstreamClient.health,
     discover: discoverServices,
-    metadata,
     permissions: new MetadataCache(inMemory(), timing),
+    createLocalCache: (own) => new MetadataCache(inMemory(), { ...timing, ...own }),
     artifacts,
     catalog,
     files,
+    redis,
+    scratch,
+    requireData,
     firstSeen,
     usedLists,
-    nextReleases: new HeadStarts(NEXT_RELEASES),
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
-    git: {
-      hosts: config.git,
-      repositories,
-      refreshed: new MetadataCache(inMemory(), {
-        ...timing,
-        deadlineMs: LONGEST_GIT_MS,
-        patienceMs: GIT_PATIENCE_MS,
-      }),
-    },
     packer: new Packer({
       scratch,
       findSpareScratch: spareScratch.find,
@@ -225,20 +212,24 @@ export async function createApp(config: Config, version: string, logger: Logger)
       repack: (job, options) => workers.run('repack', job, options),
       logger,
     }),
-    confirmPackage: (path) => privatePackages.confirm(path),
-    unsupported: config.modules.unsupported,
     freshness: config.freshness,
     policy,
-    isSealed,
     logger,
   };
+  const kinds = createKinds(parts);
+  const allKinds: Kind[] = Object.values(kinds);
+  const inventory: Store = { catalog, kinds: allKinds.map(({ stored }) => stored) };
+  await storeGitMirrors(kinds.repository.clones, logger);
+  for (const kind of allKinds) kind.start(background);
 
   await base.cliCredentials?.read();
   const privatePackages = new PrivatePackages(
     parts,
+    isSealed,
     Object.keys(config.upstreams.hosts).map((host) => upstreams.get(host)),
   );
   privatePackages.start(background);
+  kinds.module.confirmPackage = (path) => privatePackages.confirm(path);
   const adminToken = await addAdminToken(config.access, store);
   const issued = new IssuedTokens(store);
   const issuers = new Issuers(config.access.issuers, upstreamClient, store, logger);
@@ -248,27 +239,22 @@ export async function createApp(config: Config, version: string, logger: Logger)
   await tickets.start();
   const access = new Access(config, clients, tickets);
 
-  const mirrors = new Mirrors(parts, upstreams, new MetadataCache(documents, timing));
+  const mirrors = new Mirrors(kinds, views);
   const mirror = mirrors.for(OPERATOR);
   const { downloads } = config.limits;
   const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
   const jobLimit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
     warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: jobLimit, signal }),
-    verify: (_needs, progress, signal) =>
-      verify(progress, { files, catalog, scratch, mirror: mirrors.forMaintenance(), signal }),
+    verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
   });
   const schedules = new Schedules(files, jobs, isSealed, logger);
 
-  const open = ({ address }: ListUse): Mirrored => {
-    const parsed = parseAddress(address);
-    return parsed instanceof Module ? mirror.openModule(parsed) : mirror.openProvider(parsed);
-  };
   const refresher = new Refresher({
     usedLists,
     documents,
-    open,
-    follower: new Follower(config.warm.follow, { open, jobs, documents, logger }),
+    open: mirror.open,
+    follower: new Follower(config.warm.follow, { open: mirror.open, jobs, documents, logger }),
     freshMs: config.freshness.versions,
     requestsPerSecond: config.limits.refreshesPerSecond,
     isSealed,
@@ -284,40 +270,42 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const usage = new Usage(files, logger);
   const failures = new Failures(files, logger);
   for (const counts of [traffic, usage, failures]) counts.start(background);
-  const browser = new Browser(mirrors, policy, upstreams, (only) => listInventory(catalog, pins.value, only));
+  const browse = new Browse(mirrors, policy, (only) => listInventory(inventory, pins.value, only));
 
   const app = express().disable('x-powered-by').disable('etag');
   const addresses = new ClientAddresses(config.trustedProxies);
+  app.locals.doors = KIND_CLASSES.flatMap(({ doors }) => doors);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
   jobs.onEnd = (job) => app.locals.audit.recordJob(job);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);
   const { router: healthRoutes, leave } = health(store, config, isSealed, background);
   app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
-  const getStatus = () => readStatus(catalog, traffic, base, background);
-  const transfer = { mirror, sealed: mirrors.sealedFor(OPERATOR), files };
+  const listWarnings = async (): Promise<string[]> => [
+    ...background.failures(),
+    ...(await Promise.all(allKinds.map((kind) => kind.listWarnings()))).flat(),
+  ];
+  const getStatus = () => readStatus(inventory, traffic, base, listWarnings);
   const adminRoutes = [
     ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
     ...lockRoutes(mirror),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
     ...doctorRoutes(base),
-    ...storeRoutes(parts, pins, jobs),
-    ...browseRoutes(browser),
+    ...storeRoutes(files, inventory, pins, jobs),
+    ...browseRoutes(browse),
     ...usageRoutes(usage, failures),
     ...sealRoutes(seal),
     ...tokenRoutes(issued, config),
     ...linkRoutes(tickets),
     ...blockRoutes(policy.blocks, access),
-    ...allowanceRoutes(allowances, browser, Object.keys(config.upstreams.hosts)),
+    ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
     ...pinRoutes(pins),
-    ...repositoryRoutes(transfer.sealed, repositories),
-    ...fileRoutes(transfer),
-    ...uploadRoutes(transfer, scratch),
+    ...allKinds.flatMap((kind) => kind.adminRoutes()),
   ];
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;
-  app.use(doors({ mirrors, policy, access, files, upstreams, upstreamClient, defaultRegistry }));
+  app.use(protocols({ ...parts, kinds, mirrors, access, defaultRegistry }));
   app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
@@ -335,12 +323,11 @@ export async function createApp(config: Config, version: string, logger: Logger)
     await app.locals.audit.close();
     await artifacts.close();
     await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
-    await catalog.close();
+    await Promise.all([catalog.close(), ...allKinds.map((kind) => kind.close())]);
     await usedLists.share();
     await documents.close();
     await base.close();
     await spareScratch.close();
-    if (isActingForOwner()) await rm(clones, { recursive: true, force: true });
   };
   return { server, store, background, jobs, schedules, refreshAhead, adminToken, close };
 }

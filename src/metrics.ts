@@ -81,15 +81,15 @@ export function codeOf(error: unknown): string {
   return error instanceof LarderError ? error.code : 'INTERNAL';
 }
 
-/** Counts a request when its answer ends. */
-export function countRequest({ url = '', socket }: IncomingMessage, res: ServerResponse): void {
+/** Counts a request when its answer ends. @param door the label of its protocol */
+export function countRequest({ socket }: IncomingMessage, res: ServerResponse, door: string): void {
   const before = socket.bytesWritten;
-  const stopTimer = requestSeconds.startTimer({ door: doorOf(url) });
+  const stopTimer = requestSeconds.startTimer({ door });
   res.once('close', () => {
     stopTimer();
     if (res.statusCode === 401) authFailures.inc({ kind: 'unauthenticated' });
     if (res.statusCode === 403) authFailures.inc({ kind: 'forbidden' });
-    countAnswers(1, doorOf(url), res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
+    countAnswers(1, door, res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
   });
 }
 
@@ -117,15 +117,6 @@ function count(name: string, amount: number): void {
   const counts = minutes.get(minute) ?? {};
   counts[name] = (counts[name] ?? 0) + amount;
   minutes.set(minute, counts);
-}
-
-export function doorOf(url: string): string {
-  if (/^\/(?:terraform|tofu|opentofu)\//.test(url)) return 'clis';
-  if (/^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/.test(url)) return 'oci';
-  const [, mirror, kind] = /^(?:\/get\/[^/]+)?(?:\/(providers)|(?:\/registry\/[^/]+)?\/v1\/(\w+))\//.exec(url) ?? [];
-  if (mirror) return 'mirror';
-  if (url.startsWith('/git/')) return 'git';
-  return kind === 'providers' ? 'registry' : kind === 'modules' ? 'modules' : 'other';
 }
 
 export function outcomeOf(res: ServerResponse): string {

@@ -1,6 +1,6 @@
 /** The functions that run in worker threads, because they take much processor time. A thread loads only what it uses. */
 import fs from 'node:fs';
-import type { ConfigFile } from './terraform/configuration.ts';
+import type { ConfigFile } from './terraform/input.ts';
 import type { RepackJob } from './upstream/repack.ts';
 
 // The HCL parser is a Go program, which writes through this global only when it crashes, as it does at the memory limit.

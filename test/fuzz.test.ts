@@ -8,7 +8,6 @@ import { Module, Provider, parseHostname, parsePlatform } from '../src/address/a
 import { canonicalVersion, newestOf } from '../src/address/version.ts';
 import { LarderError } from '../src/errors.ts';
 import { ModuleRegistry } from '../src/kinds/modules/registry.ts';
-import { parseLocation } from '../src/kinds/modules/source.ts';
 import { hashZip } from '../src/kinds/providers/hash-zip.ts';
 import { ProviderRegistry } from '../src/kinds/providers/registry.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
@@ -17,6 +16,7 @@ import { readLockFile } from '../src/terraform/lock-file.ts';
 import { Parser } from '../src/terraform/parser.ts';
 import { discover, serviceUrl } from '../src/upstream/discovery.ts';
 import { UpstreamClient } from '../src/upstream/http-client.ts';
+import { parseLocation } from '../src/upstream/module-source.ts';
 import { repack } from '../src/upstream/repack.ts';
 import { Workers } from '../src/workers.ts';
 import { startLarder } from './support/larder.ts';

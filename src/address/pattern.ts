@@ -3,9 +3,20 @@ import { parseHostname } from './address.ts';
 import { parseRange, satisfies, type Version } from './version.ts';
 import { wildcardSource } from './wildcards.ts';
 
-/** A provider, a module or a git repository, or one version of it. */
+/** What the mirror holds. Each has a folder in `kinds/`. */
+export const KIND_NAMES = ['provider', 'module', 'repository'] as const;
+export type KindName = (typeof KIND_NAMES)[number];
+
+/** What each kind is called in the plural. The API counts what is stored under these names. */
+export const PLURALS = {
+  provider: 'providers',
+  module: 'modules',
+  repository: 'repositories',
+} as const satisfies Record<KindName, string>;
+
+/** An address of any kind, or one version of it. */
 export interface Subject {
-  readonly kind: 'provider' | 'module' | 'repository';
+  readonly kind: KindName;
   /** With the hostname. */
   readonly address: string;
   readonly version?: Version | undefined;
@@ -100,7 +111,7 @@ function selects(pattern: Pattern, { kind, address, version }: Subject): boolean
   const { parts, constraints } = pattern;
   if (!pattern.matches(address)) return false;
   if (kind === 'repository') return constraints === '';
-  if (parts.length > 2 && parts.length !== (kind === 'provider' ? 3 : 4)) return false;
+  if (parts.length > 2 && parts.length !== address.split('/').length) return false;
   return constraints === '' || (version !== undefined && satisfies(version, constraints));
 }
 

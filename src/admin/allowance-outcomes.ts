@@ -1,12 +1,12 @@
 import type { Module, Provider } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 import { explain, hasCode } from '../errors.ts';
-import type { Browser } from '../inventory/browse.ts';
+import type { Browse } from '../inventory/browse.ts';
 import type { Allowances } from '../policy/allowances.ts';
 import { OPERATOR } from '../policy/client.ts';
 
 /** What clients get of a version after it was let in or taken back. */
-export interface Outcome {
+export interface AllowanceOutcome {
   /** As the operator has written it. */
   readonly pattern: string;
   /** The address at one registry, and the version. */
@@ -19,13 +19,13 @@ export interface Outcome {
 export async function findOutcomes(
   patterns: readonly string[],
   allowances: Allowances,
-  browser: Browser,
-): Promise<Outcome[]> {
-  const findAll = async (pattern: string): Promise<Outcome[]> => {
+  browse: Browse,
+): Promise<AllowanceOutcome[]> {
+  const findAll = async (pattern: string): Promise<AllowanceOutcome[]> => {
     const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
       pattern,
       release: `${address} ${version}`,
-      ...(await findOutcome(browser, address, version)),
+      ...(await findOutcome(browse, address, version)),
     }));
     const outcomes = await Promise.all(finding);
     const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');
@@ -36,13 +36,13 @@ export async function findOutcomes(
 
 /** Asks as a client would. Never rejects, because the change has been made and has to reach the audit log. */
 async function findOutcome(
-  browser: Browser,
+  browse: Browse,
   address: Provider | Module,
   version: Version,
-): Promise<Pick<Outcome, 'state' | 'message'>> {
+): Promise<Pick<AllowanceOutcome, 'state' | 'message'>> {
   try {
     const query = { address: `${address}`, version, stored: false, offset: 0, limit: 1 };
-    const { selected, warnings } = await browser.versions(OPERATOR, query);
+    const { selected, warnings } = await browse.versions(OPERATOR, query);
     if (!selected)
       return { state: 'absent', message: ['The mirror does not list this version.', ...warnings].join(' ') };
     if (selected.withheld) return { state: 'withheld', message: selected.withheld.reason };

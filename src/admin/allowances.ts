@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { time } from '../http/schemas.ts';
-import type { Browser } from '../inventory/browse.ts';
+import type { Browse } from '../inventory/browse.ts';
 import type { Allowances } from '../policy/allowances.ts';
 import { proposeAllRegistries } from '../policy/other-registries.ts';
 import { blockReason } from '../settings/schema.ts';
@@ -19,7 +19,7 @@ const outcome = z.object({
 });
 
 /** @param registries the hostnames of `upstreams.hosts` */
-export function allowanceRoutes(allowances: Allowances, browser: Browser, registries: readonly string[]): Route[] {
+export function allowanceRoutes(allowances: Allowances, browse: Browse, registries: readonly string[]): Route[] {
   const common = { path: '/allowed', role: 'admin' } as const;
   const answer = z.object({ outcomes: z.array(outcome).describe('What clients get now, at each registry') });
   return [
@@ -44,7 +44,7 @@ export function allowanceRoutes(allowances: Allowances, browser: Browser, regist
       answer,
       handle: async ({ body, res }) => {
         await allowances.add(body.patterns, body.reason, clientOf(res).name);
-        return { outcomes: await findOutcomes(body.patterns, allowances, browser) };
+        return { outcomes: await findOutcomes(body.patterns, allowances, browse) };
       },
     }),
     route({
@@ -56,7 +56,7 @@ export function allowanceRoutes(allowances: Allowances, browser: Browser, regist
       answer,
       handle: async ({ body }) => {
         await allowances.remove(body.patterns);
-        return { outcomes: await findOutcomes(body.patterns, allowances, browser) };
+        return { outcomes: await findOutcomes(body.patterns, allowances, browse) };
       },
     }),
   ];

@@ -4,7 +4,8 @@ import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { kind, paged, paging, time } from '../http/schemas.ts';
-import type { Browser } from '../inventory/browse.ts';
+import type { Browse } from '../inventory/browse.ts';
+import { detailsSchema } from '../kinds/index.ts';
 
 const address = z.string().describe('Of a provider or a module, with the hostname');
 const found = z.object({
@@ -20,19 +21,8 @@ const versionRow = z.object({
   stored: z.object({ platforms: z.array(z.string()), bytes: z.number(), pinned: z.boolean() }).optional(),
   withheld: z.object({ isBlocked: z.boolean(), reason: z.string() }).optional(),
 });
-const provider = z.object({
-  kind: z.literal('provider'),
-  archives: z.array(z.object({ platform: z.string(), hashes: z.array(z.string()) })),
-  signer: z.object({ fingerprint: z.string(), name: z.string() }).optional(),
-});
-const module = z.object({
-  kind: z.literal('module'),
-  sha256: z.string().optional(),
-  readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
-  note: z.string().optional().describe('Why there is no README'),
-});
 
-export function browseRoutes(browser: Browser): Route[] {
+export function browseRoutes(browse: Browse): Route[] {
   return [
     route({
       method: 'get',
@@ -63,7 +53,7 @@ export function browseRoutes(browser: Browser): Route[] {
         order: z.enum(['ascending', 'descending']).default('ascending'),
       }),
       answer: paged.extend({ items: z.array(found) }),
-      handle: ({ query, res }) => browser.search(clientOf(res), query),
+      handle: ({ query, res }) => browse.search(clientOf(res), query),
     }),
     route({
       method: 'get',
@@ -82,7 +72,7 @@ export function browseRoutes(browser: Browser): Route[] {
         selected: versionRow.optional(),
         warnings: z.array(z.string()),
       }),
-      handle: ({ query, res }) => browser.versions(clientOf(res), query),
+      handle: ({ query, res }) => browse.versions(clientOf(res), query),
     }),
     route({
       method: 'get',
@@ -90,8 +80,8 @@ export function browseRoutes(browser: Browser): Route[] {
       summary: "Get the hashes of a version, and a provider's signer or a module's README",
       role: 'read',
       query: z.object({ address, version: z.string() }),
-      answer: z.union([provider, module]),
-      handle: ({ query, res }) => browser.release(clientOf(res), query.address, parseVersion(query.version)),
+      answer: detailsSchema,
+      handle: ({ query, res }) => browse.release(clientOf(res), query.address, parseVersion(query.version)),
     }),
   ];
 }

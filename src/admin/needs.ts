@@ -9,7 +9,7 @@ import type { Mirrors } from '../kinds/mirrors.ts';
 import { findGaps, type Gaps } from '../needs/gaps.ts';
 import type { Planning } from '../needs/plan.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import { CLI_NAMES } from '../terraform/configuration.ts';
+import { CLI_NAMES } from '../terraform/input.ts';
 import { keepAlive, writeNow } from './keep-alive.ts';
 
 /** More requests for gaps wait. */

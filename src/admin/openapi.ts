@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { type Content, isJson, type Route, route } from '../http/route.ts';
+import { isJson, type Payload, type Route, route } from '../http/route.ts';
 
 const error = z.object({ errors: z.array(z.string()), code: z.string(), hint: z.string().optional() });
 
@@ -66,7 +66,7 @@ function describeRoute({ path, summary, role, query, body, answer, status = 200 
   };
 }
 
-function describeContent(content: Content): object {
+function describeContent(content: Payload): object {
   return isJson(content) ? { 'application/json': { schema: toJsonSchema(content) } } : { [content]: {} };
 }
 

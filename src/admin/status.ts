@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { PLURALS } from '../address/pattern.ts';
 import type { Status } from '../doctor/status.ts';
 import { type Route, route } from '../http/route.ts';
 import { time } from '../http/schemas.ts';
@@ -7,14 +8,8 @@ const registry = z.object({
   hostname: z.string(),
   lastTrouble: z.object({ at: time, message: z.string() }).optional(),
 });
-const stored = z.object({
-  providers: z.number(),
-  modules: z.number(),
-  repositories: z.number(),
-  files: z.number(),
-  bytes: z.number(),
-  limit: z.number().nullable(),
-});
+const counts = Object.fromEntries(Object.values(PLURALS).map((name) => [name, z.number()]));
+const stored = z.object({ ...counts, files: z.number(), bytes: z.number(), limit: z.number().nullable() });
 const minute = z.object({
   time,
   servedBytes: z.number(),

@@ -3,12 +3,12 @@ import { parsePlatform } from '../address/address.ts';
 import { parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
 import { kind, patterns, startedJob, time } from '../http/schemas.ts';
-import { listInventory } from '../inventory/inventory.ts';
+import { listInventory, type Store } from '../inventory/inventory.ts';
 import { purge } from '../inventory/purge.ts';
 import { listDamaged } from '../inventory/verify.ts';
 import type { Jobs } from '../jobs/jobs.ts';
-import type { Parts } from '../mirror/parts.ts';
 import { duration } from '../settings/schema.ts';
+import type { Files } from '../storage/files.ts';
 import type { State } from '../storage/state.ts';
 
 const entry = z.object({
@@ -23,11 +23,7 @@ const entry = z.object({
 
 const unused = duration.optional().describe('Only what nobody has used for so long, such as 90d');
 
-export function storeRoutes(
-  { files, catalog }: Pick<Parts, 'files' | 'catalog'>,
-  pins: State<readonly string[]>,
-  jobs: Jobs,
-): Route[] {
+export function storeRoutes(files: Files, store: Store, pins: State<readonly string[]>, jobs: Jobs): Route[] {
   return [
     route({
       method: 'get',
@@ -38,7 +34,7 @@ export function storeRoutes(
       answer: z.array(entry),
       handle: async ({ query: { pattern = '*', unused } }) => {
         const isWanted = parsePatterns([pattern].flat());
-        const entries = (await listInventory(catalog, pins.value)).filter(isWanted);
+        const entries = (await listInventory(store, pins.value)).filter(isWanted);
         return entries.filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused);
       },
     }),
@@ -73,7 +69,7 @@ export function storeRoutes(
         files: z.array(z.string()),
         bytes: z.number(),
       }),
-      handle: async ({ body }) => purge(catalog, await pins.read(), body),
+      handle: async ({ body }) => purge(store, await pins.read(), body),
     }),
     route({
       method: 'post',

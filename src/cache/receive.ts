@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode, LarderError } from '../errors.ts';
 import { countFetched } from '../metrics.ts';
-import type { Artifact, Incoming } from './artifact-cache.ts';
+import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
 
 const MAX_ATTEMPTS = 4;

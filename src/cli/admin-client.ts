@@ -1,6 +1,7 @@
 import type { Readable } from 'node:stream';
 import { request } from 'undici';
 import { type ErrorCode, LarderError } from '../errors.ts';
+import type { Method } from '../transfer/admin-api.ts';
 import { Connections } from '../upstream/connections.ts';
 import { readAuthorities } from '../upstream/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
@@ -22,8 +23,6 @@ export interface Credential {
 
 /** What a command works on: the URL of a mirror, or the directory or the bucket of a store. */
 export type Target = { readonly server: string } | { readonly store: string };
-
-type Method = 'GET' | 'HEAD' | 'POST' | 'PUT' | 'DELETE';
 
 interface RequestOptions {
   readonly method?: Method;

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Outcome } from '../admin/allowance-outcomes.ts';
+import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
 import { LarderError } from '../errors.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import type { Server } from './admin-client.ts';
@@ -36,7 +36,7 @@ async function list(server: Server): Promise<Report> {
 /** It is bad news when clients get a version at none of its registries, as when it is blocked or misspelled. */
 async function letIn(server: Server, patterns: string[], reason: string | undefined): Promise<Report> {
   const proposals = await readProposals(server, PATH, patterns);
-  const { outcomes } = await server.json<{ outcomes: Outcome[] }>(PATH, 'PUT', { patterns, reason });
+  const { outcomes } = await server.json<{ outcomes: AllowanceOutcome[] }>(PATH, 'PUT', { patterns, reason });
   const isOffered = (text: string) => outcomes.some(({ pattern, state }) => pattern === text && state === 'offered');
   return {
     value: { outcomes, proposals },
@@ -48,12 +48,12 @@ async function letIn(server: Server, patterns: string[], reason: string | undefi
 }
 
 async function takeBack(server: Server, patterns: string[]): Promise<Report> {
-  const value = await server.json<{ outcomes: Outcome[] }>(PATH, 'DELETE', { patterns });
+  const value = await server.json<{ outcomes: AllowanceOutcome[] }>(PATH, 'DELETE', { patterns });
   const isOffered = value.outcomes.some(({ state }) => state === 'offered');
   const notes = isOffered ? ['clients still get what is offered; larder block refuses it'] : [];
   return { value, rows: value.outcomes.map(describe), notes, isBad: isOffered, isChanged: true };
 }
 
-function describe({ release, state, message }: Outcome): string[] {
+function describe({ release, state, message }: AllowanceOutcome): string[] {
   return [release, STATES[state], message];
 }

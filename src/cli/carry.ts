@@ -1,13 +1,12 @@
 import { explain } from '../errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
+import type { TransferState } from '../transfer/admin-api.ts';
 import { type Report, reportItems } from './command.ts';
 import { showProgress } from './print.ts';
 
-export type State = 'present' | 'stored';
-
 /** Exports or imports one item. A refusal of the server, or a file that cannot be read or written, fails only this item. */
-export async function carry(item: string, act: () => Promise<State>): Promise<ItemProgress> {
+export async function carry(item: string, act: () => Promise<TransferState>): Promise<ItemProgress> {
   showProgress(item);
   try {
     return { item, state: await act() };

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import type { ItemProgress } from '../jobs/jobs.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, type Target, withServer } from './admin-client.ts';
 import { findLogin } from './logins.ts';

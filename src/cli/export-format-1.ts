@@ -1,17 +1,15 @@
 /** Reads the exports of 0.1. They have providers in `providers/`, hostnames in Unicode, and the records of its store. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { join, posix } from 'node:path';
+import { join } from 'node:path';
 import * as z from 'zod';
-import { type Archive, archiveName, type Module } from '../address/address.ts';
-import type { Version } from '../address/version.ts';
+import { archiveName } from '../address/address.ts';
 import { parseDisposable } from '../json.ts';
-import type { ExportedVersion } from '../kinds/modules/mirrored-module.ts';
-import { addPackage, packageRecordSchema, readRelease, releasePaths } from '../kinds/providers/format-1.ts';
-import type { Release } from '../kinds/providers/registry.ts';
+import { packageRecordSchema } from '../kinds/modules/format-1.ts';
+import { releasePaths } from '../kinds/providers/format-1.ts';
 import { parseProviderAddress } from '../terraform/sources.ts';
+import { currentPath } from '../transfer/format-1.ts';
 import { hashBytes, ignoreMissing, type Manifest } from '../transfer/manifest.ts';
-import { currentPath } from '../upgrade/store/survey.ts';
 
 const listed = z.object({
   address: z.string().regex(/^[^./\\][^/\\]*(?:\/[^./\\]+){2,3}$/),
@@ -67,32 +65,4 @@ export async function upgradeManifest(
     }
   }
   return { files, absent: {} };
-}
-
-/** Returns the path that a file has in an export of today. */
-export function upgradeExportedPath(path: string): string {
-  return /^(?:providers|modules)\//.test(path) ? currentPath(path).replace(/^providers\//, '') : path;
-}
-
-/**
- * Reads the release of an archive. Returns undefined when nothing says what the archive should be.
- * @param read resolves to undefined for a file that is missing
- * @param sha256 what the manifest says, for an archive without SHA256SUMS
- */
-export async function readOldRelease(
-  read: (path: string) => Promise<Buffer | undefined>,
-  path: string,
-  archive: Archive,
-  sha256: string | undefined,
-): Promise<Release | undefined> {
-  if (!path.startsWith('providers/')) return undefined;
-  const release = await readRelease(read, posix.dirname(path), archive.provider, archive.version);
-  if (sha256) addPackage(release, archive, sha256);
-  return release.packages[archive.platform] && release;
-}
-
-/** Returns undefined unless the text is the record of a module in 0.1. */
-export function upgradeModuleRecord(text: string, { path }: Module, version: Version): ExportedVersion | undefined {
-  const old = parseDisposable(packageRecordSchema, text);
-  return old && { package: `${path}/${version}`, subdir: old.subdir, sha256: old.sha256, anyCase: true };
 }

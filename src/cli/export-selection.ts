@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { parsePatterns } from '../address/pattern.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Gaps } from '../needs/gaps.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 import type { Server } from './admin-client.ts';
 import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
@@ -24,9 +24,10 @@ export async function select(
   const paths = args.filter((arg) => arg === '-' || (existsSync(arg) && !fitsAny(arg, inventory)));
   const patterns = args.length > 0 ? args.filter((arg) => !paths.includes(arg)) : ['*'];
   const { platform: named } = options;
-  const stored = inventory
-    .map((entry) => ({ ...entry, platforms: entry.platforms.filter((one) => named?.includes(plain(one)) ?? true) }))
-    .filter(({ kind, platforms }) => kind !== 'provider' || platforms.length > 0);
+  const stored = inventory.flatMap((entry) => {
+    const platforms = entry.platforms.filter((one) => named?.includes(plain(one)) ?? true);
+    return platforms.length > 0 || entry.platforms.length === 0 ? [{ ...entry, platforms }] : [];
+  });
   const fitting = new Set<InventoryEntry>(stored.filter(parsePatterns(patterns)));
   const problems = patterns
     .filter((pattern) => !fitsAny(pattern, stored))

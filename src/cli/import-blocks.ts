@@ -1,6 +1,6 @@
 import { hasCode } from '../errors.ts';
 import type { ImportedBlocks } from '../policy/inherited-blocks.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 import { MANIFEST_FILE, type Manifest } from '../transfer/manifest.ts';
 import type { Server } from './admin-client.ts';
 

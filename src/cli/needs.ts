@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 import type { Coverage, Needs } from '../terraform/needs.ts';
 import { remember } from '../terraform/parser.ts';
 import { prepareFiles } from '../terraform/request.ts';

@@ -1,3 +1,4 @@
+import { KIND_NAMES, PLURALS } from '../address/pattern.ts';
 import type { Status } from '../doctor/status.ts';
 import type { ServerOptions } from './admin-client.ts';
 import { bytes, serverCommand } from './command.ts';
@@ -10,11 +11,10 @@ export const statusCommand = serverCommand<ServerOptions>(
     const value = await server.json<Status>('/admin/status');
     const { sealed, warnings = [], unknown = [], registries, stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
-    const counts = [
-      stored.providers === 1 ? '1 provider' : `${stored.providers} providers`,
-      stored.modules === 1 ? '1 module' : `${stored.modules} modules`,
-      stored.repositories === 1 ? '1 repository' : `${stored.repositories} repositories`,
-    ].join(', ');
+    const known = KIND_NAMES.filter((kind) => stored[PLURALS[kind]] !== undefined); // the server may be older
+    const counts = known
+      .map((kind) => `${stored[PLURALS[kind]]} ${stored[PLURALS[kind]] === 1 ? kind : PLURALS[kind]}`)
+      .join(', ');
     const withoutTrouble = options.server
       ? 'no trouble'
       : 'not checked; only the running mirror knows, so use --server';

@@ -1,8 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { Problem } from '../terraform/configuration.ts';
 import { kindOf } from '../terraform/file-kinds.ts';
+import type { Problem } from '../terraform/input.ts';
 
 /** Strings, which may contain `//`, and comments. */
 const STRING_OR_COMMENT = /"(?:[^"\\\n]|\\.)*"|#.*|\/\/.*|\/\*[\s\S]*?\*\//g;

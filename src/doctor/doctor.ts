@@ -1,15 +1,13 @@
 import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { access, constants, mkdtemp, rm } from 'node:fs/promises';
+import { access, constants } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { CLIS, type Provider, parseAddress } from '../address/address.ts';
-import { Pattern } from '../address/pattern.ts';
+import { parseAddress } from '../address/address.ts';
 import { compareVersions } from '../address/version.ts';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
-import { cliReleases, filesUrl } from '../kinds/providers/cli-publisher.ts';
+import { KIND_CLASSES } from '../kinds/index.ts';
 import { withCooldown } from '../mirror/cooldown-check.ts';
 import { checkFirstSeen } from '../mirror/first-seen.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
@@ -23,11 +21,10 @@ import { isActingForOwner } from '../storage/owner.ts';
 import type { Redis } from '../storage/redis.ts';
 import type { State } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { connectionSteps, dayOf } from '../upstream/connection-steps.ts';
+import { dayOf } from '../upstream/connection-steps.ts';
 import type { Connections } from '../upstream/connections.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/examination.ts';
 import { runGit } from '../upstream/git/process.ts';
-import { gitUpstream, Remote, settingsOf } from '../upstream/git/remote.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { hostOf } from '../upstream/proxy.ts';
 import { readAuthorities } from '../upstream/trust.ts';
@@ -37,7 +34,6 @@ import { ofRegistry } from './registry.ts';
 
 /** The first that takes settings from the environment. */
 const OLDEST_GIT = '2.31';
-const GIT_MS = 30_000;
 const REDIS_MS = 2_000;
 
 export interface Dependencies {
@@ -113,76 +109,16 @@ async function explainSeal({ config, sealState }: Dependencies): Promise<string 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
 function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
-  const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
   const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
   const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
-  const gitHosts = new Set([...Object.keys(config.git), ...repositories.map(({ host }) => host)]);
   const remote: Examination[] = [];
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
     remote.push(withCooldown(ofRegistry(client, upstreams.get(host), own), config, client, upstreams.get(host)));
   }
-  for (const cli of Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname)))
-    remote.push(withCooldown(ofPublisher(dependencies, cli), config, client, upstreams.get(cli.hostname)));
-  for (const host of gitHosts) {
-    const own = repositories.filter((url) => url.host === host);
-    remote.push(ofGitHost(dependencies, host, own));
-  }
+  for (const kind of KIND_CLASSES) remote.push(...kind.examinations(dependencies, targets));
   for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));
   return remote;
-}
-
-function parseRepository(text: string): URL {
-  const url = URL.parse(text);
-  if (url && /^(?:https|ssh):$/.test(url.protocol) && !url.password && !url.search) return url;
-  throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
-}
-
-function ofPublisher({ client, upstreams }: Dependencies, cli: Provider): Examination {
-  const upstream = upstreams.get(cli.hostname);
-  const list = async (): Outcome =>
-    `${(await cliReleases(client, upstream, cli).versions(cli)).versions.length} of ${cli.type} are listed`;
-  const connection = connectionSteps(client, upstream, filesUrl(upstream, cli));
-  return { subject: cli.hostname, steps: [...connection, ['releases', list]] };
-}
-
-function ofGitHost({ config, client, store }: Dependencies, host: string, repositories: URL[]): Examination {
-  const settings = settingsOf(config.git, { host });
-  const { url: standIn, token, tokenFile, sshKey } = settings;
-  const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
-  const options = { hosts: config.git, client, rightsFor: () => rights };
-  const list = async (url: URL): Outcome => {
-    const scratch = await createScratch(store.failure && !config.s3.bucket ? tmpdir() : config.data);
-    const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
-    await remote.requireRefs(scratch).finally(() => rm(scratch, { recursive: true, force: true }));
-    const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
-    const isServed = settings.serve?.some((text) => new Pattern(text, host).matches(address));
-    return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
-  };
-  const noRepository = async (): Outcome =>
-    standIn || token || tokenFile || sshKey
-      ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
-      : 'none are set';
-  const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
-  const url = new URL(standIn ?? `https://${host}`);
-  const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
-  return {
-    subject: `git ${host}`,
-    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(host, settings, rights), url),
-    targets: listings.length > 0 ? listings : [['credentials', noRepository]],
-  };
-}
-
-/** Creates a temporary directory, where the server has its own if it can: in a container, /tmp may be read-only. */
-function createScratch(data: string): Promise<string> {
-  const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
-  return createIn(join(data, 'partial'))
-    .catch(() => createIn(data))
-    .catch(() => createIn(tmpdir()))
-    .catch(({ code }) => {
-      const hint = 'check data, or set TMPDIR';
-      throw new LarderError('STORAGE', `git needs a temporary directory, and none can be created: ${code}`, { hint });
-    });
 }
 
 /** Returns connections that trust the mirror's own certificate, beside the usual authorities. */
@@ -244,7 +180,10 @@ async function checkState({ config, store }: Dependencies, isAlone: boolean): Ou
 
 async function checkDates({ files, store }: Dependencies): Outcome {
   if (store.failure) return { notChecked: 'the check "state" has failed' };
-  return `the first-seen dates of ${await checkFirstSeen(files)} addresses can be read`;
+  return `the first-seen dates of ${await checkFirstSeen(
+    files,
+    KIND_CLASSES.map(({ layout }) => layout.root),
+  )} addresses can be read`;
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {

@@ -1,9 +1,8 @@
 import type { Traffic } from '../activity/traffic.ts';
 import { within } from '../async.ts';
-import type { Background } from '../background.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
-import { packagesOf } from '../inventory/stored-files.ts';
-import type { Catalog } from '../storage/catalog.ts';
+import type { Store } from '../inventory/inventory.ts';
+import { countStored, NOTHING_STORED } from '../inventory/inventory.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
@@ -16,12 +15,13 @@ export type Status = Awaited<ReturnType<typeof readStatus>>;
 /**
  * Says what is wrong, what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are
  * in bytes. It also answers while the store fails: a warning then says which figures are missing.
+ * @param listWarnings tells what is wrong with background work, and with the content of each kind
  */
 export async function readStatus(
-  catalog: Catalog,
+  inventory: Store,
   traffic: Traffic,
   { config: { upstreams, limits, log }, client, redis, store, isSealed }: Dependencies,
-  background: Background,
+  listWarnings: () => Promise<readonly string[]>,
 ) {
   const unknown: Figures[] = [];
   const ofUnknown: string[] = [];
@@ -37,8 +37,7 @@ export async function readStatus(
     ofUnknown.push(`the figures of ${figures === 'stored' ? 'what is stored' : figures} are not known: ${reason}`);
     return none;
   };
-  const nothing = { providers: 0, modules: 0, repositories: 0, files: 0, bytes: 0 };
-  const stored = await fromStore('stored', () => countStored(catalog), nothing);
+  const stored = await fromStore('stored', () => countStored(inventory), NOTHING_STORED);
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
   const ofAuditLog = log.audit ? await findAuditLogFailures(log.audit) : [];
@@ -48,7 +47,7 @@ export async function readStatus(
       ...ofRedis,
       ...store.warnings(),
       ...ofAuditLog,
-      ...background.failures(),
+      ...(await listWarnings()),
       ...client.health.describe(),
       ...ofUnknown,
     ],
@@ -68,20 +67,4 @@ function findAuditLogFailures(file: string): Promise<string[]> {
     () => [],
     (error) => [`the audit log fails: ${explain(error)}`],
   );
-}
-
-async function countStored(
-  catalog: Catalog,
-): Promise<Record<'providers' | 'modules' | 'repositories' | 'files' | 'bytes', number>> {
-  const { bytes, directories } = await catalog.survey();
-  const counts = { providers: 0, modules: 0, repositories: 0, files: 0, bytes };
-  const counting = Array.from(directories, async ([directory, { artifacts }]) => {
-    counts.files += artifacts;
-    if (directory.startsWith('repositories/')) counts.repositories += artifacts;
-    if (directory.startsWith('providers/') && artifacts > 0) counts.providers += 1;
-    if (!directory.startsWith('modules/')) return;
-    if ((await packagesOf(catalog, directory, await catalog.recall(directory))).length > 0) counts.modules += 1;
-  });
-  await Promise.all(counting);
-  return counts;
 }

@@ -5,12 +5,13 @@ import type { Subject } from '../address/pattern.ts';
 import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Validity } from '../cache/validity.ts';
-import { countAnswers, doorOf, outcomeOf } from '../metrics.ts';
+import { countAnswers, outcomeOf } from '../metrics.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
 import { clientOf, tokenIn } from './access.ts';
 import type { Audit } from './audit.ts';
+import { findDoor } from './door.ts';
 import type { Rendered } from './rendered.ts';
 
 /** So that the store learns that a small file is still in use. */
@@ -65,7 +66,7 @@ export class AnswerCache {
     const isDownload = kind === 'download';
     const isPersonal = hasLinks || isDownload || upstream.forwardsToken;
     validity.until(Date.now() + LONGEST_MS);
-    const metrics = { door: doorOf(url), outcome: outcomeOf(res), answers: 0, bytes: 0 };
+    const metrics = { door: findDoor(res.app.locals.doors, url).label, outcome: outcomeOf(res), answers: 0, bytes: 0 };
     const entry = { rendered, subject, validity, host: headers.host, isDownload, countUses, ...metrics };
     this.entries.delete(url);
     this.entries.set(isPersonal ? `${id} ${url}` : url, entry);

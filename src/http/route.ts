@@ -5,7 +5,7 @@ import { LarderError } from '../errors.ts';
 
 /** The type of a body that is not JSON. The handler reads or writes such a body itself. */
 type MediaType = `${string}/${string}`;
-export type Content = z.ZodType | MediaType;
+export type Payload = z.ZodType | MediaType;
 
 /** A route of the admin API, from which both the router and the OpenAPI document are made. */
 export interface Route {
@@ -16,8 +16,8 @@ export interface Route {
   /** With `read`, the handler has to keep within the client's addresses. */
   readonly role: 'read' | 'admin';
   readonly query?: z.ZodObject;
-  readonly body?: Content;
-  readonly answer: Content;
+  readonly body?: Payload;
+  readonly answer: Payload;
   /** 200 by default. */
   readonly status?: number;
   /**
@@ -60,7 +60,7 @@ interface Declaration<Path extends string, Query, Body, Answer>
 }
 
 /** Declares a route. Its handler gets the checked query and body, and returns the answer. */
-export function route<Path extends string, Query extends z.ZodObject, Body extends Content, Answer extends Content>(
+export function route<Path extends string, Query extends z.ZodObject, Body extends Payload, Answer extends Payload>(
   declaration: Declaration<Path, Query, Body, Answer>,
 ): Route {
   const { handle, ...declared } = declaration;
@@ -73,12 +73,12 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
   return { ...declared, run };
 }
 
-export function isJson(content: Content | undefined): content is z.ZodType {
+export function isJson(content: Payload | undefined): content is z.ZodType {
   return typeof content === 'object';
 }
 
 /** @throws INVALID_REQUEST */
-export function parse<Schema extends Content>(
+export function parse<Schema extends Payload>(
   part: string,
   schema: Schema | undefined,
   value: unknown,

@@ -9,6 +9,7 @@ import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { certificateFor, followCertificate } from './certificates.ts';
+import { findDoor } from './door.ts';
 
 /** How long an operator may take to upload an archive. */
 const UPLOAD_MS = 3_600_000;
@@ -50,7 +51,7 @@ export async function createServer(
     app.locals.answers.answer(req, res, route);
   };
   const route: RequestListener = (req, res) => {
-    countRequest(req, res);
+    countRequest(req, res, findDoor(app.locals.doors, req.url ?? '').label);
     app(req, res);
   };
   const { tls } = config;

@@ -1,22 +1,13 @@
-import { readFile } from 'node:fs/promises';
-import { LRUCache } from 'lru-cache';
-import { Module, type Platform, type Provider, parseAddress } from '../address/address.ts';
-import type { Subject } from '../address/pattern.ts';
+import type { KindName, Subject } from '../address/pattern.ts';
 import { compareVersions, type Version } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
-import type { Mirrors } from '../kinds/mirrors.ts';
-import { MirroredModule } from '../kinds/modules/mirrored-module.ts';
-import { type Readme, readReadme } from '../kinds/modules/readme.ts';
-import type { MirroredProvider } from '../kinds/providers/mirrored-provider.ts';
-import type { Release } from '../kinds/providers/registry.ts';
-import type { Offer } from '../mirror/mirrored.ts';
-import type { Upstreams } from '../mirror/upstreams.ts';
+import type { Details } from '../kinds/index.ts';
+import type { AnyMirrored, Mirrors } from '../kinds/mirrors.ts';
+import type { Offer } from '../mirror/offer.ts';
 import { describeWithheld } from '../mirror/withheld.ts';
 import { type Paged, type Paging, pageOf } from '../paging.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
-import { type Signer, verifySignature } from '../upstream/signature.ts';
-import type { Upstream } from '../upstream/upstream.ts';
 import type { InventoryEntry } from './inventory.ts';
 import { type Found, type SearchQuery, search } from './search.ts';
 
@@ -27,9 +18,9 @@ export interface VersionRow {
   readonly withheld?: { readonly isBlocked: boolean; readonly reason: string } | undefined;
 }
 
-/** The versions of a provider or a module, the newest first. */
+/** The versions of an address, the newest first. */
 export interface Versions extends Paged<VersionRow> {
-  readonly kind: 'provider' | 'module';
+  readonly kind: KindName;
   readonly address: string;
   /** The version that was asked for, on whichever page it is. By default the newest release that is stored. */
   readonly selected?: VersionRow | undefined;
@@ -44,27 +35,11 @@ interface VersionsQuery extends Paging {
   readonly stored: boolean;
 }
 
-export interface ProviderDetails {
-  readonly kind: 'provider';
-  readonly archives: readonly { readonly platform: Platform; readonly hashes: readonly string[] }[];
-  readonly signer?: Signer | undefined;
-}
-
-export interface ModuleDetails extends Readme {
-  readonly kind: 'module';
-  /** Of the package, once it is stored. */
-  readonly sha256?: string;
-}
-
-/** Describes providers and modules for people, each within their addresses. It fetches no archive and no package. */
-export class Browser {
-  /** By the SHA-256 of the package and the directory in it. */
-  private readonly readmes = new LRUCache<string, Readme>({ max: 32 });
-
+/** Describes what is mirrored for the web UI, to each person within their addresses. It fetches no artifact. */
+export class Browse {
   constructor(
     private readonly mirrors: Mirrors,
     private readonly policy: Policy,
-    private readonly upstreams: Upstreams,
     private readonly listStored: (only?: Subject) => Promise<readonly InventoryEntry[]>,
   ) {}
 
@@ -74,10 +49,9 @@ export class Browser {
 
   /** @throws INVALID_ADDRESS, NOT_FOUND, a refusal of the policy */
   async versions(client: Client, query: VersionsQuery): Promise<Versions> {
-    const parsed = parseAddress(query.address);
-    const subject = { kind: parsed instanceof Module ? 'module' : 'provider', address: `${parsed}` } as const;
+    const subject = this.mirrors.identify(query.address);
     const stored = await this.listStored(subject);
-    const offer = await this.readOffer(client, parsed).catch((error): Offer => {
+    const offer = await this.readOffer(client, subject).catch((error): Offer => {
       // What the search has shown keeps its page when it is blocked as a whole or gone from its registry.
       if (stored.length === 0 || !this.isVisible(client, subject) || !(error instanceof LarderError)) throw error;
       const withheld = stored.flatMap(({ version }) => {
@@ -94,15 +68,8 @@ export class Browser {
   }
 
   /** @throws INVALID_ADDRESS, NOT_FOUND, a refusal of the policy */
-  async release(client: Client, address: string, version: Version): Promise<ProviderDetails | ModuleDetails> {
-    const mirrored = await this.open(client, parseAddress(address));
-    if (mirrored instanceof MirroredModule) return this.describePackage(mirrored, version);
-    const { value: release } = await mirrored.release(version);
-    const { value: hashes } = await mirrored.hashes(version);
-    const archives = Object.keys(hashes)
-      .sort()
-      .map((platform) => ({ platform, hashes: hashes[platform] ?? [] }));
-    return { kind: 'provider', archives, signer: await findSigner(mirrored.upstream, release) };
+  async release(client: Client, address: string, version: Version): Promise<Details> {
+    return (await this.open(client, this.mirrors.identify(address))).describe(version);
   }
 
   /** Operators see all that is stored. Where a registry decides by the client's token, others find nothing by searching. */
@@ -110,50 +77,22 @@ export class Browser {
     if (client.isAdmin) return true;
     const refusal = this.policy.refusal(client, subject);
     if (refusal && !hasCode(refusal, 'BLOCKED')) return false;
-    const [hostname = ''] = subject.address.split('/');
-    return subject.kind === 'repository' || !this.upstreams.get(hostname).forwardsToken;
+    return !this.policy.forwardsToken(subject);
   }
 
-  private async open(client: Client, address: Provider | Module): Promise<MirroredProvider | MirroredModule> {
-    const mirror = this.mirrors.for(client);
-    const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
+  private async open(client: Client, subject: Subject): Promise<AnyMirrored> {
+    const mirrored = this.mirrors.for(client).open(subject);
     await mirrored.confirmAccess();
     return mirrored;
   }
 
-  private async readOffer(client: Client, address: Provider | Module): Promise<Offer> {
-    const { value, stale } = await (await this.open(client, address)).versions();
+  private async readOffer(client: Client, subject: Subject): Promise<Offer> {
+    const { value, stale } = await (await this.open(client, subject)).versions();
     const shownByRows = describeWithheld(value.withheld);
     const warnings = value.warnings.filter((warning) => !shownByRows.includes(warning));
     if (stale && stale.code !== 'SEALED') warnings.push(`This list may be out of date: ${stale.message}`);
     return { ...value, warnings };
   }
-
-  private async describePackage(module: MirroredModule, version: Version): Promise<ModuleDetails> {
-    const location = await module.locate(version);
-    if ('elsewhere' in location)
-      return { kind: 'module', note: 'Clients fetch this version from its source themselves.' };
-    const { sha256, subdir } = location;
-    if (!sha256) return { kind: 'module', note: 'The README is shown once this version is stored.' };
-    const key = `${sha256} ${subdir}`;
-    let readme = this.readmes.get(key);
-    if (!readme) {
-      const file = await (await module.findVersion(version)).open();
-      readme = await readReadme(file, subdir).finally(() => file.close());
-      this.readmes.set(key, readme);
-    }
-    return { kind: 'module', sha256, ...readme };
-  }
-}
-
-/** Verifies the signature again, because the settings may have let a release pass without a valid one. */
-async function findSigner(
-  { key }: Upstream,
-  { shasums, signature, signingKeys }: Release,
-): Promise<Signer | undefined> {
-  if (!signature) return undefined;
-  const keys = key ? [await readFile(key, 'utf8')] : signingKeys.gpg_public_keys.map((each) => each.ascii_armor);
-  return verifySignature('', Buffer.from(shasums), Buffer.from(signature, 'base64'), keys).catch(() => undefined);
 }
 
 function toRows({ versions, withheld }: Offer, stored: readonly InventoryEntry[]): VersionRow[] {

@@ -1,13 +1,15 @@
 import type { Platform } from '../address/address.ts';
-import { parsePatterns, type Subject } from '../address/pattern.ts';
+import type { KindName } from '../address/pattern.ts';
+import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
 import type { Catalog } from '../storage/catalog.ts';
+import type { Content } from '../storage/layout.ts';
 import type { Listing } from '../storage/listing.ts';
-import { type Content, filesIn, packagesOf, type StoredFile } from './stored-files.ts';
+import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
 
 /** What operators see of a version or a repository that is stored. */
 export interface InventoryEntry extends Content {
-  /** Of a provider. */
+  /** Empty for a kind that has no platforms. */
   readonly platforms: readonly Platform[];
   readonly bytes: number;
   /** In ISO 8601. */
@@ -15,44 +17,67 @@ export interface InventoryEntry extends Content {
   readonly pinned: boolean;
 }
 
+/** The catalog, and what it holds of each kind. */
+export interface Store {
+  readonly catalog: Catalog;
+  readonly kinds: readonly StoredFiles[];
+}
+
 const computed = new WeakMap<Listing, InventoryEntry[]>();
 
 /**
  * Lists what is stored, sorted by kind, address and version, the oldest version first.
- * @param only the one provider, module or repository to look at
+ * @param only the one address to look at
  * @throws STORAGE
  */
 export async function listInventory(
-  catalog: Catalog,
+  { catalog, kinds }: Store,
   pins: readonly string[],
   only?: Pick<Subject, 'kind' | 'address'>,
 ): Promise<InventoryEntry[]> {
   const isPinned = parsePatterns(pins);
-  const directories = only ? [directoryOf(only)] : [...(await catalog.survey()).directories.keys()].sort();
-  const read = async (directory: string): Promise<InventoryEntry[]> => {
+  const read = async (kind: StoredFiles, directory: string): Promise<InventoryEntry[]> => {
     const listing = await (only ? catalog.list(directory) : catalog.recall(directory));
-    if (directory.startsWith('modules/')) return toEntries(await packagesOf(catalog, directory, listing));
-    const entries = computed.get(listing) ?? toEntries(filesIn(catalog, directory, listing));
-    computed.set(listing, entries);
+    const entries = computed.get(listing) ?? toEntries(await kind.listIn(directory, listing));
+    if (kind.isSelfContained) computed.set(listing, entries);
     return entries;
   };
-  const inOrder = ['providers/', 'modules/', 'repositories/'].flatMap((root) =>
-    directories.filter((directory) => directory.startsWith(root)),
-  );
-  return (await Promise.all(inOrder.map(read)))
+  const readKind = async (kind: StoredFiles): Promise<InventoryEntry[]> => {
+    if (only) return kind.layout.kind === only.kind ? read(kind, kind.layout.directoryOf(only.address)) : [];
+    const directories = (await kind.listDirectories()).map(([directory]) => directory).sort();
+    return (await Promise.all(directories.map((directory) => read(kind, directory)))).flat();
+  };
+  return (await Promise.all(kinds.map(readKind)))
     .flat()
     .filter(({ address }) => !only || address === only.address)
     .map((entry) => (isPinned(entry) ? { ...entry, pinned: true } : entry));
 }
 
-function directoryOf({ kind, address }: Pick<Subject, 'kind' | 'address'>): string {
-  return kind === 'repository' ? `repositories/${address.replace(/\/[^/]*$/, '')}` : `${kind}s/${address}`;
+/** How many addresses of each kind are stored, and the artifacts and bytes of all. */
+export type StoredCounts = Record<(typeof PLURALS)[KindName] | 'files' | 'bytes', number>;
+
+export const NOTHING_STORED = Object.fromEntries(
+  [...Object.values(PLURALS), 'files', 'bytes'].map((name) => [name, 0]),
+) as StoredCounts;
+
+/** @throws STORAGE */
+export async function countStored({ catalog, kinds }: Store): Promise<StoredCounts> {
+  const counts = { ...NOTHING_STORED, bytes: (await catalog.survey()).bytes };
+  for (const kind of kinds) {
+    const counting = (await kind.listDirectories()).map(async ([directory, summary]) => {
+      const addresses = await kind.countIn(directory, summary);
+      counts[PLURALS[kind.layout.kind]] += addresses;
+      counts.files += summary.artifacts;
+    });
+    await Promise.all(counting);
+  }
+  return counts;
 }
 
 /** Adds up the files of each version in one directory. */
 function toEntries(files: readonly StoredFile[]): InventoryEntry[] {
   const entries = new Map<string, InventoryEntry>();
-  for (const { contents, archive, size, usedAt } of files.filter(({ size }) => size > 0)) {
+  for (const { contents, platform, size, usedAt } of files.filter(({ size }) => size > 0)) {
     const used = new Date(usedAt).toISOString();
     for (const { kind, address, version } of contents) {
       const known = entries.get(version || address);
@@ -60,7 +85,7 @@ function toEntries(files: readonly StoredFile[]): InventoryEntry[] {
         kind,
         address,
         version,
-        platforms: (known?.platforms ?? []).concat(archive?.platform ?? []).sort(),
+        platforms: [...new Set((known?.platforms ?? []).concat(platform ?? []))].sort(),
         bytes: (known?.bytes ?? 0) + size,
         usedAt: known && known.usedAt > used ? known.usedAt : used,
         pinned: false,
@@ -68,6 +93,6 @@ function toEntries(files: readonly StoredFile[]): InventoryEntry[] {
     }
   }
   return [...entries.values()].sort((a, b) =>
-    a.kind === 'repository' ? a.address.localeCompare(b.address, 'en') : compareVersions(a.version, b.version),
+    a.address === b.address ? compareVersions(a.version, b.version) : a.address.localeCompare(b.address, 'en'),
   );
 }

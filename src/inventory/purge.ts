@@ -1,8 +1,9 @@
 import type { Platform } from '../address/address.ts';
 import { parsePatterns } from '../address/pattern.ts';
-import { isVersion } from '../address/version.ts';
-import type { Catalog } from '../storage/catalog.ts';
-import { addressOf, type Content, listStoredFiles, removeStored, type StoredFile } from './stored-files.ts';
+import type { Content } from '../storage/layout.ts';
+import type { StoredFile } from '../storage/stored-files.ts';
+import { listStoredFiles, removeStored } from '../storage/stored-files.ts';
+import type { Store } from './inventory.ts';
 
 interface PurgeRequest {
   readonly patterns: readonly string[];
@@ -32,20 +33,24 @@ export interface Purged {
  * one which its registry has published again can be fetched. A package stays while another version needs it.
  * @throws INVALID_ADDRESS, STORAGE
  */
-export async function purge(catalog: Catalog, pins: readonly string[], request: PurgeRequest): Promise<Purged> {
+export async function purge(
+  { catalog, kinds }: Store,
+  pins: readonly string[],
+  request: PurgeRequest,
+): Promise<Purged> {
   const { patterns, platform, unused, dryRun = false } = request;
   const isWhole = platform === undefined && unused === undefined;
   const isNamed = parsePatterns(patterns);
   const isSpared = parsePatterns((request.pinned ?? isWhole) ? [] : pins);
-  const isMeant = ({ contents, archive, usedAt }: StoredFile): boolean =>
+  const isMeant = ({ contents, platform: built, usedAt }: StoredFile): boolean =>
     contents.length > 0 &&
     contents.every(isNamed) &&
-    (platform === undefined || archive?.platform.replace('.tar.gz', '') === platform.replace('.tar.gz', '')) &&
+    (platform === undefined || built?.replace('.tar.gz', '') === platform.replace('.tar.gz', '')) &&
     (unused === undefined || usedAt <= Date.now() - unused);
 
   catalog.expireAll(); // for what was copied in, and for the latest uses at other replicas
-  const meant = (await listStoredFiles(catalog)).filter(isMeant);
-  const named = isWhole ? (await listRecords(catalog)).filter(isNamed) : [];
+  const meant = (await listStoredFiles(kinds)).filter(isMeant);
+  const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
   const records = named.filter((record) => !isSpared(record));
   const purged = [...records, ...files.flatMap(({ contents }) => contents)];
@@ -63,22 +68,6 @@ export async function purge(catalog: Catalog, pins: readonly string[], request: 
     files: files.map(({ path }) => path).sort(),
     bytes: files.reduce((sum, { size }) => sum + size, 0),
   };
-}
-
-/** Lists the files that hold what a registry has said about a version. */
-async function listRecords(catalog: Catalog): Promise<(Content & { path: string })[]> {
-  const records: (Content & { path: string })[] = [];
-  for (const directory of [...(await catalog.survey()).directories.keys()]) {
-    if (directory.startsWith('repositories/')) continue;
-    const kind = directory.startsWith('providers/') ? 'provider' : 'module';
-    const suffix = kind === 'provider' ? '.release.json' : '.json';
-    for (const name of (await catalog.recall(directory)).keys()) {
-      const version = name.slice(0, -suffix.length);
-      if (!name.endsWith(suffix) || !isVersion(version)) continue;
-      records.push({ kind, address: addressOf(directory), version, path: `${directory}/${name}` });
-    }
-  }
-  return records;
 }
 
 function namesOf(contents: readonly Content[]): string[] {

@@ -5,7 +5,8 @@ import { evictions } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
-import { listStoredFiles, removeStored, type StoredFile } from './stored-files.ts';
+import type { StoredFile } from '../storage/stored-files.ts';
+import { removeStored } from '../storage/stored-files.ts';
 
 /** At most this much of the limit is freed on top of what is needed, for records and the next file. */
 const SPARE = 0.05;
@@ -22,6 +23,7 @@ export class Retention {
 
   constructor(
     private readonly catalog: Catalog,
+    private readonly listStored: () => Promise<StoredFile[]>,
     private readonly limitBytes: number | null,
     private readonly pins: State<readonly string[]>,
     private readonly isSealed: () => boolean,
@@ -50,7 +52,7 @@ export class Retention {
     let free = limit - (await catalog.survey()).bytes + replaced;
     if (free >= bytes) return;
     const isPinned = parsePatterns(await this.pins.read());
-    const stored = this.isSealed() ? [] : await listStoredFiles(catalog);
+    const stored = this.isSealed() ? [] : await this.listStored();
     const removable = stored.filter((file) => file.path !== path && !file.contents.some(isPinned));
     if (removable.reduce((sum, { size }) => sum + size, free) < bytes) {
       throw new LarderError('STORAGE', `limits.disk leaves no room for ${bytes} bytes`, {

@@ -7,7 +7,7 @@ import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 import type { Coverage, Needs } from '../terraform/needs.ts';
 
 /** How far a job is. One that warms has a coverage once it is planned. */

@@ -1,10 +1,11 @@
 import type { Version } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
-import { canBeBackdated, datesHint, hasDates } from '../upstream/publication-dates.ts';
+import type { Policy } from '../policy/policy.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
+import type { ClientRules } from './client-rules.ts';
+import type { DatedAddress, DateParts } from './dates.ts';
 import { readDates } from './dates.ts';
-import type { Mirrored } from './mirrored.ts';
-import type { Parts } from './parts.ts';
+import type { FirstSeenRecords } from './first-seen.ts';
 
 /** From when the age of each version counts. */
 export interface Ages {
@@ -14,7 +15,13 @@ export interface Ages {
   readonly missingDates?: LarderError | undefined;
 }
 
+export interface CooldownParts extends DateParts {
+  readonly policy: Policy;
+  readonly firstSeen: FirstSeenRecords;
+}
+
 interface Question {
+  readonly rules: ClientRules;
   readonly directory: string;
   readonly listed: readonly ListedVersion[];
   readonly listStored: () => Promise<readonly ListedVersion[]>;
@@ -28,33 +35,33 @@ interface Question {
  * cooldown, and dates are looked up only for versions that would otherwise be held back.
  * @throws STORAGE
  */
-export async function readAges(parts: Parts, mirrored: Mirrored, question: Question): Promise<Ages> {
-  const { directory, listed, listStored, startedAt } = question;
+export async function readAges(parts: CooldownParts, dated: DatedAddress, question: Question): Promise<Ages> {
+  const { rules, directory, listed, listStored, startedAt } = question;
   const { policy, firstSeen: records } = parts;
-  const { upstream, subject } = mirrored;
+  const { source, address } = dated;
   const firstSeen = await records.note(directory, listed);
-  if (listed.length === 0 || (!hasDates(upstream) && !policy.holdsUndated)) return { since: firstSeen };
+  if (listed.length === 0 || (!source && !policy.holdsUndated)) return { since: firstSeen };
 
   const firstListAt = await records.findFirstList(directory, firstSeen);
   const seenAt = (version: Version): number => firstSeen[version] || firstListAt;
-  const isHeld = (version: Version): boolean => policy.heldUntil({ ...subject, version }, seenAt(version)) > Date.now();
+  const isHeld = (version: Version): boolean => rules.heldUntil(version, seenAt(version)) > Date.now();
   const held = listed.map(({ version }) => version).filter(isHeld);
   const since = { ...firstSeen, ...Object.fromEntries(held.map((version) => [version, seenAt(version)])) };
   // When the mirror has seen a version arrive, it knows better than a date that the publisher can choose.
-  const datable = held.filter((version) => !firstSeen[version] || !canBeBackdated(upstream));
-  if (datable.length === 0 || !hasDates(upstream)) return { since };
+  const datable = held.filter((version) => !firstSeen[version] || !source?.canBeBackdated);
+  if (datable.length === 0 || !source) return { since };
 
   const stored = new Set((await listStored()).map(({ version }) => version));
   const wanted = datable.filter((version) => !stored.has(version));
   if (wanted.length === 0) return { since };
   const canDoWithout = stored.size > 0 || held.length < listed.length;
-  const publication = await readDates(parts, mirrored, { wanted, startedAt, canDoWithout });
+  const publication = await readDates(parts, dated, { wanted, startedAt, canDoWithout });
   if (!publication.hasDates) return { since: policy.holdsUndated ? since : firstSeen };
   const { dates, problem } = publication;
   for (const version of wanted) since[version] = Math.min(dates[version] ?? seenAt(version), seenAt(version));
   if (!problem || wanted.every((version) => dates[version])) return { since };
-  const message = `versions of ${mirrored.address} count as new while their dates of publication cannot be read: ${problem}`;
-  return { since, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: datesHint(upstream) }) };
+  const message = `versions of ${address} count as new while their dates of publication cannot be read: ${problem}`;
+  return { since, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: source.hint }) };
 }
 
 /** Adds to the refusal of a new version that it may not be new at all. */

@@ -1,18 +1,33 @@
 import type { Version } from '../address/version.ts';
-import { type Answer, INCOMPLETE_MS } from '../cache/metadata-cache.ts';
+import { type Answer, INCOMPLETE_MS, type MetadataCache } from '../cache/metadata-cache.ts';
+import type { Validity } from '../cache/validity.ts';
 import { explain, hasCode } from '../errors.ts';
-import { fetchDates, hasDates } from '../upstream/publication-dates.ts';
-import type { Mirrored } from './mirrored.ts';
-import type { Parts } from './parts.ts';
+import type { Logger } from '../logger.ts';
+import type { Config } from '../settings/schema.ts';
+import type { DateSource } from './origin.ts';
 
 /** What is known of when the versions of an address were published. Cached as JSON. */
 export interface Publication {
-  /** False when the registry has no dates for any address. */
+  /** False when the origin has no dates for any address. */
   readonly hasDates: boolean;
   /** In milliseconds since the epoch. A version that was asked about and has no date has null. */
   readonly dates: Readonly<Record<Version, number | null>>;
   /** Why the last lookup has failed. */
   readonly problem?: string | undefined;
+}
+
+export interface DateParts {
+  readonly freshness: Config['freshness'];
+  readonly logger: Logger;
+}
+
+/** The address whose dates a request needs. */
+export interface DatedAddress {
+  readonly address: string;
+  readonly source: DateSource | undefined;
+  readonly metadata: MetadataCache;
+  /** Of the request's answer. It ends when missing dates are asked for again. */
+  readonly validity: Validity;
 }
 
 interface Question {
@@ -29,15 +44,15 @@ interface Question {
  * again in the background. Never rejects: a failure is the `problem` of the answer.
  */
 export async function readDates(
-  parts: Parts,
-  { upstream, address, validity }: Pick<Mirrored, 'upstream' | 'address' | 'validity'>,
+  parts: DateParts,
+  { address, source, metadata, validity }: DatedAddress,
   { wanted, startedAt = performance.now(), canDoWithout }: Question,
 ): Promise<Publication> {
-  if (!hasDates(upstream)) return { hasDates: false, dates: {} };
+  if (!source) return { hasDates: false, dates: {} };
   const unknown = (problem: string): Publication => ({ hasDates: true, dates: {}, problem });
   const read = (freshMs: number, earlier?: Publication): Promise<Answer<Publication>> =>
-    parts.metadata
-      .read(`dates ${address}`, freshMs, () => lookUp(parts, { upstream, address }, wanted, earlier), {
+    metadata
+      .read(`dates ${address}`, freshMs, () => lookUp(parts, address, source, wanted, earlier), {
         startedAt,
         findStored: async () => (canDoWithout ? unknown('the registry takes too long to answer') : undefined),
       })
@@ -60,21 +75,22 @@ export async function readDates(
   return answer.value;
 }
 
-/** Asks the registry. A failure is an answer too, so that it is cached and the next client does not wait for it. */
+/** Asks the origin. A failure is an answer too, so that it is cached and the next client does not wait for it. */
 async function lookUp(
-  parts: Parts,
-  { upstream, address }: Pick<Mirrored, 'upstream' | 'address'>,
+  parts: DateParts,
+  address: string,
+  source: DateSource,
   wanted: readonly Version[],
   earlier: Publication | undefined,
 ): Promise<Publication> {
   const dates = { ...Object.fromEntries(wanted.map((version) => [version, null])), ...earlier?.dates };
   try {
-    const found = await fetchDates(parts.client, upstream, await parts.discover(upstream), address);
+    const found = await source.fetch();
     return { hasDates: found !== undefined, dates: { ...dates, ...found } };
   } catch (error) {
     if (hasCode(error, 'SEALED')) throw error;
     if (hasCode(error, 'NOT_FOUND')) return { hasDates: true, dates }; // the dates lag behind the list of versions
-    parts.logger.warn('the dates of publication could not be read', { address: `${address}`, error });
+    parts.logger.warn('the dates of publication could not be read', { address, error });
     return { hasDates: earlier?.hasDates ?? true, dates, problem: explain(error) };
   }
 }

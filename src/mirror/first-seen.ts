@@ -183,9 +183,9 @@ export class FirstSeenRecords {
 }
 
 /** Reads all records and copies. Returns the number of records. @throws STORAGE, which names those that are not good */
-export async function checkFirstSeen(files: Files): Promise<number> {
+export async function checkFirstSeen(files: Files, roots: readonly string[]): Promise<number> {
   const records = new Set<string>();
-  for (const root of ['providers', 'modules']) {
+  for (const root of roots) {
     for await (const { path } of files.walk(root)) if (path.endsWith(RECORD)) records.add(path);
   }
   for await (const { path } of files.walk(COPIES)) records.add(path.slice(COPIES.length + 1, -'.json'.length) + RECORD);

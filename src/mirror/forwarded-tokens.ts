@@ -1,9 +1,15 @@
-import type { HostState } from '../cache/metadata-cache.ts';
+import type { HostState, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
+import type { Config } from '../settings/schema.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { Parts } from './parts.ts';
+
+export interface TokenParts {
+  /** Whether a registry shows an address to the owner of a token. In memory, because each CI job may have a new token. */
+  readonly permissions: MetadataCache;
+  readonly freshness: Config['freshness'];
+}
 
 /**
  * Asks a registry with `credentials.forward` whether it shows something to the client. A client that the mirror would
@@ -14,7 +20,7 @@ import type { Parts } from './parts.ts';
  * @throws UNAUTHENTICATED, or what `request` throws
  */
 export async function confirmToken(
-  { permissions, freshness }: Parts,
+  { permissions, freshness }: TokenParts,
   upstream: Upstream,
   client: Client,
   name: string,

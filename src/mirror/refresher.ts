@@ -24,7 +24,7 @@ interface RefresherOptions {
   readonly usedLists: UsedLists;
   readonly documents: Pick<Documents, 'get' | 'set'>;
   /** @throws a refusal of the policy */
-  readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'apiHost'>;
+  readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'listHost'>;
   /** Is told whenever a list that `warm.follow` names has been fetched. */
   readonly follower: { wants(address: string): boolean; follow(use: ListUse): void };
   readonly freshMs: number;
@@ -83,7 +83,7 @@ export class Refresher {
     for (const use of due) {
       if (nextAt > now) break;
       if (isRecent && turn?.addresses.includes(use.address)) continue;
-      if (!this.options.open(use).apiHost.mayRefresh()) break;
+      if (!this.options.open(use).listHost.mayRefresh()) break;
       chosen.push(use);
       nextAt += gapMs;
     }

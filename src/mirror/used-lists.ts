@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { KIND_NAMES } from '../address/pattern.ts';
 import type { Background } from '../background.ts';
 import type { Documents } from '../storage/documents.ts';
 
@@ -10,7 +11,7 @@ const SHARE_EVERY_MS = 10_000;
 const KEY = 'used lists';
 
 const useSchema = z.object({
-  kind: z.enum(['provider', 'module']),
+  kind: z.enum(KIND_NAMES),
   address: z.string(),
   /** How often clients have asked for it. A request counts half after a day. */
   count: z.number(),

@@ -1,4 +1,3 @@
-import type { Module, Provider } from '../address/address.ts';
 import { isVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { VersionList } from '../upstream/version-list.ts';
@@ -22,7 +21,7 @@ export function describeWithheld(withheld: readonly Withheld[]): string[] {
 }
 
 /** Reads what another Larder has written with `describeWithheld`. Its list has no other place for a reason. */
-export function readWithheld(address: Provider | Module, { warnings }: VersionList): readonly Withheld[] {
+export function readWithheld(address: string, { warnings }: VersionList): readonly Withheld[] {
   return warnings.flatMap((warning) => {
     const [, versions = '', reason = ''] = /^This mirror does not offer ([^(]+) \((.+)\)\.$/.exec(warning) ?? [];
     const code = reason.startsWith('blocked: ') ? 'BLOCKED' : 'NOT_ALLOWED';

@@ -1,5 +1,5 @@
-import type { Download } from '../mirror/mirrored.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Download } from '../mirror/download.ts';
+import type { Problem } from '../terraform/input.ts';
 import { remember } from '../terraform/parser.ts';
 
 /** A file that `init` downloads. */

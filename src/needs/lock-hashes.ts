@@ -3,7 +3,7 @@ import type { Version } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { MirroredProvider } from '../kinds/providers/mirrored-provider.ts';
-import type { ConfigFile, Problem } from '../terraform/configuration.ts';
+import type { ConfigFile, Problem } from '../terraform/input.ts';
 import { type LockEntry, readLockFile } from '../terraform/lock-file.ts';
 
 export interface LockOptions {

@@ -2,7 +2,7 @@ import { list } from 'tar';
 import { LarderError } from '../errors.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { OpenFile } from '../storage/files.ts';
-import type { ConfigFile } from '../terraform/configuration.ts';
+import type { ConfigFile } from '../terraform/input.ts';
 import type { Parser } from '../terraform/parser.ts';
 import { isWanted } from '../terraform/request.ts';
 import { readTreeFiles } from '../upstream/git/tree-files.ts';

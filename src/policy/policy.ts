@@ -61,6 +61,12 @@ export class Policy {
     return isIncluded && exclude.length === 0;
   }
 
+  /** Whether the registry of an address gets each client's own token, and so decides what the client may have. */
+  forwardsToken({ kind, address }: Subject): boolean {
+    const isOfRegistry = kind === 'provider' || kind === 'module';
+    return isOfRegistry && this.rules.registries.get(hostOf(address))?.forwardsToken === true;
+  }
+
   /** Returns whether the client may have anything at all. */
   admits({ addresses, token }: Client): boolean {
     if (addresses.length > 0) return true;
@@ -93,7 +99,7 @@ export class Policy {
   ): LarderError | undefined {
     if (addresses.some((pattern) => pattern.matches(address))) return undefined;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
-    if (token && kind !== 'repository' && this.rules.registries.get(hostOf(address))?.forwardsToken) return undefined;
+    if (token && this.forwardsToken({ kind, address })) return undefined;
     if (refusal) return refusal;
     const message = token ? 'this mirror does not know the token' : 'this mirror needs a token';
     const forGit = kind === 'repository' ? ', or give it to git as the password' : '';

@@ -1,12 +1,21 @@
 import { Module, Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { hasCode } from '../errors.ts';
-import type { Mirror } from '../kinds/mirrors.ts';
+import type { Mirrors } from '../kinds/mirrors.ts';
+import type { TokenParts } from '../mirror/forwarded-tokens.ts';
 import { confirmToken } from '../mirror/forwarded-tokens.ts';
-import type { Parts } from '../mirror/parts.ts';
+import type { RegistryParts } from '../mirror/registry-origin.ts';
+import type { Upstreams } from '../mirror/upstreams.ts';
 import type { Client } from '../policy/client.ts';
+import type { Policy } from '../policy/policy.ts';
 import { apiUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+
+export interface RegistryApiParts extends RegistryParts, TokenParts {
+  readonly mirrors: Mirrors;
+  readonly policy: Policy;
+  readonly upstreams: Upstreams;
+}
 
 /** Where a request is passed on to, and with which credentials. */
 export interface ApiTarget {
@@ -21,13 +30,13 @@ export interface ApiTarget {
  * @throws NOT_FOUND, or a refusal of the policy
  */
 export async function locateApi(
-  parts: Parts,
-  mirror: Mirror,
+  parts: RegistryApiParts,
   client: Client,
-  upstream: Upstream,
+  hostname: string,
   path: string,
 ): Promise<ApiTarget> {
-  const { hostname } = upstream;
+  const upstream = parts.upstreams.get(hostname, client.token);
+  const mirror = parts.mirrors.for(client);
   const { address, version, isPlain } = parsePath(hostname, path) ?? {};
   if (address) {
     const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
@@ -40,7 +49,7 @@ export async function locateApi(
   const url = apiUrl(await parts.discover(upstream), path, hostname);
   const name = `${hostname}/${path.replace(/\?.*/s, '')}`; // not the URL, whose path may hold a login
   if (client.addresses.length === 0)
-    await confirmToken(parts, upstream, client, name, (asked) => parts.client.call(asked, url));
+    await confirmToken(parts, upstream, client, name, (asked) => parts.upstreamClient.call(asked, url));
   if (isNamed || upstream.forwardsToken || parts.policy.mirrorsAll(hostname)) return { upstream, url };
   const certificates = () => ({ ...upstream.certificates(), cert: undefined, key: undefined });
   return { upstream: { ...upstream, token: async () => undefined, certificates }, url };

@@ -1,10 +1,10 @@
 import { type RequestHandler, Router } from 'express';
 import { parseHostname } from '../address/address.ts';
 import { type Access, clientOf } from '../http/access.ts';
-import type { Mirrors } from '../kinds/mirrors.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
-import type { UpstreamClient } from '../upstream/http-client.ts';
 import { passOn } from './pass-on.ts';
+import type { RegistryApiParts } from './registry-api-target.ts';
+import { locateApi } from './registry-api-target.ts';
 
 type Params = { hostname: string };
 
@@ -12,19 +12,19 @@ type Params = { hostname: string };
  * Service discovery, and whatever else a registry offers, such as search and documentation, passed on unchanged.
  * @see https://opentofu.org/docs/internals/remote-service-discovery/
  */
-export function registryApis(mirrors: Mirrors, client: UpstreamClient, access: Access): Router {
+export function registryApis(parts: RegistryApiParts, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<Params>('/.well-known/terraform.json', (req, res) => {
     const base = `${access.origin(req)}/registry/${parseHostname(req.params.hostname)}/v1`;
-    // Not `sendJson`, whose answers are reused: loops are detected only for requests that reach the doors.
+    // Not `sendJson`, whose answers are reused: loops are detected only for requests that are routed.
     res.json({ 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...access.services(req) });
   });
 
   router.get<Params & { path: string[] }>('/*path', async (req, res) => {
     const hostname = parseHostname(req.params.hostname);
-    const { upstream, url } = await mirrors.locateApi(clientOf(res), hostname, req.url.slice(1));
-    await passOn(req, res, await client.prepare(upstream, url));
+    const { upstream, url } = await locateApi(parts, clientOf(res), hostname, req.url.slice(1));
+    await passOn(req, res, await parts.upstreamClient.prepare(upstream, url));
   });
 
   return router;

@@ -2,13 +2,14 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type * as z from 'zod';
 import { type LarderError, ProblemList } from '../errors.ts';
+import { CONFIG_DIRECTORY } from '../installation.ts';
 import { isTree, type Tree, YamlFile } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from './earlier-names.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
 import { normalize, type Report } from './normalize.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
-import { CONFIG_DIRECTORY, type Config, schema } from './schema.ts';
+import { type Config, schema } from './schema.ts';
 
 const TYPES: Record<string, string> = {
   string: 'text; put a number in quotes',

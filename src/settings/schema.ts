@@ -7,10 +7,8 @@ import { parseHostname, parsePlatform } from '../address/address.ts';
 import { parseAddressRange } from '../address/ip.ts';
 import { parseRedisUrl } from '../address/redis-url.ts';
 import { LarderError } from '../errors.ts';
+import { CONFIG_DIRECTORY } from '../installation.ts';
 import { decodeText } from '../text.ts';
-
-/** Holds the default settings and the publishers' keys. */
-export const CONFIG_DIRECTORY = resolve(import.meta.dirname, '../config');
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;

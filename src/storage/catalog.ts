@@ -1,13 +1,13 @@
 import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
-import { isVersion, type Version } from '../address/version.ts';
 import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
-import { PackageIndex } from '../kinds/modules/package-index.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import type { Files } from './files.ts';
+import type { Layout } from './layout.ts';
+import { isInLayout } from './layout.ts';
 import {
   type Entry,
   isSameListing,
@@ -18,7 +18,6 @@ import {
   summarize,
 } from './listing.ts';
 
-const ROOTS = ['providers', 'modules', 'repositories'];
 /** Is announced like a directory. Releases before 0.4 take it for an empty one. */
 const PURGED = 'catalog/purged';
 const SCAN_EVERY_MS = 300_000;
@@ -45,23 +44,16 @@ type Edits = [directory: string, name: string, entry: Entry | undefined][];
 /** Returns when an archive or a package was last used, given the time of its hash file. In milliseconds. */
 export type LastUse = (path: string, hashedAt: number) => number;
 
-/** The record of a module's version. */
-export interface ModuleRecord {
-  readonly version: Version;
-  /** The path of its package, stored or not; undefined when the record is damaged. */
-  readonly path: string | undefined;
-  /** Whether it also counts for addresses that differ in the case of letters. */
-  readonly anyCase: boolean;
-}
-
 /**
- * Knows what is stored of providers, modules and repositories. It remembers the listings of directories and the texts of
+ * Knows what is stored of each kind. It remembers the listings of directories and the texts of
  * small files; the files are the truth. Its own changes show at once, those of other processes within two seconds, and
  * those made by hand when a listing expires. Every asynchronous method throws STORAGE.
  */
 export class Catalog {
   /** Is called after a purge in any process that shares the store. */
   onPurge = (): void => {};
+  /** Is called when this process has written a small file, with its tag and text, or has removed any file. */
+  onEdit = (_path: string, _written?: { tag: string; text: string }): void => {};
   private readonly directories: LRUCache<string, Directory>;
   /** Of every directory with files, once the store has been scanned. */
   private readonly summaries = new Map<string, Summary>();
@@ -81,7 +73,6 @@ export class Catalog {
   /** For each walk under way, the edits that it may miss. */
   private readonly walks = new Set<Edits>();
   private readonly changes: Changes;
-  private readonly packages: PackageIndex;
   private expiredAt = NEVER;
   private scanExpiredAt = NEVER;
   private scannedAt = NEVER;
@@ -93,12 +84,12 @@ export class Catalog {
    */
   constructor(
     private readonly files: Files,
+    private readonly layouts: readonly Layout[],
     private readonly maxAgeMs: number,
     readonly lastUse: LastUse = (_path, hashedAt) => hashedAt,
     maxFiles = 400_000,
   ) {
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });
-    this.packages = new PackageIndex(files, (path) => this.readText(path));
     const onChange = (directory: string): void => {
       if (directory === PURGED) this.onPurge();
       else this.outdated.set(directory, performance.now());
@@ -113,7 +104,7 @@ export class Catalog {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.packages.save(), this.changes.close()]);
+    await this.changes.close();
   }
 
   /** Makes `list` ask the store again, once for each directory. */
@@ -202,17 +193,6 @@ export class Catalog {
     return text;
   }
 
-  /** Returns the records in the listing of a module's directory. */
-  readModule(directory: string, listing: Listing): Promise<ModuleRecord[]> {
-    const [, hostname] = directory.split('/');
-    const read = async (version: Version, entry: Entry): Promise<ModuleRecord> => {
-      const { package: name, anyCase = false } = await this.packages.get(`${directory}/${version}.json`, entry);
-      return { version, path: name && `modules/${hostname}/${name}.tar.gz`, anyCase };
-    };
-    const records = [...listing].filter(([name]) => isModuleRecord(name));
-    return Promise.all(records.map(([name, entry]) => read(name.slice(0, -'.json'.length), entry)));
-  }
-
   /** Returns the size of the store in bytes, and every directory that has files. */
   async survey(): Promise<{ bytes: number; directories: ReadonlyMap<string, Summary> }> {
     await this.changes.exchange();
@@ -224,12 +204,11 @@ export class Catalog {
   }
 
   async writeText(path: string, text: string): Promise<void> {
-    const [directory, name] = splitPath(path);
     await this.files.writeText(path, text);
     // The tag that most buckets give it. Where it is another one, the text is read once more.
     const tag = `"${hash('md5', text)}"`;
     this.texts.set(`${tag} ${path}`, { text });
-    if (directory.startsWith('modules/') && isModuleRecord(name)) this.packages.set(path, tag, text);
+    this.onEdit(path, { tag, text });
     this.edit(path, { size: Buffer.byteLength(text), modifiedAt: Date.now(), tag });
   }
 
@@ -241,7 +220,7 @@ export class Catalog {
 
   async remove(path: string): Promise<void> {
     await this.files.remove(path);
-    this.packages.delete(path);
+    this.onEdit(path);
     this.edit(path, undefined);
   }
 
@@ -251,7 +230,7 @@ export class Catalog {
     for (const path of paths) {
       const [directory, name] = splitPath(path);
       await this.files.remove(path);
-      this.packages.delete(path);
+      this.onEdit(path);
       this.changes.announce(directory);
       for (const edits of this.walks) edits.push([directory, name, undefined]);
       this.outdated.set(directory, performance.now());
@@ -316,7 +295,7 @@ export class Catalog {
   private scan(): Promise<void> {
     const scan = async (): Promise<void> => {
       const startedAt = performance.now();
-      for (const root of ROOTS) {
+      for (const { root } of this.layouts) {
         const known = [...this.summaries.keys(), ...this.outdated.keys()].filter((path) => path.startsWith(root));
         await this.walk(root, known);
       }
@@ -366,17 +345,14 @@ export class Catalog {
     this.directories.delete(path); // so that its size is computed again
     this.directories.set(path, directory);
 
-    const [before, after] = [this.summaries.get(path), summarize(listing)];
+    const layout = this.layouts.find((each) => isInLayout(each, path));
+    const [before, after] = [this.summaries.get(path), summarize(listing, (name) => layout?.isArtifact(name) ?? false)];
     this.total.bytes += after.bytes - (before?.bytes ?? 0);
     this.total.files += after.files - (before?.files ?? 0);
     if (after.files > 0) this.summaries.set(path, after);
     else this.summaries.delete(path);
     if (this.scannedAt > NEVER) storedBytes.set(this.total.bytes);
   }
-}
-
-function isModuleRecord(name: string): boolean {
-  return name.endsWith('.json') && isVersion(name.slice(0, -'.json'.length));
 }
 
 function applyEdits(path: string, listing: Map<string, Entry>, edits: Edits): Listing {

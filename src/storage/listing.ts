@@ -17,16 +17,11 @@ export type Listing = ReadonlyMap<string, Entry>;
 export interface Summary {
   readonly bytes: number;
   readonly files: number;
-  /** How many of the files are archives, packages or bundles. */
+  /** How many of the files are for clients, such as archives. */
   readonly artifacts: number;
 }
 
-/** Whether the name is that of an archive, a package or a bundle. */
-export function isArtifact(name: string): boolean {
-  return /\.(?:zip|tar\.gz|bundle)$/.test(name);
-}
-
-export function summarize(listing: Listing): Summary {
+export function summarize(listing: Listing, isArtifact: (name: string) => boolean): Summary {
   let bytes = 0;
   let artifacts = 0;
   for (const [name, { size }] of listing) {

@@ -19,7 +19,7 @@ const LONGEST_POLL_MS = 30_000;
 
 const CONDITIONS = ['unreachable', 'unreadable', 'damaged'] as const;
 
-export interface Problem {
+export interface StateProblem {
   readonly condition: (typeof CONDITIONS)[number];
   /** Names the file, and says what to do. */
   readonly message: string;
@@ -34,7 +34,7 @@ export class StateStore {
   failure: string | undefined;
   private readonly states = new Map<string, State<unknown>>();
   /** Of single files, by path. */
-  private readonly problems = new Map<string, Problem>();
+  private readonly problems = new Map<string, StateProblem>();
   private id: string | undefined;
   private idFile: TaggedText | undefined;
   /** Why the last answer about the ID was not that of the store. */
@@ -126,7 +126,7 @@ export class StateStore {
   }
 
   /** Notes what is wrong with a file, or that nothing is. Logs each change once. */
-  report(path: string, problem: Problem | undefined): void {
+  report(path: string, problem: StateProblem | undefined): void {
     if (this.problems.get(path)?.message === problem?.message) return;
     if (problem) {
       this.problems.set(path, problem);

@@ -1,9 +1,10 @@
 import * as z from 'zod';
 import { explain, LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
+import type { Files } from './files.ts';
 import { readChanged, type TaggedText } from './files.ts';
 import { locateSyntaxError } from './json-syntax.ts';
-import type { StateStore } from './state-store.ts';
 
 /** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */
 const CONFIRM_EVERY_MS = 300_000;
@@ -24,6 +25,18 @@ export interface StateFile<T> {
   summarize?(value: T): string;
 }
 
+/** What a `State` needs of the `StateStore`, which documents these methods. */
+interface StateHome {
+  readonly files: Files;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  prove(): Promise<boolean>;
+  leaveWitness(): Promise<void>;
+  confirmAbsence(path: string): Promise<TaggedText | undefined>;
+  explainFailure(path: string, cause: unknown): Promise<unknown>;
+  report(path: string, problem: { condition: 'damaged'; message: string } | undefined): void;
+  noteContent(): void;
+}
+
 /**
  * A value in the store that replicas share and that survives restarts. While its file is unreachable, unreadable or
  * damaged, the last good value stays. `StateStore.follow` creates it.
@@ -41,7 +54,7 @@ export class State<T> {
   private lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(
-    private readonly store: StateStore,
+    private readonly store: StateHome,
     readonly file: StateFile<T>,
   ) {}
 

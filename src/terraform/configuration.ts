@@ -4,33 +4,13 @@ import { explain } from '../errors.ts';
 import { type Block, type Body, OVERRIDE } from './blocks.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
+import type { CliName, ConfigFile, Problem } from './input.ts';
+import { problemOf } from './input.ts';
 import type { Parser } from './parser.ts';
 import { Scope } from './scope.ts';
 import { parseProviderSource } from './sources.ts';
 import { cannotEvaluate, force, knownText, lazy, objectOf } from './values.ts';
 import { applyType } from './variable-type.ts';
-
-/** A file with its path relative to the configuration, with `/`. */
-export interface ConfigFile {
-  readonly path: string;
-  readonly text: string;
-  /** Of a link to a directory: the real path of that directory. */
-  readonly link?: string | undefined;
-  /** Of a file that a Terragrunt stack has copied: the path of the original, which is the one to change. */
-  readonly origin?: string | undefined;
-  /** Why the sender could not read it. */
-  readonly error?: string | undefined;
-}
-
-/** Something that may hold a need and was not checked. */
-export interface Problem {
-  readonly file: string;
-  readonly line?: number | undefined;
-  readonly message: string;
-}
-
-export const CLI_NAMES = ['terraform', 'opentofu'] as const;
-export type CliName = (typeof CLI_NAMES)[number];
 
 /** What one directory of a configuration needs by itself. */
 interface Requirements {
@@ -106,12 +86,6 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
     }
   }
   return requirements;
-}
-
-/** Describes why a file could not be read. */
-export function problemOf(file: string, error: unknown): Problem {
-  const [, line, message = ''] = /^(?:(\d+): )?(.*)$/s.exec(explain(error)) ?? [];
-  return { file, line: line === undefined ? undefined : Number(line), message };
 }
 
 async function mergeBlocks(

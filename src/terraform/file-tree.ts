@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
-import type { ConfigFile } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
+import type { ConfigFile } from './input.ts';
 
 /** The files of one module by their names, among them `tests/NAME` and the states of workspaces. */
 export type Directory = ReadonlyMap<string, ConfigFile>;

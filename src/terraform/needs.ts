@@ -1,5 +1,5 @@
 import type { Platform } from '../address/address.ts';
-import type { CliName, ConfigFile, Problem } from './configuration.ts';
+import type { CliName, ConfigFile, Problem } from './input.ts';
 
 /** What operators want to have: what configurations need, and what they list themselves. */
 export interface Needs {

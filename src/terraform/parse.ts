@@ -1,7 +1,7 @@
 /** What runs in a worker thread, because it may take seconds. Only what can matter to `init` is sent back. */
 import { type Block, type Body, blocksIn, blocksOf } from './blocks.ts';
-import type { ConfigFile } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
+import type { ConfigFile } from './input.ts';
 import { hclToJson } from './to-json.ts';
 
 export interface ParsedFile {

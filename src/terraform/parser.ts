@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LarderError } from '../errors.ts';
 import { OVERRIDE } from './blocks.ts';
-import type { ConfigFile } from './configuration.ts';
 import type { Expression } from './expression.ts';
 import { kindOf } from './file-kinds.ts';
+import type { ConfigFile } from './input.ts';
 import type { ParsedFile } from './parse.ts';
 import type { WarmList } from './warm-list.ts';
 

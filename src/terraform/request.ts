@@ -1,6 +1,7 @@
 /** Chooses what the command line and the application send to the server. Runs in browsers, too. */
-import type { ConfigFile } from './configuration.ts';
+
 import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
+import type { ConfigFile } from './input.ts';
 import { providersInState } from './state.ts';
 
 export interface ChosenFile extends ConfigFile {

@@ -2,9 +2,11 @@
 import { CLIS, Provider } from '../address/address.ts';
 import { satisfies } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
-import { type CliName, type ConfigFile, type Inputs, type Problem, problemOf } from './configuration.ts';
+import type { Inputs } from './configuration.ts';
 import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
+import type { CliName, ConfigFile, Problem } from './input.ts';
+import { problemOf } from './input.ts';
 import { type LockEntry, readLockFile } from './lock-file.ts';
 import { type Parser, remember } from './parser.ts';
 import { NOT_SENT, OTHER_VARIABLES } from './request.ts';

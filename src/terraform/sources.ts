@@ -1,6 +1,6 @@
 import { Module, Provider } from '../address/address.ts';
 import { newestOf, type Version } from '../address/version.ts';
-import type { CliName } from './configuration.ts';
+import type { CliName } from './input.ts';
 
 /** The registries of providers and modules without a hostname. */
 export const DEFAULT_HOSTS = { terraform: 'registry.terraform.io', opentofu: 'registry.opentofu.org' };

@@ -1,9 +1,10 @@
 import { posix } from 'node:path';
 import { explain, LarderError } from '../errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import { type ConfigFile, type Problem, problemOf } from './configuration.ts';
 import { type FileTree, MAX_LEVELS } from './file-tree.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
+import type { ConfigFile, Problem } from './input.ts';
+import { problemOf } from './input.ts';
 import type { Parser } from './parser.ts';
 import { NOT_SENT } from './request.ts';
 import { Scope } from './scope.ts';

@@ -2,8 +2,8 @@
 import { posix } from 'node:path';
 import { LarderError } from '../errors.ts';
 import { type Body, blocksIn } from './blocks.ts';
-import type { ConfigFile, Problem } from './configuration.ts';
 import type { FileTree } from './file-tree.ts';
+import type { ConfigFile, Problem } from './input.ts';
 import type { Parser } from './parser.ts';
 import type { Scope } from './scope.ts';
 import { isAddress, notAmongFiles, openFile, problemFor, resolvePath } from './terragrunt-file.ts';

@@ -1,8 +1,9 @@
 import { posix } from 'node:path';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import type { CliName, ConfigFile, Inputs, Problem } from './configuration.ts';
+import type { Inputs } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory, FileTree, Place } from './file-tree.ts';
+import type { CliName, ConfigFile, Problem } from './input.ts';
 import type { Parser } from './parser.ts';
 import type { Scope } from './scope.ts';
 import { isAddress, notAmongFiles, openFile, problemFor, resolvePath, type TerragruntFile } from './terragrunt-file.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
 import { explain } from '../errors.ts';
-import type { ConfigFile, Problem } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
+import type { ConfigFile, Problem } from './input.ts';
 import { isTree, YamlFile } from './yaml.ts';
 
 export interface WarmList {

@@ -1,5 +1,5 @@
 import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from 'yaml';
-import type { ConfigFile, Problem } from './configuration.ts';
+import type { ConfigFile, Problem } from './input.ts';
 
 export type Tree = Record<string, unknown>;
 

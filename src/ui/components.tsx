@@ -1,6 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
-import type { Problem } from '../terraform/configuration.ts';
 import { linkTo } from './page.ts';
 
 /** @param count in bytes */

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Outcome } from '../admin/allowance-outcomes.ts';
+import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';
@@ -21,9 +21,9 @@ export function Cooldown(): VNode {
   const [{ pattern: linked }, setLinked] = useParameters({ pattern: '' });
   const [pattern, setPattern] = useState(linked);
   const [reason, setReason] = useState('');
-  const [last, setLast] = useState<{ outcomes: Outcome[]; isRemoval: boolean }>();
+  const [last, setLast] = useState<{ outcomes: AllowanceOutcome[]; isRemoval: boolean }>();
   const change = async (method: 'PUT' | 'DELETE', request: object): Promise<void> => {
-    const { outcomes } = await json<{ outcomes: Outcome[] }>(method, 'allowed', request);
+    const { outcomes } = await json<{ outcomes: AllowanceOutcome[] }>(method, 'allowed', request);
     setLast({ outcomes, isRemoval: method === 'DELETE' });
     reload();
   };

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { Job } from '../jobs/jobs.ts';
 import type { Gaps as Answer } from '../needs/gaps.ts';
-import type { ConfigFile } from '../terraform/configuration.ts';
+import type { ConfigFile } from '../terraform/input.ts';
 import { isWanted, prepareFiles } from '../terraform/request.ts';
 import { json, startJob } from './api.ts';
 import { Action, Choice, Failure, Field, Problems, plural } from './components.tsx';

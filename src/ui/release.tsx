@@ -1,5 +1,7 @@
 import type { VNode } from 'preact';
-import type { ModuleDetails, ProviderDetails, VersionRow } from '../inventory/browse.ts';
+import type { VersionRow } from '../inventory/browse.ts';
+import type { ModuleDetails } from '../kinds/modules/details.ts';
+import type { ProviderDetails } from '../kinds/providers/details.ts';
 import { useData, withQuery } from './api.ts';
 import { Loading } from './components.tsx';
 import { Markdown } from './markdown.tsx';

@@ -1,10 +1,11 @@
 /** The fields that the admin API of 0.1 had, computed from those of today. */
+
 import * as z from 'zod';
 import { jobItem } from '../admin/jobs.ts';
 import { time } from '../http/schemas.ts';
 import type { ItemProgress, Job } from '../jobs/jobs.ts';
 import type { Gaps } from '../needs/gaps.ts';
-import type { Problem } from '../terraform/configuration.ts';
+import type { Problem } from '../terraform/input.ts';
 
 const optionalText = z.string().optional();
 const diagnostic = z.object({ file: z.string(), at: optionalText, severity: z.literal('error'), message: z.string() });

@@ -1,11 +1,11 @@
-import type { Repositories } from '../kinds/repositories/clones.ts';
+import type { Clones } from '../kinds/repositories/clones.ts';
 import type { Logger } from '../logger.ts';
 
 /**
  * Stores the git mirrors that 0.2 kept only on the disk of a replica. They stay where they are, so one that cannot be
  * stored is still served.
  */
-export async function storeGitMirrors(repositories: Repositories, logger: Logger): Promise<void> {
+export async function storeGitMirrors(repositories: Clones, logger: Logger): Promise<void> {
   for (const { address, wasStored } of await repositories.listLocal()) {
     if (wasStored) continue;
     logger.info('storing a git mirror', { repository: address });

@@ -3,11 +3,12 @@ import * as z from 'zod';
 import type { Background } from '../background.ts';
 import { hasCode } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
+import type { SharedParts } from '../kinds/kind.ts';
 import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
-import type { ModuleSource } from '../kinds/modules/source.ts';
-import type { Parts } from '../mirror/parts.ts';
+import { hostnameIn, moduleLayout, recordBeside } from '../kinds/modules/layout.ts';
 import { parseStored } from '../storage/state.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
+import type { ModuleSource } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 const STATE = 'state/private-packages.json';
@@ -32,10 +33,11 @@ export class PrivatePackages {
   private listing: Promise<void> | undefined;
 
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: SharedParts,
+    private readonly isSealed: () => boolean,
     private readonly registries: readonly Upstream[],
   ) {
-    const { hosts } = parts.git;
+    const hosts = parts.config.git;
     const secured = Object.entries(hosts).flatMap(([name, host]) =>
       host.token || host.tokenFile || host.sshKey ? name : [],
     );
@@ -68,7 +70,7 @@ export class PrivatePackages {
     await this.listing;
     if (this.pending.size === 0) return;
     for (const [index, path] of [...this.pending.keys()].entries()) {
-      if (this.parts.isSealed()) break;
+      if (this.isSealed()) break;
       if (this.pending.has(path)) await this.check(path);
       if ((index + 1) % SAVE_EVERY === 0) await this.save();
     }
@@ -89,8 +91,8 @@ export class PrivatePackages {
       return;
     }
     for (const [registry] of this.withheld) {
-      for await (const { path } of files.walk(`modules/${registry}`))
-        if (path.endsWith('.tar.gz')) this.pending.set(path, undefined);
+      for await (const { path } of files.walk(moduleLayout.directoryOf(registry)))
+        if (moduleLayout.isArtifact(path)) this.pending.set(path, undefined);
     }
     await this.save();
   }
@@ -107,7 +109,7 @@ export class PrivatePackages {
     const check = async (): Promise<void> => {
       const repository = await this.findPrivateRepository(path);
       if (repository) {
-        await catalog.remove(`${path}.sha256`);
+        await catalog.remove(moduleLayout.hashPathOf(path));
         await catalog.remove(path);
         logger.warn('a package with files of a private repository was removed', { path, repository });
       }
@@ -121,19 +123,19 @@ export class PrivatePackages {
   }
 
   private async findPrivateRepository(path: string): Promise<string | undefined> {
-    const { files, client, packer, git } = this.parts;
-    const recordPath = path.replace(/tar\.gz$/, 'json');
+    const { files, upstreamClient: client, packer, config } = this.parts;
+    const recordPath = recordBeside(path);
     const record = parseStored(recordPath, recordSchema, (await files.readText(recordPath)) ?? '{}');
     const source = record.location?.source as ModuleSource | undefined;
-    const registry = this.registries.find(({ hostname }) => path.startsWith(`modules/${hostname}/`));
+    const registry = this.registries.find(({ hostname }) => hostnameIn(path) === hostname);
     if (!registry || !source || !('git' in source)) return undefined;
     return packer.work(nameOf(source), async (workspace) => {
       let last = new URL(source.git);
       const rightsFor = (url: URL): Rights => {
         last = url;
-        return rightsOf(registry, git.hosts, url);
+        return rightsOf(registry, config.git, url);
       };
-      const without = { ...workspace, client, hosts: git.hosts, rightsFor };
+      const without = { ...workspace, client, hosts: config.git, rightsFor };
       if (await isGranted(fetchTrees(last, source.ref, without))) return undefined;
       // Its tag or the whole repository may have been deleted.
       const url = last;

@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { ConfigFile } from '../terraform/configuration.ts';
+import type { ConfigFile } from '../terraform/input.ts';
 import { decodeText } from '../text.ts';
 
 const HELPER_TIMEOUT_MS = 10_000;

@@ -1,8 +1,10 @@
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
+import { loadConfig } from '../../src/cli/load-config.ts';
+import { createKinds } from '../../src/kinds/index.ts';
 import { Tickets } from '../../src/policy/tickets.ts';
-import { listDoors } from '../../src/protocols/protocols.ts';
+import { listProtocols } from '../../src/protocols/protocols.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { startLarder } from '../support/larder.ts';
@@ -99,7 +101,8 @@ const AT_ROOT = { version: '/v1/providers/acme/widget/2.0.0/SHA256SUMS' };
 const ROWS = [...Object.values(DOORS).flatMap(Object.values).filter(Boolean), AT_ROOT];
 
 test('the table has a row for every route of every door', () => {
-  const mounted = Object.entries(listDoors({})).flatMap(([door, { stack }]) =>
+  const kinds = createKinds({ config: loadConfig(undefined, {}), catalog: {}, scratch: '', createLocalCache() {} });
+  const mounted = Object.entries(listProtocols({ kinds })).flatMap(([door, { stack }]) =>
     stack.flatMap(({ route }) => [route?.path].flat().map((path) => `${door} ${path}`)),
   );
   const rows = Object.entries(DOORS).flatMap(([door, routes]) => Object.keys(routes).map((path) => `${door} ${path}`));

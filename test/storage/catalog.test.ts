@@ -2,8 +2,12 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { listInventory } from '../../src/inventory/inventory.ts';
+import { moduleLayout } from '../../src/kinds/modules/layout.ts';
+import { StoredPackages } from '../../src/kinds/modules/stored-packages.ts';
+import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
+import { StoredFiles } from '../../src/storage/stored-files.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 const HOUR_MS = 3_600_000;
@@ -17,7 +21,7 @@ function createFiles(): DiskFiles {
 }
 
 async function startCatalog(files: DiskFiles, maxAgeMs = HOUR_MS, maxFiles?: number): Promise<Catalog> {
-  const catalog = new Catalog(files, maxAgeMs, undefined, maxFiles);
+  const catalog = new Catalog(files, [providerLayout, moduleLayout], maxAgeMs, undefined, maxFiles);
   const background = new Background(console);
   atEnd(() => background.close());
   await catalog.start(background);
@@ -66,7 +70,7 @@ test('what is changed by hand shows when the listing has expired', async () => {
 test('a slow listing does not undo what was changed meanwhile', async () => {
   const files = createFiles();
   await files.writeText(`${DIRECTORY}/old`, 'x');
-  const catalog = new Catalog(files, HOUR_MS);
+  const catalog = new Catalog(files, [providerLayout, moduleLayout], HOUR_MS);
   await catalog.list(DIRECTORY);
   const walk = files.walk.bind(files);
   vi.spyOn(files, 'walk').mockImplementationOnce(async function* (directory) {
@@ -87,11 +91,12 @@ test('a store that does not fit into memory is listed whole, in the order of ver
     addresses.flatMap((address) => names.map((name) => files.writeText(`providers/${address}/${name}`, 'x'))),
   );
   const catalog = await startCatalog(files, HOUR_MS, 20);
+  const store = { catalog, kinds: [new StoredFiles(providerLayout, catalog)] };
   const expected = addresses.flatMap((address) => versions.map((version) => ({ address, version })));
-  expect(await listInventory(catalog, [])).toMatchObject(expected);
+  expect(await listInventory(store, [])).toMatchObject(expected);
   expect((await catalog.survey()).bytes).toBe(24);
   const only = { kind: 'provider', address: 'registry.example.com/a/x' } as const;
-  expect(await listInventory(catalog, [], only)).toMatchObject(expected.slice(0, 3));
+  expect(await listInventory(store, [], only)).toMatchObject(expected.slice(0, 3));
 });
 
 test("the catalog's own files may be old or damaged", async () => {
@@ -99,8 +104,9 @@ test("the catalog's own files may be old or damaged", async () => {
   const directory = `${MODULES}/acme/a/aws`;
   const readPackage = async (): Promise<string | undefined> => {
     const catalog = await startCatalog(files);
-    const [record] = await catalog.readModule(directory, await catalog.list(directory));
-    await catalog.close();
+    const packages = new StoredPackages(catalog, files);
+    const [record] = await packages.readRecords(directory, await catalog.list(directory));
+    await Promise.all([packages.close(), catalog.close()]);
     return record?.path;
   };
   for (const name of ['acme/a/aws/first', 'acme/a/aws/second']) {

@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { Repositories } from '../../src/kinds/repositories/clones.ts';
+import { Clones } from '../../src/kinds/repositories/clones.ts';
+import { repositoryLayout } from '../../src/kinds/repositories/layout.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { listRefs } from '../../src/upstream/git/bundle.ts';
@@ -17,14 +18,14 @@ test('replicas without Redis do not overwrite what the other one has stored', as
   atEnd(() => host.remove());
   for (const tag of ['a', 'b']) host.commit('net.git', { [tag]: '' }, tag);
   const store = temporaryDirectory();
-  const openReplica = (): Repositories => {
+  const openReplica = (): Clones => {
     const scratch = temporaryDirectory();
     const files = new DiskFiles(store, scratch);
-    const catalog = new Catalog(files, 0);
+    const catalog = new Catalog(files, [repositoryLayout], 0);
     // A slow upload, during which the other replica would read the store and find no bundle.
     const add = (file: string, path: string, bytes: number) => delay(500).then(() => catalog.add(file, path, bytes));
     const parts = { files, catalog, artifacts: { add }, redis: undefined };
-    return new Repositories(temporaryDirectory(), scratch, parts as never, { warn: vi.fn() } as never);
+    return new Clones(temporaryDirectory(), scratch, parts as never, { warn: vi.fn() } as never);
   };
   const fetch = (tag: string) =>
     openReplica().change(ADDRESS, (directory) => {

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type CliName, readModule } from '../../src/terraform/configuration.ts';
+import { readModule } from '../../src/terraform/configuration.ts';
+import type { CliName } from '../../src/terraform/input.ts';
 import { Parser } from '../../src/terraform/parser.ts';
 import { Workers } from '../../src/workers.ts';
 import { atEnd } from '../support/resources.ts';

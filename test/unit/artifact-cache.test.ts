@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
 import { LarderError } from '../../src/errors.ts';
+import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 
@@ -26,7 +27,7 @@ function createCache(bytes = BYTES) {
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const scratch = join(root, 'partial');
   const files = new DiskFiles(root, scratch);
-  const catalog = new Catalog(files, 5_000);
+  const catalog = new Catalog(files, [providerLayout], 5_000);
   const [moving, hashing] = [createGate(), createGate<string>()];
   const add = (file: string, path: string, size: number) => moving.promise.then(() => catalog.add(file, path, size));
   const cache = new ArtifactCache(files, catalog, scratch, undefined, { warn: vi.fn() } as never, add, 16);

@@ -6,10 +6,12 @@ import { wildcardSource } from '../../src/address/wildcards.ts';
 import { LarderError } from '../../src/errors.ts';
 import { purge } from '../../src/inventory/purge.ts';
 import { Retention } from '../../src/inventory/retention.ts';
+import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { describeWithheld } from '../../src/mirror/withheld.ts';
 import { Blocks } from '../../src/policy/blocks.ts';
 import { InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
+import { StoredFiles } from '../../src/storage/stored-files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 
 test('a pattern may have many stars', () => {
@@ -62,15 +64,27 @@ function fillStore(): MemoryFiles {
 
 test('thousands of archives are evicted for one large one', async () => {
   const files = Object.assign(fillStore(), { add: async () => {} });
-  const catalog = new Catalog(files, 60_000);
-  const retention = new Retention(catalog, 12_000, { read: async () => [] } as never, () => false);
+  const catalog = new Catalog(files, [providerLayout], 60_000);
+  const retention = new Retention(
+    catalog,
+    () => new StoredFiles(providerLayout, catalog).list(),
+    12_000,
+    { read: async () => [] } as never,
+    () => false,
+  );
   await retention.add('unread', 'providers/example.test/acme/b/large.zip', 4_000);
   expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([4_000, 4_000]);
 }, 15_000);
 
 test('thousands of versions are purged at once', async () => {
   const files = fillStore();
-  const catalog = new Catalog(files, 60_000);
-  expect((await purge(catalog, [], { patterns: ['example.test/acme/a > 1.0.0'] })).purged).toHaveLength(3_999);
+  const catalog = new Catalog(files, [providerLayout], 60_000);
+  expect(
+    (
+      await purge({ catalog, kinds: [new StoredFiles(providerLayout, catalog)] }, [], {
+        patterns: ['example.test/acme/a > 1.0.0'],
+      })
+    ).purged,
+  ).toHaveLength(3_999);
   expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([3, 3]);
 }, 15_000);

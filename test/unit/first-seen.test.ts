@@ -3,6 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
+import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -16,7 +17,7 @@ function setUp() {
   const data = temporaryDirectory();
   const scratch = join(data, 'partial');
   const files = new DiskFiles(data, scratch);
-  const catalog = new Catalog(files, 5_000);
+  const catalog = new Catalog(files, [providerLayout], 5_000);
   const records = new FirstSeenRecords(catalog, openStore(files));
   const note = (...versions) =>
     records.note(
@@ -68,7 +69,7 @@ async function withNewVersion() {
   const start = async () => {
     const store = openStore(files);
     await store.prove();
-    const records = new FirstSeenRecords(new Catalog(files, 0), store);
+    const records = new FirstSeenRecords(new Catalog(files, [providerLayout], 0), store);
     const list = (...versions) => versions.map((version) => ({ version }));
     return { store, records, note: (...versions) => records.note(DIRECTORY, list(...versions)) };
   };

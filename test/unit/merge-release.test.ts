@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { mergeRelease } from '../../src/kinds/providers/merge-release.ts';
-import type { Release } from '../../src/kinds/providers/registry.ts';
+import type { Release } from '../../src/kinds/providers/release.ts';
 
 const linux = { filename: 'linux.zip', sha256: 'aa' };
 const darwin = { filename: 'darwin.zip', sha256: 'bb' };

@@ -18,7 +18,7 @@ async function startReplicas(lists: string[], { requestsPerSecond = 1, followed 
   const expired = new Set<string>();
   const follow = vi.fn();
   const open = ({ address }) => ({
-    apiHost: { findTrouble: () => undefined, mayRefresh: () => true },
+    listHost: { findTrouble: () => undefined, mayRefresh: () => true },
     findListedAt: async () => listedAt.get(address) ?? 0,
     refreshList: async () => {
       asked.push(address);

@@ -9,10 +9,15 @@ import { fetchRevision } from '../../upstream/git/fetch.ts';
 import { type RemoteOptions, type Rights, settingsOf } from '../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import type { Workspace } from '../../upstream/module-packer.ts';
+import {
+  type ModulePackage,
+  type ModuleSource,
+  parseLocation,
+  readLocationHeader,
+} from '../../upstream/module-source.ts';
 import type { Layout } from '../../upstream/repack.ts';
 import { createCounter, findFormat } from '../../upstream/unpack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import { type ModulePackage, type ModuleSource, parseLocation, readLocationHeader } from './source.ts';
 
 /** Anybody can publish a module there, and name any repository in it. */
 const PUBLIC_REGISTRIES = ['registry.terraform.io', 'registry.opentofu.org'];

@@ -1,54 +1,62 @@
 import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
-import * as z from 'zod';
 import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
-import type { Incoming } from '../../cache/artifact-cache.ts';
+import type { Incoming } from '../../cache/artifact.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
-import { type Download, Mirrored } from '../../mirror/mirrored.ts';
-import { OPERATOR } from '../../policy/client.ts';
-import type { ModuleRecord } from '../../storage/catalog.ts';
+import type { Download } from '../../mirror/download.ts';
+import type { VersionParts } from '../../mirror/mirrored.ts';
+import { Mirrored } from '../../mirror/mirrored.ts';
+import type { View } from '../../mirror/view.ts';
+import { refuseIfSealed } from '../../mirror/view.ts';
+import type { Config } from '../../settings/schema.ts';
+import type { Files, OpenFile } from '../../storage/files.ts';
 import { computeSha256 } from '../../storage/files.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import { filesOf } from '../../upstream/health.ts';
+import type { UpstreamClient } from '../../upstream/http-client.ts';
+import type { Packer } from '../../upstream/module-packer.ts';
+import type { ModuleLocation, ModuleSource } from '../../upstream/module-source.ts';
 import { hideSecrets } from '../../upstream/secret-paths.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { ModuleDetails, Readmes } from './details.ts';
 import { fetchModule, nameOf, rightsOf } from './fetch-source.ts';
-import { ModuleRegistry } from './registry.ts';
-import type { ModuleLocation, ModuleSource } from './source.ts';
+import { moduleLayout, packagePath, recordBeside, recordName } from './layout.ts';
+import type { ModuleOrigin } from './origin.ts';
+import type { ExportedVersion, ModuleRelease } from './record.ts';
+import { moduleReleaseSchema, SHA256 } from './record.ts';
+import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
 
-/** Where the files of a version are, at its registry and in the mirror. Cached and stored as JSON. */
-interface ModuleRelease {
-  readonly location: ModuleLocation;
-  /** The path of its package below the registry's modules, such as `acme/net/aws/1.0.0`. */
-  readonly package: string;
-  /** Whether a secret of a configured URL was taken out of the location. The registry is asked again for the files. */
-  readonly isHidden?: boolean | undefined;
-  /** Whether a record in a lower-case directory counts for every spelling of the address. */
-  readonly anyCase?: boolean | undefined;
-  /** Set when the package is that of another spelling of the address. It counts only while it has this SHA-256. */
-  readonly twinSha256?: string | undefined;
+export interface ModuleParts extends VersionParts {
+  readonly packages: StoredPackages;
+  readonly files: Files;
+  readonly upstreamClient: UpstreamClient;
+  readonly packer: Packer;
+  readonly gitHosts: Config['git'];
+  readonly unsupported: Config['modules']['unsupported'];
+  readonly readmes: Readmes;
+  /** The searches for a twin that are under way, by the path of the package, so that clients share them. */
+  readonly twinSearches: Map<string, Promise<string>>;
+  /** Opens another spelling of an address, for the operator. */
+  readonly openTwin: (module: Module, view: View) => MirroredModule;
+  /** Is awaited before a stored package is served, and may remove it. */
+  readonly confirmPackage: (path: string) => Promise<void>;
 }
 
-const recordSchema = z.looseObject({ location: z.looseObject({}), package: z.string() });
-/** The searches for a twin that are under way, by the path of the package, so that clients share them. */
-const twinSearches = new Map<string, Promise<string>>();
-const SHA256 = /^[0-9a-f]{64}$/;
+/** A module. Its origin is not asked about versions whose package is stored. */
+export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> {
+  protected readonly listsBlocked = true;
 
-/** A version whose package is stored. */
-export const exportedVersionSchema = z.object({
-  package: z.string().regex(/^[^/.]+\/[^/.]+\/[^/.]+\/[^/]+$/),
-  subdir: z.string(),
-  sha256: z.string().regex(SHA256),
-  anyCase: z.boolean().optional(),
-});
-export type ExportedVersion = z.infer<typeof exportedVersionSchema>;
-
-/** A module. Its registry is not asked about versions whose package is stored. */
-export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
-  protected readonly recordSchema = recordSchema;
+  async describe(version: Version): Promise<ModuleDetails> {
+    const location = await this.locate(version);
+    if ('elsewhere' in location)
+      return { kind: 'module', note: 'Clients fetch this version from its source themselves.' };
+    const { sha256, subdir } = location;
+    if (!sha256) return { kind: 'module', note: 'The README is shown once this version is stored.' };
+    const open = async (): Promise<OpenFile> => (await this.findVersion(version)).open();
+    return { kind: 'module', sha256, ...(await this.parts.readmes.read(sha256, subdir, open)) };
+  }
 
   /**
    * Returns the package of a version without making it, with its SHA-256 once it is stored; or `elsewhere`, an address
@@ -56,9 +64,9 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
    * @throws NOT_FOUND, SEALED
    */
   async locate(version: Version) {
-    this.check(version);
-    const stored = await this.withoutOutage(this.findStored(version));
-    if (!stored) this.refuseIfSealed(`package of ${this.address} ${version}`);
+    this.rules.select(version);
+    const stored = await this.store.withoutOutage(this.findStored(version));
+    if (!stored) refuseIfSealed(this.view, `package of ${this.address} ${version}`);
     if (!stored) await this.checkWithCooldown(version); // its record may be older than the cooldown
     const { location, package: name } = stored ?? (await this.release(version));
     if ('elsewhere' in location) {
@@ -72,14 +80,15 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */
   async findVersion(version: Version): Promise<Download> {
-    this.check(version);
+    this.rules.select(version);
     const recorded = async (): Promise<ModuleRelease | undefined> =>
-      (await this.findStored(version)) ?? this.readRecord(`${version}.json`);
-    const release = (await this.withoutOutage(recorded())) ?? (await this.release(version));
+      (await this.findStored(version)) ?? this.readRecord(this.recordOf(version));
+    const release = (await this.store.withoutOutage(recorded())) ?? (await this.release(version));
     const own = `${this.address.path}/${version}`;
-    const path = release.twinSha256 && !(await this.withoutOutage(this.findStored(version))) ? own : release.package;
+    const path =
+      release.twinSha256 && !(await this.store.withoutOutage(this.findStored(version))) ? own : release.package;
     const download = await this.openPackage(path, version);
-    if (path !== own || download.size !== undefined || this.parts.isSealed()) return download;
+    if (path !== own || download.size !== undefined || this.view.isSealed()) return download;
     const open = async (): Promise<Download> => this.openPackage(await this.choosePackage(version, release), version);
     return { ...download, open: async () => (await open()).open(), store: async () => (await open()).store() };
   }
@@ -98,7 +107,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       const isSame = twin && twin.sha256 === (await this.hashPackage(own, version));
       const path = isSame ? twin.package : own;
       if (isSame || release.twinSha256)
-        await this.writeRecord(`${version}.json`, {
+        await this.store.writeRecord(this.recordOf(version), {
           ...release,
           package: path,
           twinSha256: isSame ? twin.sha256 : undefined,
@@ -106,6 +115,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       return path;
     };
     const key = `${this.address.hostname}/${own}`;
+    const { twinSearches } = this.parts;
     const search = twinSearches.get(key) ?? choose().finally(() => twinSearches.delete(key));
     twinSearches.set(key, search);
     return search;
@@ -116,17 +126,17 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     const { hostname, path } = this.address;
     const open = (spelling: string): MirroredModule => {
       const [namespace = '', name = '', system = ''] = spelling.split('/');
-      return new MirroredModule(this.parts, this.upstream, Module.parse(hostname, namespace, name, system), OPERATOR);
+      return this.parts.openTwin(Module.parse(hostname, namespace, name, system), this.view);
     };
     const lowerCase = path.toLowerCase();
     // Earlier releases have not noted the first spelling.
     const findFirst = async (): Promise<string> =>
-      lowerCase !== path && (await this.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
+      lowerCase !== path && (await this.store.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
     const key = `spelling ${hostname}/${lowerCase} ${version}`;
-    const { value: first } = await this.parts.metadata.read(key, Number.POSITIVE_INFINITY, findFirst);
+    const { value: first } = await this.view.metadata.read(key, Number.POSITIVE_INFINITY, findFirst);
     if (first === path) return undefined;
     const twin = open(first);
-    const stored = await this.withoutOutage(twin.findStored(version));
+    const stored = await this.store.withoutOutage(twin.findStored(version));
     if (stored) return stored;
     await (await twin.openPackage(`${first}/${version}`, version)).store();
     return twin.findStored(version);
@@ -147,7 +157,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   async findPackage(name: string, upload?: Incoming): Promise<Download> {
     if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
     const path = `${this.address.path}/${name}`;
-    if (isVersion(name)) this.check(name);
+    if (isVersion(name)) this.rules.select(name);
     else await this.checkShared(path, upload !== undefined);
     return this.openPackage(path, name, upload);
   }
@@ -156,7 +166,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.listRecords()) {
       if (record.path !== this.placeOf(path).path) continue;
-      if (isImport) this.check(record.version);
+      if (isImport) this.rules.select(record.version);
       else await this.checkWithCooldown(record.version);
     }
   }
@@ -164,8 +174,8 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
   /** @param name the version or package that was asked for */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
     const place = this.placeOf(path);
-    if (!this.parts.isSealed()) await this.parts.confirmPackage(place.path);
-    return this.downloadOf({
+    if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
+    return this.store.downloadOf({
       ...place,
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
@@ -188,7 +198,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     }
     const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
     const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
-    await catalog.writeText(`${this.directory}/${version}.json`, JSON.stringify(record));
+    await catalog.writeText(this.recordOf(version), JSON.stringify(record));
   }
 
   protected async listStored(): Promise<ListedVersion[]> {
@@ -197,7 +207,7 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     for (const { version, path } of await this.listRecords()) {
       if (path === undefined) continue;
       catalog.relate(this.directory, posix.dirname(path));
-      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(`${path}.sha256`)]);
+      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(moduleLayout.hashPathOf(path))]);
       if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
     }
     return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
@@ -209,22 +219,22 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
       .map(({ version }) => version)
       .sort(compareVersions)
       .at(-1);
-    const release = newest && (await this.withoutOutage(this.findStored(newest)));
+    const release = newest && (await this.store.withoutOutage(this.findStored(newest)));
     if (release && 'source' in release.location)
-      this.parts.client.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
+      this.parts.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
     return filesOf(this.address);
   }
 
   private findFileHost(source: ModuleSource): URL {
-    const { hosts } = this.parts.git;
+    const hosts = this.parts.gitHosts;
     const url = new URL('git' in source ? source.git : source.archive);
     return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;
   }
 
   private async listRecords(): Promise<ModuleRecord[]> {
-    const { catalog } = this.parts;
+    const { catalog, packages } = this.parts;
     const read = async (directory: string): Promise<ModuleRecord[]> => {
-      const records = await catalog.readModule(directory, await catalog.list(directory));
+      const records = await packages.readRecords(directory, await catalog.list(directory));
       return records.filter(({ anyCase }) => anyCase || directory === this.directory);
     };
     return (await Promise.all(this.recordDirectories().map(read))).flat();
@@ -235,14 +245,23 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     return [...new Set([this.directory, this.directory.toLowerCase()])];
   }
 
-  protected registry(base: string, upstream: Upstream): ModuleRegistry {
-    return new ModuleRegistry(this.parts.client, upstream, base);
+  /** The package of a module may be in the directory of any other module of its registry. */
+  protected override get artifactRoot(): string {
+    return moduleLayout.directoryOf(this.address.hostname);
+  }
+
+  private recordOf(version: Version, directory: string = this.directory): string {
+    return `${directory}/${recordName(version)}`;
+  }
+
+  private readRecord(path: string): Promise<ModuleRelease | undefined> {
+    return this.store.readRecord(path, moduleReleaseSchema);
   }
 
   /** Returns undefined unless the package of the version is stored. */
   private async findStored(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
     for (const directory of this.recordDirectories()) {
-      const release = await this.readRecord<ModuleRelease>(`${version}.json`, directory);
+      const release = await this.readRecord(this.recordOf(version, directory));
       if (!release || (directory !== this.directory && !release.anyCase)) continue;
       const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
       if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
@@ -258,16 +277,18 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
         ? { location: hidden, package: `${this.address.path}/${version}`, isHidden: true }
         : { location, package: await this.packageOf(version, location) };
       // A version whose package is stored keeps it, wherever the registry points now.
-      if (!(await this.withoutOutage(this.findStored(version)))) await this.writeRecord(`${version}.json`, release);
+      if (!(await this.store.withoutOutage(this.findStored(version))))
+        await this.store.writeRecord(this.recordOf(version), release);
       return release;
     };
     const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // not imported
-    return (await this.readRelease(version, `${version}.json`, freshMs, load, isComplete)).value;
+    const question = { record: this.recordOf(version), schema: moduleReleaseSchema, freshMs, load, isComplete };
+    return (await this.readRelease(version, question)).value;
   }
 
   private async askLocation(version: Version): Promise<ModuleLocation> {
     const listed = await this.find(version);
-    return this.ask((registry) => registry.location(this.address, listed));
+    return this.ask((origin) => origin.location(listed));
   }
 
   /**
@@ -281,19 +302,19 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
     if (!isFixed) return `${this.address.path}/${version}`;
     const id = hash('sha256', JSON.stringify(source), 'base64url');
     const { hostname, path } = this.address;
-    const { metadata } = this.parts;
+    const { metadata } = this.view;
     const key = `repository ${hostname} ${id}`;
     const { value } = await metadata.read(key, Number.POSITIVE_INFINITY, async () => `${path}/${id}`);
     const release: ModuleRelease = { location, package: value };
-    await this.writeRecord(`${value}.json`, release, `modules/${hostname}`);
+    await this.store.writeRecord(recordBeside(packagePath(hostname, value)), release);
     return value;
   }
 
   /** Returns where a package and its hash are stored. */
   private placeOf(name: string): Place {
     const { catalog } = this.parts;
-    const path = `modules/${this.address.hostname}/${name}.tar.gz`;
-    const hashPath = `${path}.sha256`;
+    const path = packagePath(this.address.hostname, name);
+    const hashPath = moduleLayout.hashPathOf(path);
     catalog.relate(this.directory, posix.dirname(path));
     return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
   }
@@ -312,16 +333,16 @@ export class MirroredModule extends Mirrored<Module, ModuleRegistry> {
 
   /** @param name the version or package that was asked for */
   private async pack(path: string, name: string, signal: AbortSignal | undefined, freshMs?: number) {
-    const { client, packer, git } = this.parts;
+    const { upstreamClient, packer, gitHosts } = this.parts;
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
-    const directory = `modules/${this.address.hostname}`;
-    let release = isShared && (await this.withoutOutage(this.readRecord<ModuleRelease>(`${path}.json`, directory)));
+    const sharedRecord = recordBeside(packagePath(this.address.hostname, path));
+    let release = isShared && (await this.store.withoutOutage(this.readRecord(sharedRecord)));
     if (!release && isVersion(name)) release = await this.release(name, freshMs);
     if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
     if ('elsewhere' in location) throw this.noPackage(name);
-    const options = { client, upstream: this.upstream, hosts: git.hosts };
+    const options = { client: upstreamClient, upstream: this.upstream, hosts: gitHosts };
     const file = await packer.pack(
       nameOf(location.source),
       (workspace) => fetchModule(location, { ...options, ...workspace }),

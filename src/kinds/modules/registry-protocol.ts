@@ -2,9 +2,11 @@ import { Router } from 'express';
 import { isVersion, newestOf, parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
+import type { WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
-import { type ModuleParams, moduleIn, type OpenModule, type WithVersion } from '../params.ts';
 import type { MirroredModule } from './mirrored-module.ts';
+import type { ModuleParams, OpenModule } from './params.ts';
+import { moduleIn } from './params.ts';
 
 /**
  * The module registry protocol. Clients download modules from the mirror, wherever their registry keeps them.

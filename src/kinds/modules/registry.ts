@@ -4,9 +4,9 @@ import { canonicalModuleVersion } from '../../address/version.ts';
 import type { LarderError } from '../../errors.ts';
 import { resolveUrl, type UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
+import { type ModuleLocation, parseLocation, readLocationHeader } from '../../upstream/module-source.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
 import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
-import { type ModuleLocation, parseLocation, readLocationHeader } from './source.ts';
 
 /**
  * The module registry protocol, as a client of one registry.

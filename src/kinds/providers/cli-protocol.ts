@@ -3,8 +3,9 @@ import { archiveName, type Platform, type Provider, parseArchiveName } from '../
 import { compareVersions, parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
+import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
-import type { OpenProvider, WithFile, WithVersion } from '../params.ts';
+import type { OpenProvider } from './params.ts';
 
 /**
  * The releases of a CLI for version managers, in the layouts of releases.hashicorp.com and of OpenTofu's mirrors.

@@ -1,24 +1,15 @@
-/** Reads what 0.1 wrote beside archives and packages. Its stores and its exports have the same records. */
+/** Reads what 0.1 wrote beside archives. Its stores and its exports have the same records. */
+
+import { posix } from 'node:path';
 import * as z from 'zod';
 import { type Archive, archiveName, type Platform, type Provider } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
 import { parseDisposable } from '../../json.ts';
-import { digestsIn, type Release, releaseSchema } from './registry.ts';
-
-/** What a file was like when it was verified. `providers mirror` of the CLIs writes hashes only. */
-export const claimSchema = z
-  .object({
-    sha256: z.string().regex(/^[0-9a-f]{64}$/),
-    url: z.string(),
-    h1: z.string(),
-    size: z.number(),
-    mtime: z.number(),
-  })
-  .partial();
-export type Claim = z.infer<typeof claimSchema>;
-
-/** `VERSION.json` of a module. */
-export const packageRecordSchema = claimSchema.required({ sha256: true }).extend({ subdir: z.string() }).loose();
+import type { Claim } from '../../transfer/format-1.ts';
+import { claimSchema } from '../../transfer/format-1.ts';
+import { digestsIn } from './registry.ts';
+import type { Release } from './release.ts';
+import { releaseSchema } from './release.ts';
 
 /** `VERSION.json` of a provider. */
 const archivesSchema = z.object({
@@ -100,4 +91,21 @@ export function addPackage(release: Release, archive: Archive, sha256: string): 
   const [filename = archiveName(archive)] =
     [...digestsIn(release.shasums)].find(([, listed]) => listed === sha256) ?? [];
   release.packages[archive.platform] = { filename, sha256 };
+}
+
+/**
+ * Reads the release of an archive. Returns undefined when nothing says what the archive should be.
+ * @param read resolves to undefined for a file that is missing
+ * @param sha256 what the manifest says, for an archive without SHA256SUMS
+ */
+export async function readOldRelease(
+  read: (path: string) => Promise<Buffer | undefined>,
+  path: string,
+  archive: Archive,
+  sha256: string | undefined,
+): Promise<Release | undefined> {
+  if (!path.startsWith('providers/')) return undefined;
+  const release = await readRelease(read, posix.dirname(path), archive.provider, archive.version);
+  if (sha256) addPackage(release, archive, sha256);
+  return release.packages[archive.platform] && release;
 }

@@ -1,9 +1,18 @@
 import { Provider } from '../../address/address.ts';
 import { hasCode, LarderError } from '../../errors.ts';
-import type { Parts } from '../../mirror/parts.ts';
+import type { RegistryParts } from '../../mirror/registry-origin.ts';
+import type { Views } from '../../mirror/view.ts';
 import type { Client } from '../../policy/client.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { Config } from '../../settings/schema.ts';
 import { serviceUrl } from '../../upstream/discovery.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
+
+export interface SuggestionParts extends RegistryParts {
+  readonly policy: Policy;
+  readonly freshness: Config['freshness'];
+  readonly views: Views;
+}
 
 /**
  * Returns the provider that a type without a namespace stands for, such as `integrations/github` for `github`. The CLIs
@@ -11,15 +20,21 @@ import type { MirroredProvider } from './mirrored-provider.ts';
  * @param missing the provider that the client did not find
  * @throws NOT_FOUND, also when the client may not have the provider that the registry names
  */
-export async function findSuggestion(parts: Parts, client: Client, missing: MirroredProvider): Promise<Provider> {
+export async function findSuggestion(
+  parts: SuggestionParts,
+  client: Client,
+  missing: MirroredProvider,
+): Promise<Provider> {
   const { upstream, address } = missing;
   const { hostname, type } = address;
   const load = async (): Promise<string> => {
     const base = serviceUrl(await parts.discover(upstream), 'providers.v1', hostname);
-    const { json } = await parts.client.getJson(upstream, new URL(`-/${type}/versions`, base));
+    const { json } = await parts.upstreamClient.getJson(upstream, new URL(`-/${type}/versions`, base));
     return `${json['moved_to'] || json['id']}`;
   };
-  const { value } = await parts.metadata.read(`suggestion ${hostname}/-/${type}`, parts.freshness.packages, load);
+  const { value } = await parts.views
+    .for(client)
+    .metadata.read(`suggestion ${hostname}/-/${type}`, parts.freshness.packages, load);
   const suggested = parseName(hostname, value);
   if (suggested && !parts.policy.refusal(client, { kind: 'provider', address: `${suggested}` })) return suggested;
   throw new LarderError('NOT_FOUND', `${hostname} suggests no provider for ${type} that this mirror offers`);

@@ -1,5 +1,5 @@
 import type { Platform } from '../../address/address.ts';
-import type { Release } from './registry.ts';
+import type { Release } from './release.ts';
 
 /**
  * Returns what to keep when a release is seen again. A later answer may add to what is known, such as a platform or a

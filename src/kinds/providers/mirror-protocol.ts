@@ -3,15 +3,10 @@ import { archiveName } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
+import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
-import {
-  archiveIn,
-  type OpenProvider,
-  type ProviderParams,
-  providerIn,
-  type WithFile,
-  type WithVersion,
-} from '../params.ts';
+import type { OpenProvider, ProviderParams } from './params.ts';
+import { archiveIn, providerIn } from './params.ts';
 
 /**
  * The provider network mirror protocol.

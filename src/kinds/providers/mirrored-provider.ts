@@ -1,19 +1,27 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type Archive, archiveName, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
+import { type Archive, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
 import { newestOf, type Version } from '../../address/version.ts';
 import { unlessLate } from '../../async.ts';
-import type { Artifact, Incoming } from '../../cache/artifact-cache.ts';
+import type { Artifact, Incoming } from '../../cache/artifact.ts';
+import type { HeadStarts } from '../../cache/head-starts.ts';
 import { type Answer, INCOMPLETE_MS } from '../../cache/metadata-cache.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import { changedReleases } from '../../metrics.ts';
-import { type Download, Mirrored, type Offer } from '../../mirror/mirrored.ts';
+import type { Download } from '../../mirror/download.ts';
+import type { VersionParts } from '../../mirror/mirrored.ts';
+import { Mirrored } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
+import type { Offer } from '../../mirror/offer.ts';
+import { refuseIfSealed } from '../../mirror/view.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
-import { checkNames, cliReleases } from './cli-publisher.ts';
+import type { ProviderDetails } from './details.ts';
+import { describeRelease } from './details.ts';
+import { archivePath, providerLayout, recordName } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
-import { ProviderRegistry, type ProviderSource, type Release, releaseSchema, verifyRelease } from './registry.ts';
+import type { ProviderOrigin } from './origin.ts';
+import type { Release } from './release.ts';
+import { releaseSchema } from './release.ts';
 
 /** With the SHA-256 in hexadecimal and the size in bytes. */
 export type ArchiveFile = Readonly<{ platform: Platform; sha256: string; size: number }>;
@@ -21,13 +29,26 @@ export type ArchiveFile = Readonly<{ platform: Platform; sha256: string; size: n
 /** How long a request waits until files that were copied in have been compared with their records. */
 const COMPARE_MS = 3_000;
 
-export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
-  protected readonly recordSchema = releaseSchema;
+export interface ProviderParts extends VersionParts {
+  /** The releases that clients will probably ask for next. */
+  readonly nextReleases: HeadStarts<Release>;
+  /** Computes the `h1:` hash of an open archive. Resolves to an empty text for what is no zip. */
+  readonly hashZip: (descriptor: number) => Promise<string>;
+}
+
+/** A provider or a CLI: versions with a signed release, and an archive for each platform. */
+export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, ProviderParts> {
+  protected readonly listsBlocked = false;
+
+  async describe(version: Version): Promise<ProviderDetails> {
+    const { value: release } = await this.release(version);
+    return describeRelease(this.upstream, release, (await this.hashes(version)).value);
+  }
 
   /** Also begins to fetch the release of the newest version, which the client will probably ask for next. */
   override async offer(): Promise<Answer<Offer & News>> {
     const answer = await super.offer();
-    if (!answer.stale && !this.parts.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
+    if (!answer.stale && !this.view.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
     return answer;
   }
 
@@ -37,13 +58,13 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
       [],
     );
     const listed = versions.find(({ version }) => version === newest);
-    if (!listed || this.releaseHosts.findTrouble()) return;
-    if (await this.parts.catalog.find(`${this.directory}/${newest}.release.json`)) return;
+    if (!listed || this.origin.releaseHosts.findTrouble()) return;
+    if (await this.parts.catalog.find(this.recordOf(listed.version))) return;
     this.parts.nextReleases.begin(`${this.address} ${newest}`, () => this.askForRelease(listed));
   }
 
   private askForRelease(listed: ListedVersion): Promise<Release> {
-    return this.ask((registry) => registry.release(this.address, listed));
+    return this.ask((origin) => origin.release(listed));
   }
 
   /**
@@ -64,14 +85,14 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
       return this.keepFirst(version, release);
     };
     const isComplete = ({ packages }: Release) => !platform || packages[platform] !== undefined;
-    const record = `${version}.release.json`;
+    const question = { record: this.recordOf(version), schema: releaseSchema, load, isComplete };
     const { packages: freshMs } = this.parts.freshness;
-    let answer = await this.readRelease(version, record, freshMs, load, isComplete);
+    let answer = await this.readRelease(version, { ...question, freshMs });
     const soonerMs = platform || answer.stale ? undefined : await this.freshnessIfPartial(version, answer.value);
     if (soonerMs !== undefined && soonerMs < freshMs)
-      answer = await this.readRelease(version, record, soonerMs, load, isComplete);
+      answer = await this.readRelease(version, { ...question, freshMs: soonerMs });
     // The record may know more than the cache: another process may have written it.
-    const first = await this.withoutOutage(this.firstRelease(version));
+    const first = await this.store.withoutOutage(this.firstRelease(version));
     const value = first ? mergeRelease(first, answer.value).release : answer.value;
     if (isComplete(value)) return { ...answer, value };
     const reason = platform && answer.value.unanswered?.[platform];
@@ -95,11 +116,11 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
    */
   async hashes(version: Version): Promise<Answer<Record<Platform, string[]>>> {
     const answer = await this.release(version);
-    const [stored] = (await this.withoutOutage(this.listStored(version))) ?? [];
+    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
     const reading = Object.entries(answer.value.packages).map(async ([platform, { sha256, h1 }]) => {
       const isStored = stored?.platforms.includes(platform);
-      if (this.parts.isSealed() && !isStored) return [];
-      const known = h1 ?? (isStored && (await this.withoutOutage(this.readH1(version, platform))));
+      if (this.view.isSealed() && !isStored) return [];
+      const known = h1 ?? (isStored && (await this.store.withoutOutage(this.readH1(version, platform))));
       return [[platform, [...(known ? [known] : []), `zh:${sha256}`]]];
     });
     const value = Object.fromEntries((await Promise.all(reading)).flat());
@@ -113,7 +134,7 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
    */
   async archives(version: Version): Promise<ArchiveFile[]> {
     const { packages } = (await this.release(version)).value;
-    const hasStored = Boolean((await this.withoutOutage(this.listStored(version)))?.length);
+    const hasStored = Boolean((await this.store.withoutOutage(this.listStored(version)))?.length);
     const known: ArchiveFile[] = [];
     let problem: unknown;
     const looks = Object.entries(packages).map(async ([platform, { sha256, size }]) => {
@@ -137,12 +158,13 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
     if (size) return size;
     const load = async () => {
       const listed = await this.find(version);
-      return this.ask((registry) => registry.archiveSize(this.address, listed, platform));
+      return this.ask((origin) => origin.archiveSize(listed, platform));
     };
-    const { startedAt, parts } = this;
+    const { startedAt, parts, view } = this;
     const key = `size ${this.directory} ${sha256}`;
-    return (await parts.metadata.read(key, parts.freshness.packages, load, { startedAt, hosts: this.releaseHosts }))
-      .value;
+    return (
+      await view.metadata.read(key, parts.freshness.packages, load, { startedAt, hosts: this.origin.releaseHosts })
+    ).value;
   }
 
   /**
@@ -151,7 +173,7 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
    * @throws NOT_FOUND
    */
   async findArchive(version: Version, platform: Platform, upload?: Incoming): Promise<Download> {
-    this.check(version);
+    this.rules.select(version);
     const place = this.placeOf(version, platform);
     const artifact: Artifact = {
       ...place,
@@ -161,13 +183,13 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
       },
       fetch: async (offset, signal) => {
         if (upload) return upload;
-        this.refuseIfSealed(`${this.address} ${version} for ${platform}`);
+        refuseIfSealed(this.view, `${this.address} ${version} for ${platform}`);
         const listed = await this.find(version);
-        return this.ask((registry) => registry.openArchive(this.address, listed, platform, offset, signal));
+        return this.ask((origin) => origin.openArchive(listed, platform, offset, signal));
       },
       hash: (sha256) => (place.path.endsWith('.zip') ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
     };
-    const download = await this.downloadOf(artifact);
+    const download = await this.store.downloadOf(artifact);
     return { ...download, sha256: download.sha256 ?? (await artifact.expectedSha256()) };
   }
 
@@ -188,11 +210,11 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
     const addsPlatforms = Object.keys(release.packages).some((platform) => !known?.value.packages[platform]);
     if (known && !(known.stale && addsPlatforms)) return;
-    await verifyRelease(this.upstream, `${this.address} ${version}`, release);
+    await this.origin.verifyImported(version, release);
     const first = await this.firstRelease(version);
     const packages = first?.shasums === release.shasums ? { ...first.packages, ...release.packages } : release.packages;
     const merged = first ? mergeRelease(first, { ...release, packages }).release : release;
-    await this.parts.catalog.writeText(`${this.directory}/${version}.release.json`, JSON.stringify(merged));
+    await this.parts.catalog.writeText(this.recordOf(version), JSON.stringify(merged));
   }
 
   /** Lists the archives that can be served without the registry. @param only the one version to look at */
@@ -202,9 +224,9 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
     const platforms = new Map<Version, Platform[]>();
     for (const [name, entry] of listing) {
       const archive = (only === undefined || name.includes(`_${only}_`)) && parseArchiveName(this.address, name);
-      if (!archive || !listing.get(`${archive.version}.release.json`)?.size) continue;
+      if (!archive || !listing.get(recordName(archive.version))?.size) continue;
       if (!artifacts.stored.seemsIntact(`${this.directory}/${name}`, entry)) continue;
-      if (!listing.has(`${name}.h1`) && !(await this.isRightCopy(archive))) continue;
+      if (!listing.has(providerLayout.hashPathOf(name)) && !(await this.isRightCopy(archive))) continue;
       platforms.set(archive.version, [...(platforms.get(archive.version) ?? []), archive.platform].sort());
     }
     return [...platforms].map(([version, platforms]) => ({ version, published: version, protocols: [], platforms }));
@@ -217,10 +239,10 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
   }
 
   private placeOf(version: Version, platform: Platform): Place {
-    const path = `${this.directory}/${archiveName({ provider: this.address, version, platform })}`;
+    const path = archivePath({ provider: this.address, version, platform });
     const recordedSha256 = async (): Promise<string | undefined> =>
       (await this.firstRelease(version))?.packages[platform]?.sha256;
-    return { path, hashPath: `${path}.h1`, recordedSha256 };
+    return { path, hashPath: providerLayout.hashPathOf(path), recordedSha256 };
   }
 
   /** Returns undefined for a damaged hash, which clients would write into their lock files. */
@@ -229,20 +251,16 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];
   }
 
-  protected registry(base: string, upstream: Upstream): ProviderRegistry {
-    return new ProviderRegistry(this.parts.client, upstream, base);
-  }
-
   /**
    * Keeps what the registry said first: a version that is published again with other bytes, or without some of them, is
    * either a mistake or an attack. New platforms are accepted.
    */
   private async keepFirst(version: Version, later: Release): Promise<Release> {
-    const first = await this.withoutOutage(this.firstRelease(version));
+    const first = await this.store.withoutOutage(this.firstRelease(version));
     const { release, changed } = first ? mergeRelease(first, later) : { release: later, changed: [] };
     if (changed.length > 0) {
       changedReleases.inc();
-      const record = `${this.directory}/${version}.release.json`;
+      const record = this.recordOf(version);
       this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
         record,
         changed,
@@ -250,30 +268,15 @@ export class MirroredProvider extends Mirrored<Provider, ProviderSource> {
       });
     }
     const isNew = !isDeepStrictEqual(JSON.parse(JSON.stringify(release)), first);
-    if (isNew) await this.writeRecord(`${version}.release.json`, release);
+    if (isNew) await this.store.writeRecord(this.recordOf(version), release);
     return release;
   }
 
   private firstRelease(version: Version): Promise<Release | undefined> {
-    return this.readRecord(`${version}.release.json`);
-  }
-}
-
-/** A CLI itself. Like a provider, but from its publisher, who has no registry. */
-export class MirroredCli extends MirroredProvider {
-  override async importRelease(version: Version, release: Release): Promise<void> {
-    checkNames(this.address, version, release);
-    await super.importRelease(version, release);
+    return this.store.readRecord(this.recordOf(version), releaseSchema);
   }
 
-  /** The list and its files must exist, so a 404 is the publisher's fault. */
-  protected override async ask<T>(
-    question: (source: ProviderSource) => Promise<T>,
-    upstream: Upstream = this.upstream,
-  ): Promise<T> {
-    this.refuseIfSealed(`cached answer from ${this.upstream.hostname}`);
-    return question(cliReleases(this.parts.client, upstream, this.address)).catch((error) => {
-      throw hasCode(error, 'NOT_FOUND') ? new LarderError('UPSTREAM_INVALID', error.message) : error;
-    });
+  private recordOf(version: Version): string {
+    return `${this.directory}/${recordName(version)}`;
   }
 }

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { Router } from 'express';
+import { type Response, Router } from 'express';
 import { LRUCache } from 'lru-cache';
 import { archiveName, type Provider } from '../../address/address.ts';
 import { parseVersion, type Version } from '../../address/version.ts';
@@ -8,8 +8,9 @@ import { clientOf } from '../../http/access.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
-import { archiveIn, type OpenProvider, type ProviderParams, providerIn } from '../params.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
+import type { OpenProvider, ProviderParams } from './params.ts';
+import { archiveIn, providerIn } from './params.ts';
 
 const REPOSITORY = '/providers/:hostname/:namespace/:type';
 const ARTIFACT = 'application/vnd.opentofu.provider';
@@ -130,4 +131,13 @@ function manifestOf(kind: 'index' | 'manifest', artifactType: string, content: o
 
 function digestOf(text: string): string {
   return `sha256:${createHash('sha256').update(text).digest('hex')}`;
+}
+
+/** Sends an error in the format of the OCI distribution specification. */
+export function sendToOci(res: Response, status: number, message: string): void {
+  const code =
+    { 400: 'NAME_INVALID', 401: 'UNAUTHORIZED', 403: 'DENIED', 404: 'NAME_UNKNOWN', 410: 'DENIED' }[status] ??
+    'UNKNOWN';
+  res.set('WWW-Authenticate', 'Basic realm="Larder"'); // or clients send no token
+  res.status(status).json({ errors: [{ code, message }] });
 }

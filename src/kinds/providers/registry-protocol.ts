@@ -2,16 +2,11 @@ import { type Response, Router } from 'express';
 import { archiveName, parsePlatform } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
 import type { Access } from '../../http/access.ts';
+import type { WithFile, WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
-import {
-  archiveIn,
-  type OpenProvider,
-  type ProviderParams,
-  providerIn,
-  type WithFile,
-  type WithVersion,
-} from '../params.ts';
-import type { Checksums } from './registry.ts';
+import type { OpenProvider, ProviderParams } from './params.ts';
+import { archiveIn, providerIn } from './params.ts';
+import type { Checksums } from './release.ts';
 
 /** With the platform when that has a SHA256SUMS of its own. */
 type ChecksumsParams = ProviderParams & WithVersion & { platform?: string };

@@ -14,15 +14,16 @@ import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storag
 import type { Redis } from '../../storage/redis.ts';
 import { checkBundle, fingerprint, listRefs, readBundle, writeBundle } from '../../upstream/git/bundle.ts';
 import { GitError, runGit } from '../../upstream/git/process.ts';
+import { bundlePath, repositoryLayout } from './layout.ts';
 
 const NOTE = 'bundle.json';
 /** An older lock was left by a git that was killed. */
 const LOCKED_MS = 600_000;
 /** How long a replica waits while another one stores the same repository. */
-const PATIENCE_MS = 60_000;
+const OTHER_REPLICA_MS = 60_000;
 const MARK_EVERY_MS = 3_600_000;
 
-/** The bundle that a local mirror was last read from or written to. */
+/** The bundle that a local clone was last read from or written to. */
 const noteSchema = z.object({
   /** Its recorded SHA-256 and its size. */
   bundle: z.string(),
@@ -32,7 +33,7 @@ const noteSchema = z.object({
 type Note = z.infer<typeof noteSchema>;
 
 interface Store {
-  /** Rejects while nothing may be written to the data directory, which has the mirrors. */
+  /** Rejects while nothing may be written to the data directory, which has the clones. */
   readonly requireData?: () => Promise<void>;
   readonly files: Files;
   readonly catalog: Catalog;
@@ -42,13 +43,13 @@ interface Store {
 
 /**
  * Keeps git repositories in the store, as one bundle each. Git cannot serve from a bundle, so each replica has a bare
- * mirror of it on its own disk. Addresses are like `github.com/acme/net`. Every asynchronous method throws STORAGE.
+ * clone of it on its own disk. Addresses are like `github.com/acme/net`. Every asynchronous method throws STORAGE.
  */
-export class Repositories {
-  /** The end of the work on each mirror, by address. */
+export class Clones {
+  /** The end of the work on each clone, by address. */
   private readonly queues = new Map<string, Promise<unknown>>();
 
-  /** @param root the directory of the mirrors */
+  /** @param root the directory of the clones */
   constructor(
     private readonly root: string,
     readonly scratch: string,
@@ -61,39 +62,39 @@ export class Repositories {
     return resolve(this.root, host, `${encodeURIComponent(path.join('/'))}.git`);
   }
 
-  /** Lists the mirrors, and whether each has ever had a bundle. */
+  /** Lists the clones, and whether each has ever had a bundle. */
   async listLocal(): Promise<{ address: string; wasStored: boolean }[]> {
     const list = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
-    const mirrors = [];
+    const clones = [];
     for (const host of await list(this.root)) {
       for (const name of (await list(join(this.root, host))).filter((name) => name.endsWith('.git'))) {
         const address = `${host}/${decodeURIComponent(name.slice(0, -'.git'.length))}`;
-        mirrors.push({ address, wasStored: (await this.readNote(address)) !== undefined });
+        clones.push({ address, wasStored: (await this.readNote(address)) !== undefined });
       }
     }
-    return mirrors;
+    return clones;
   }
 
-  /** Frees the disk of mirrors whose bundles have been purged or evicted. */
+  /** Frees the disk of clones whose bundles have been purged or evicted. */
   async clean(): Promise<void> {
     for (const { address } of await this.listLocal())
       if (!(await this.findBundle(address))) await this.restore(address);
   }
 
-  /** Creates, updates or removes the mirror, so that it has what the store has. @throws INTEGRITY */
+  /** Creates, updates or removes the clone, so that it has what the store has. @throws INTEGRITY */
   async restore(address: string): Promise<void> {
     const [bundle, note] = await Promise.all([this.findBundle(address), this.readNote(address)]);
     if (bundle !== note?.bundle) await this.inTurn(address, () => this.load(address));
   }
 
-  /** Returns whether the store has all that the mirror has. Waits for no fetch. */
+  /** Returns whether the store has all that the clone has. Waits for no fetch. */
   private async isSaved(address: string): Promise<boolean> {
     const note = await this.readNote(address);
     if (!note || note.bundle !== (await this.findBundle(address))) return false;
     return note.refs === fingerprint(await listRefs(this.directoryOf(address)));
   }
 
-  /** Lets a function fetch into the mirror, and stores the result. Clients can have it even if the store fails. */
+  /** Lets a function fetch into the clone, and stores the result. Clients can have it even if the store fails. */
   change(address: string, fetch: (directory: string) => Promise<unknown>): Promise<void> {
     return this.inTurn(address, async () => {
       await this.edit(address, fetch);
@@ -103,18 +104,18 @@ export class Repositories {
     });
   }
 
-  /** Stores the mirror unless the store has all of it. */
+  /** Stores the clone unless the store has all of it. */
   async save(address: string): Promise<void> {
     if (!(await this.isSaved(address))) await this.inTurn(address, () => this.write(address));
   }
 
   /**
-   * Replaces a bundle that does not match its hash by one from the mirror, and keeps a copy of it in `damaged/`.
-   * @throws INTEGRITY when this replica has no intact mirror with all that the bundle had
+   * Replaces a bundle that does not match its hash by one from the clone, and keeps a copy of it in `damaged/`.
+   * @throws INTEGRITY when this replica has no intact clone with all that the bundle had
    */
   repair(address: string): Promise<void> {
     const { files, catalog } = this.store;
-    const path = pathOf(address);
+    const path = bundlePath(address);
     const repair = async (confirm: () => void): Promise<void> => {
       const [entry, hash] = await Promise.all([catalog.confirm(path), this.findSha256(address)]);
       if (!entry) return; // it has been purged
@@ -133,7 +134,7 @@ export class Repositories {
   /** Writes the hash again: the time of that small file is when the repository was used. */
   async markUsed(address: string, everyMs = MARK_EVERY_MS): Promise<void> {
     const { catalog } = this.store;
-    const path = `${pathOf(address)}.sha256`;
+    const path = repositoryLayout.hashPathOf(bundlePath(address));
     const entry = await catalog.find(path);
     if (!entry || Date.now() - entry.modifiedAt < everyMs) return;
     const mark = async (confirm: () => void): Promise<void> => {
@@ -146,14 +147,14 @@ export class Repositories {
 
   /** @throws NOT_FOUND */
   async openBundle(address: string): Promise<OpenFile> {
-    const file = await this.store.files.open(pathOf(address));
+    const file = await this.store.files.open(bundlePath(address));
     if (!file) throw new LarderError('NOT_FOUND', `${address} is not stored`);
     return file;
   }
 
   /** Returns the recorded SHA-256 of the bundle. */
   findSha256(address: string): Promise<string | undefined> {
-    return this.store.files.readText(`${pathOf(address)}.sha256`);
+    return this.store.files.readText(repositoryLayout.hashPathOf(bundlePath(address)));
   }
 
   /** Adds the refs of a bundle to those that are stored. @throws INVALID_REQUEST; INTEGRITY for a tag that stays */
@@ -176,7 +177,7 @@ export class Repositories {
         if (kept.length === 0) return;
         throw new LarderError(
           'INTEGRITY',
-          `the mirror has a later commit for ${kept.slice(0, 10).join(', ')}, which stays`,
+          `the clone has a later commit for ${kept.slice(0, 10).join(', ')}, which stays`,
           {
             hint: `if the tag was set back, purge ${address} and import again`,
           },
@@ -188,7 +189,7 @@ export class Repositories {
   /** Does the work of `restore`. Asks the store itself, which another replica may have changed a moment ago. */
   private async load(address: string): Promise<void> {
     const { catalog } = this.store;
-    const [path, directory] = [pathOf(address), this.directoryOf(address)];
+    const [path, directory] = [bundlePath(address), this.directoryOf(address)];
     const note = await this.readNote(address);
     const [entry, hash] = await Promise.all([catalog.confirm(path), this.findSha256(address)]);
     if (!entry) {
@@ -222,9 +223,9 @@ export class Repositories {
     });
   }
 
-  /** Stores a bundle of the mirror. An earlier one stays unless git can read the new one. @throws INTEGRITY */
+  /** Stores a bundle of the clone. An earlier one stays unless git can read the new one. @throws INTEGRITY */
   private replace(address: string, confirmLease: () => void): Promise<void> {
-    const [path, directory] = [pathOf(address), this.directoryOf(address)];
+    const [path, directory] = [bundlePath(address), this.directoryOf(address)];
     const { artifacts, catalog } = this.store;
     const refuse = (cause: unknown): never => {
       if (!(cause instanceof GitError)) throw cause;
@@ -238,7 +239,7 @@ export class Repositories {
       const [hash, { size }] = await Promise.all([hashFile(file), stat(file)]);
       confirmLease();
       await artifacts.add(file, path, size);
-      await catalog.writeText(`${path}.sha256`, hash);
+      await catalog.writeText(repositoryLayout.hashPathOf(path), hash);
       await this.writeNote(address, { bundle: `${hash} ${size}`, refs: fingerprint(refs) });
     });
   }
@@ -248,7 +249,7 @@ export class Repositories {
     await writeFile(file, stored.read()).finally(() => stored.close());
   }
 
-  /** Calls a function that writes to the mirror. A new mirror appears only when the function succeeds. */
+  /** Calls a function that writes to the clone. A new clone appears only when the function succeeds. */
   private async edit<T>(address: string, change: (directory: string) => Promise<T>): Promise<T> {
     await this.store.requireData?.();
     const directory = this.directoryOf(address);
@@ -275,11 +276,13 @@ export class Repositories {
   }
 
   private async findBundle(address: string): Promise<string | undefined> {
-    const entry = await this.store.catalog.find(pathOf(address));
-    return entry && `${await this.store.catalog.readText(`${pathOf(address)}.sha256`)} ${entry.size}`;
+    const entry = await this.store.catalog.find(bundlePath(address));
+    return (
+      entry && `${await this.store.catalog.readText(repositoryLayout.hashPathOf(bundlePath(address)))} ${entry.size}`
+    );
   }
 
-  /** A damaged note names no bundle, so the mirror is read from the store again. */
+  /** A damaged note names no bundle, so the clone is read from the store again. */
   private async readNote(address: string): Promise<Note | undefined> {
     const text = await this.filesOf(address).readText(NOTE);
     return text === undefined ? undefined : (parseDisposable(noteSchema, text) ?? { bundle: '', refs: '' });
@@ -309,10 +312,10 @@ export class Repositories {
   /** Takes a lock in the store, which also holds without Redis. Replicas of 0.3 heed only the lease in Redis. */
   private async withLease(address: string, locked: (confirm: () => void) => Promise<void>): Promise<void> {
     const { redis, files } = this.store;
-    const work = (): Promise<void> => withLock(files, pathOf(address), locked, PATIENCE_MS);
+    const work = (): Promise<void> => withLock(files, bundlePath(address), locked, OTHER_REPLICA_MS);
     if (!redis) return work();
-    for (const deadline = performance.now() + PATIENCE_MS; performance.now() < deadline; await delay(200)) {
-      const endLease = await redis.lease(pathOf(address));
+    for (const deadline = performance.now() + OTHER_REPLICA_MS; performance.now() < deadline; await delay(200)) {
+      const endLease = await redis.lease(bundlePath(address));
       if (endLease) return work().finally(endLease);
     }
     throw new LarderError('STORAGE', `another replica is still storing ${address}`, { hint: 'try again' });
@@ -324,11 +327,7 @@ export class Repositories {
   }
 }
 
-function pathOf(address: string): string {
-  return `repositories/${address}.bundle`;
-}
-
-/** Returns the directory for temporary files beside a mirror, which may have a file system of its own. */
+/** Returns the directory for temporary files beside a clone, which may have a file system of its own. */
 function partialOf(directory: string): string {
   return join(dirname(directory), 'partial');
 }

@@ -5,9 +5,9 @@ import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import { type Access, clientOf } from '../../http/access.ts';
+import type { Client } from '../../policy/client.ts';
 import { shellWord } from '../../text.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
-import type { Mirrors } from '../mirrors.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
 
 type Params = { hostname: string; path: string[] };
@@ -39,11 +39,10 @@ function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
  * The parts of the protocols of git and Git LFS that read.
  * @see https://git-scm.com/docs/http-protocol
  */
-export function git(mirrors: Mirrors, access: Access): Router {
+export function git(openFor: (client: Client, url: URL) => MirroredRepository, access: Access): Router {
   const router = Router({ mergeParams: true });
   const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
-  const open = (res: Response, params: Params): MirroredRepository =>
-    mirrors.for(clientOf(res)).openRepository(repositoryIn(params));
+  const open = (res: Response, params: Params): MirroredRepository => openFor(clientOf(res), repositoryIn(params));
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
     const repository = open(res, req.params);
@@ -102,4 +101,14 @@ export function git(mirrors: Mirrors, access: Access): Router {
   });
 
   return router;
+}
+
+/** Sends an error so that git shows it: as text after GET, as a packet of its protocol after POST, as JSON to LFS. */
+export function sendToGit(res: Response, status: number, text: string): void {
+  const packet = `ERR ${text}`;
+  const length = (Buffer.byteLength(packet) + 4).toString(16).padStart(4, '0');
+  res.set('WWW-Authenticate', 'Basic'); // or git sends no token
+  if (res.req.path.includes('/info/lfs/')) res.status(status).json({ message: text });
+  else if (res.req.method === 'GET' || status === 401) res.status(status).type('text').send(`${text}\n`);
+  else res.type('application/x-git-upload-pack-result').send(length + packet);
 }

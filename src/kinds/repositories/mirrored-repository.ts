@@ -1,10 +1,13 @@
 import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { INCOMPLETE_MS } from '../../cache/metadata-cache.ts';
+import { INCOMPLETE_MS, type MetadataCache } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
-import type { Download } from '../../mirror/mirrored.ts';
-import type { Parts } from '../../mirror/parts.ts';
-import { type Client, OPERATOR } from '../../policy/client.ts';
+import type { Logger } from '../../logger.ts';
+import type { Download } from '../../mirror/download.ts';
+import type { View } from '../../mirror/view.ts';
+import { OPERATOR } from '../../policy/client.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { Config } from '../../settings/schema.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
@@ -14,9 +17,11 @@ import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../../
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
 import { filesOf } from '../../upstream/health.ts';
-import type { Workspace } from '../../upstream/module-packer.ts';
+import type { UpstreamClient } from '../../upstream/http-client.ts';
+import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import { hideSecrets } from '../../upstream/secret-paths.ts';
 import { createCounter } from '../../upstream/unpack.ts';
+import type { Clones } from './clones.ts';
 
 /** What the path of a repository may consist of. An encoded slash could lead to one that clients may not have. */
 const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;
@@ -28,6 +33,18 @@ export interface Checkout extends Omit<Download, 'open'> {
   list(): Promise<TreeFile[]>;
 }
 
+export interface RepositoryParts {
+  readonly clones: Clones;
+  /** When each clone was brought up to date. In memory, because each replica has its own clones. */
+  readonly refreshed: MetadataCache;
+  readonly gitHosts: Config['git'];
+  readonly upstreamClient: UpstreamClient;
+  readonly packer: Packer;
+  readonly policy: Policy;
+  readonly freshness: Config['freshness'];
+  readonly logger: Logger;
+}
+
 /** A git repository of a configured host, from that host and the store. */
 export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
@@ -35,15 +52,13 @@ export class MirroredRepository {
   private readonly url: URL;
   private readonly directory: string;
 
-  /**
-   * @param client undefined when no rules apply
-   * @throws INVALID_ADDRESS, or a refusal of the policy
-   */
+  /** @throws INVALID_ADDRESS, or a refusal of the policy */
   constructor(
-    private readonly parts: Parts,
+    private readonly parts: RepositoryParts,
+    private readonly view: View,
     url: URL,
-    private readonly client: Client | undefined,
   ) {
+    const { client } = view;
     const { host, pathname } = url;
     this.address = addressOf(url);
     const path = this.address.slice(host.length + 1);
@@ -51,19 +66,20 @@ export class MirroredRepository {
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
     const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
     if (refusal) throw refusal;
-    const { sshKey, username = 'git' } = settingsOf(parts.git.hosts, url);
+    const { sshKey, username = 'git' } = settingsOf(parts.gitHosts, url);
     this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
-    this.directory = parts.git.repositories.directoryOf(this.address);
+    this.directory = parts.clones.directoryOf(this.address);
   }
 
   /**
-   * Fetches what is new, unless the mirror is fresh and has all the names. Callers share one fetch. An old mirror stands
+   * Fetches what is new, unless the clone is fresh and has all the names. Callers share one fetch. An old clone stands
    * in while the host or the store is in trouble.
    * @param names branches, tags or commits that are wanted
    * @throws as `Remote.run`, INTEGRITY
    */
   async update(names: readonly string[] = []): Promise<void> {
-    const { freshness, isSealed, logger, git } = this.parts;
+    const { freshness, logger, gitHosts, refreshed } = this.parts;
+    const { isSealed } = this.view;
     const storeError = await this.restore();
     const isComplete = await this.has(names);
     if (isSealed()) {
@@ -72,8 +88,8 @@ export class MirroredRepository {
         storeError ?? new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`)
       );
     }
-    const { health } = this.parts.client;
-    health.relate(filesOf(this.address), targetOf(git.hosts, this.url, { withheld: undefined }));
+    const { health } = this.parts.upstreamClient;
+    health.relate(filesOf(this.address), targetOf(gitHosts, this.url, { withheld: undefined }));
     // A fetch from a silent host must end soon, or it would keep the next one waiting when the host is back.
     const firstAnswerMs = isComplete ? SILENT_GIT_MS : undefined;
     // A refusal is cached, too, so that the host is not asked for each request.
@@ -83,9 +99,9 @@ export class MirroredRepository {
         if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
         return error;
       });
-    // The CLIs clone without naming the tag that they want, so any mirror may lack it.
+    // The CLIs clone without naming the tag that they want, so any clone of ours may lack it.
     const freshMs = isComplete ? Math.min(freshness.versions, INCOMPLETE_MS) : 0;
-    const { value: error } = await git.refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
+    const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
       hosts: health.of(filesOf(this.address)),
@@ -108,31 +124,30 @@ export class MirroredRepository {
   /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
   async *answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
     await this.checkMoves();
-    this.parts.git.repositories.markUsed(this.address).catch(() => {}); // the disk may be full
+    this.parts.clones.markUsed(this.address).catch(() => {}); // the disk may be full
     yield* this.uploadPack(body, protocol);
   }
 
   /** Replaces a damaged bundle without asking the host. @throws as `Repositories.repair` */
   repair(): Promise<void> {
-    return this.parts.git.repositories.repair(this.address);
+    return this.parts.clones.repair(this.address);
   }
 
-  /** Asks the host for everything and stores it, however fresh the mirror is. @throws as `update` */
+  /** Asks the host for everything and stores it, however fresh the clone is. @throws as `update` */
   async fetchAgain(): Promise<void> {
-    if (this.parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed');
+    if (this.view.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed');
     await this.fetch(fetchAll);
-    await this.parts.git.repositories.save(this.address);
+    await this.parts.clones.save(this.address);
   }
 
   /** Applies the policy to the other addresses that the content came from. @throws a refusal of the policy */
   private async checkMoves(): Promise<void> {
-    const { client, parts } = this;
+    const { policy } = this.parts;
+    const { client } = this.view;
     if (!client) return;
     for (const { address, isPublic } of await listMoves(this.directory)) {
       const subject = { kind: 'repository', address } as const;
-      const refusal = isPublic
-        ? parts.policy.refusalIfMirrored(client, subject)
-        : parts.policy.refusal(client, subject);
+      const refusal = isPublic ? policy.refusalIfMirrored(client, subject) : policy.refusal(client, subject);
       if (!refusal) continue;
       const message = `${this.address} has moved to ${address}, and ${refusal.message}`;
       throw new LarderError(refusal.code, message, { hint: refusal.hint });
@@ -147,12 +162,12 @@ export class MirroredRepository {
     return streamGit(this.directory, args, { input: body ?? '', env: { GIT_PROTOCOL: protocol } });
   }
 
-  /** Fetches the files of Git LFS that the mirror lacks. @throws as `update` */
+  /** Fetches the files of Git LFS that the clone lacks. @throws as `update` */
   async requireLargeFiles(pointers: readonly Pointer[]): Promise<void> {
     await this.update();
     await this.checkMoves();
     if (await this.has(pointers.map(refOf))) return;
-    if (this.parts.isSealed())
+    if (this.view.isSealed())
       throw new LarderError('SEALED', `the mirror is sealed and lacks a Git LFS file of ${this.address}`);
     await this.fetch(async (remote, directory) => {
       await remote.requireRefs(directory); // follows a rename
@@ -170,32 +185,33 @@ export class MirroredRepository {
    * @param checked collects the repositories that are stored and can be served, for a caller with many refs
    */
   async find(ref?: string, signal?: AbortSignal, checked = new Set<string>()): Promise<Checkout> {
-    const { packer, isSealed } = this.parts;
-    const gather = (parts: Parts, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
+    const { packer } = this.parts;
+    const { isSealed, client } = this.view;
+    const gather = (view: View, { scratch, limits, signal }: Workspace): Promise<Tree[]> => {
       const open = (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
-        new MirroredRepository(parts, url, this.client).getRevision(ref ?? 'HEAD', isSubmodule, checked);
+        new MirroredRepository(this.parts, view, url).getRevision(ref ?? 'HEAD', isSubmodule, checked);
       return readTrees(this.url, ref, {
         open,
-        ...(this.client && { checkSubmodule }),
+        ...(client && { checkSubmodule }),
         count: createCounter(limits),
         scratch,
         signal,
       });
     };
     let trees: readonly Tree[] = [];
-    const load = async (parts: Parts): Promise<void> => {
-      trees = await packer.work(this.address, (workspace) => gather(parts, workspace), signal);
+    const load = async (view: View): Promise<void> => {
+      trees = await packer.work(this.address, (workspace) => gather(view, workspace), signal);
     };
     const list = (): Promise<TreeFile[]> =>
       packer.work(this.address, ({ limits, signal }) => listTreeFiles(trees, createCounter(limits), signal), signal);
-    const lack = await load({ ...this.parts, isSealed: () => true }).catch((error: Error) => error);
+    const lack = await load({ ...this.view, isSealed: () => true }).catch((error: Error) => error);
     if (lack && isSealed()) {
       if (!hasCode(lack, 'SEALED')) throw lack;
       // With the commit at hand, "not stored" would not tell what is missing.
       if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { cause: lack });
     }
     const store = async (): Promise<void> => {
-      if (!isSealed()) await load(this.parts);
+      if (!isSealed()) await load(this.view);
       else if (lack) throw lack;
     };
     return { size: lack ? undefined : 0, sha256: undefined, store, list };
@@ -204,41 +220,40 @@ export class MirroredRepository {
   /** Returns a commit that is in the store, and not only on this replica's disk. */
   private async getRevision(ref: string, isSubmodule: boolean, checked: Set<string>): Promise<Revision> {
     const { address, directory } = this;
-    const { repositories } = this.parts.git;
+    const { clones } = this.parts;
     await this.restore();
     const known = existsSync(directory) ? await findCommit(directory, ref) : undefined;
     await this.update(known ? [] : [ref]);
-    if (!this.parts.isSealed() || !checked.has(address)) await this.checkMoves();
-    const found = this.parts.isSealed() && known ? known : await findCommit(directory, ref);
+    if (!this.view.isSealed() || !checked.has(address)) await this.checkMoves();
+    const found = this.view.isSealed() && known ? known : await findCommit(directory, ref);
     if (!found) throw new LarderError('NOT_FOUND', `${address} has no ${ref}`);
     const { commit, isTip } = found;
     const tips = isSubmodule ? ['--all'] : ['--branches', '--tags'];
     if (!isTip && (await runGit(directory, ['rev-list', '--max-count=1', commit, '--not', ...tips]))) {
       if (!isSubmodule)
         throw new LarderError('NOT_FOUND', `no branch or tag of ${address} has ${ref}, so a clone lacks it`);
-      await repositories.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));
+      await clones.change(address, () => runGit(directory, ['update-ref', `refs/commits/${commit}`, commit]));
       checked.delete(address);
     }
-    if (!this.parts.isSealed() || !checked.has(address)) await repositories.save(address);
+    if (!this.view.isSealed() || !checked.has(address)) await clones.save(address);
     // Git may read a repository that it refuses to serve, so the first step of a clone is tried, too.
     if (!checked.has(address)) await buffer(this.uploadPack(undefined, ''));
     checked.add(address);
-    if (!this.parts.isSealed()) repositories.markUsed(address, 1_000).catch(() => {}); // warming counts as use
+    if (!this.view.isSealed()) clones.markUsed(address, 1_000).catch(() => {}); // warming counts as use
     const requireLargeFiles = async (pointers: readonly Pointer[]): Promise<void> => {
       await this.requireLargeFiles(pointers);
-      await repositories.save(address);
+      await clones.save(address);
     };
     return { directory, commit, requireLargeFiles };
   }
 
-  /** Brings the mirror up to date with the store. Returns the error when that fails. */
+  /** Brings the clone up to date with the store. Returns the error when that fails. */
   private restore(): Promise<unknown> {
-    return this.parts.git.repositories.restore(this.address).catch((error) => error);
+    return this.parts.clones.restore(this.address).catch((error) => error);
   }
 
   private fetch(work: (remote: Remote, directory: string) => Promise<unknown>, ref?: string): Promise<void> {
-    const { client, policy } = this.parts;
-    const { hosts, repositories } = this.parts.git;
+    const { upstreamClient: client, policy, gitHosts: hosts, clones } = this.parts;
     // A redirect must not open a repository that clients may not have by its own name.
     const rightsFor = (url: URL): Rights => {
       if (!PATH.test(url.pathname))
@@ -256,13 +271,13 @@ export class MirroredRepository {
     const options = {
       hosts,
       client,
-      scratch: repositories.scratch,
+      scratch: clones.scratch,
       rightsFor,
       beforeDownload,
       signal: AbortSignal.timeout(LONGEST_GIT_MS),
     };
     const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
-    return repositories.change(this.address, (directory) =>
+    return clones.change(this.address, (directory) =>
       queue.execute(() => work(new Remote(this.url, options, ref), directory)),
     );
   }

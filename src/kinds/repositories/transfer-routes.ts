@@ -2,18 +2,17 @@ import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import { hasCode } from '../../errors.ts';
 import { type Route, route } from '../../http/route.ts';
-import type { Mirror } from '../mirrors.ts';
-import type { Repositories } from './clones.ts';
+import type { Clones } from './clones.ts';
 import { repositoryIn } from './git-protocol.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
 
 const BUNDLE = '/files/repositories/:hostname/*path.bundle';
 
-/** Carries git repositories from one mirror to another. @param sealed a mirror that asks no upstream */
-export function repositoryRoutes(sealed: Mirror, repositories: Repositories): Route[] {
+/** Carries git repositories from one mirror to another. @param openSealed asks no upstream */
+export function repositoryTransferRoutes(openSealed: (url: URL) => MirroredRepository, clones: Clones): Route[] {
   // The inventory writes a space as `%20`, which clients encode once more.
   const open = ({ hostname, path }: { hostname: string; path: string[] }): MirroredRepository =>
-    sealed.openRepository(repositoryIn({ hostname, path: path.map((part) => part.replaceAll('%20', ' ')) }));
+    openSealed(repositoryIn({ hostname, path: path.map((part) => part.replaceAll('%20', ' ')) }));
   return [
     route({
       method: 'get',
@@ -23,8 +22,8 @@ export function repositoryRoutes(sealed: Mirror, repositories: Repositories): Ro
       answer: 'application/octet-stream',
       handle: async ({ params, req, res }) => {
         const { address } = open(params);
-        const sha256 = await repositories.findSha256(address);
-        const file = await repositories.openBundle(address);
+        const sha256 = await clones.findSha256(address);
+        const file = await clones.openBundle(address);
         if (sha256) res.set('ETag', `"${sha256}"`);
         if (req.fresh) {
           await file.close();
@@ -47,7 +46,7 @@ export function repositoryRoutes(sealed: Mirror, repositories: Repositories): Ro
       body: 'application/octet-stream',
       answer: z.object({}),
       handle: async ({ params, req }) => {
-        await repositories.importBundle(open(params).address, req);
+        await clones.importBundle(open(params).address, req);
         return {};
       },
     }),
@@ -62,7 +61,7 @@ export function repositoryRoutes(sealed: Mirror, repositories: Repositories): Ro
         const repository = open(params);
         try {
           await repository.update(body.names);
-          return { isStored: (await repositories.findSha256(repository.address)) !== undefined };
+          return { isStored: (await clones.findSha256(repository.address)) !== undefined };
         } catch (error) {
           if (!hasCode(error, 'SEALED')) throw error;
           return { isStored: false };

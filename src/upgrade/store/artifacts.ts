@@ -12,19 +12,14 @@ import { type Archive, archiveName, type Provider, parseArchiveName } from '../.
 import { isVersion, type Version } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
-import {
-  addPackage,
-  type Claim,
-  claimSchema,
-  packageRecordSchema,
-  parseClaims,
-  readRelease,
-} from '../../kinds/providers/format-1.ts';
+import { packageRecordSchema } from '../../kinds/modules/format-1.ts';
+import { addPackage, parseClaims, readRelease } from '../../kinds/providers/format-1.ts';
 import { hashZip } from '../../kinds/providers/hash-zip.ts';
-import { releaseSchema } from '../../kinds/providers/registry.ts';
+import { releaseSchema } from '../../kinds/providers/release.ts';
 import { computeSha256, type FileInfo, type Files, type OpenFile, storing } from '../../storage/files.ts';
 import { parseProviderAddress } from '../../terraform/sources.ts';
-import { currentPath } from './survey.ts';
+import type { Claim } from '../../transfer/format-1.ts';
+import { claimSchema, currentPath } from '../../transfer/format-1.ts';
 
 export interface Upgrade {
   readonly files: Files;

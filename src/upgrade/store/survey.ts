@@ -1,7 +1,8 @@
 import { posix } from 'node:path';
 import { parseDisposable } from '../../json.ts';
-import { packageRecordSchema } from '../../kinds/providers/format-1.ts';
+import { packageRecordSchema } from '../../kinds/modules/format-1.ts';
 import type { Files } from '../../storage/files.ts';
+import { currentPath } from '../../transfer/format-1.ts';
 
 /** What there is to do in a store that does not name its format. */
 export interface Survey {
@@ -41,10 +42,4 @@ export async function surveyStore(files: Files): Promise<Survey> {
     isOld = parseDisposable(packageRecordSchema, await files.readText(path.replace(/tar\.gz$/, 'json'))) !== undefined;
   }
   return { isOld, directories, lastUses, spellings };
-}
-
-/** Returns a path with its hostname in punycode. 0.1 wrote it in Unicode. */
-export function currentPath(path: string): string {
-  const [root, hostname, ...rest] = path.split('/');
-  return [root, URL.parse(`https://${hostname}`)?.host ?? hostname, ...rest].join('/');
 }

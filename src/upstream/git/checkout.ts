@@ -3,7 +3,7 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../../errors.ts';
-import { parseLocation } from '../../kinds/modules/source.ts';
+import { parseLocation } from '../module-source.ts';
 import { readBlobs } from './blobs.ts';
 import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { LarderError } from '../../errors.ts';
+import { CONFIG_DIRECTORY } from '../../installation.ts';
 import { NICE_INCREMENT } from '../../priority.ts';
-import { CONFIG_DIRECTORY } from '../../settings/schema.ts';
 import { storageError } from '../../storage/files.ts';
 
 /** Longer than any git command that makes progress should take. */

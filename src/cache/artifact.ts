@@ -1,0 +1,19 @@
+import type { Place } from './stored-artifacts.ts';
+
+/** A file that never changes, stored or not: a provider's archive or a module's package. */
+export interface Artifact extends Place {
+  /** Returns the SHA-256 that it must have, in hexadecimal; undefined for what the mirror makes itself. */
+  expectedSha256(): Promise<string | undefined>;
+  /** Fetches the bytes from `offset` on. An upstream that cannot resume answers from offset 0. */
+  fetch(offset: number, signal: AbortSignal): Promise<Incoming>;
+  /** Returns the text of its hash file. A function computes that from the open file, which takes long. */
+  hash(sha256: string): string | ((descriptor: number) => Promise<string>);
+}
+
+export interface Incoming {
+  readonly body: AsyncIterable<Uint8Array>;
+  readonly offset: number;
+  readonly size: number | undefined;
+  /** Whether the upstream also answers from other offsets. */
+  readonly canResume?: boolean;
+}

@@ -1,0 +1,29 @@
+import * as z from 'zod';
+import type { KindName } from '../address/pattern.ts';
+import type { Kind, KindClass, SharedParts } from './kind.ts';
+import { moduleDetailsSchema } from './modules/details.ts';
+import { Modules } from './modules/modules.ts';
+import { providerDetailsSchema } from './providers/details.ts';
+import { Providers } from './providers/providers.ts';
+import { Repositories } from './repositories/repositories.ts';
+
+/** In the order in which they are listed for people. */
+export const KIND_CLASSES: readonly KindClass[] = Object.values({
+  provider: Providers,
+  module: Modules,
+  repository: Repositories,
+} satisfies Record<KindName, KindClass>);
+
+export type Kinds = ReturnType<typeof createKinds>;
+
+export function createKinds(parts: SharedParts) {
+  return {
+    provider: new Providers(parts),
+    module: new Modules(parts),
+    repository: new Repositories(parts),
+  } satisfies Record<KindName, Kind>;
+}
+
+/** What the page of a version shows. */
+export const detailsSchema = z.union([providerDetailsSchema, moduleDetailsSchema]);
+export type Details = z.infer<typeof detailsSchema>;

@@ -1,0 +1,94 @@
+import type { Router } from 'express';
+import type { Background } from '../background.ts';
+import type { MetadataCache } from '../cache/metadata-cache.ts';
+import type { Access } from '../http/access.ts';
+import type { Door } from '../http/door.ts';
+import type { Route } from '../http/route.ts';
+import type { Mirrored, VersionParts } from '../mirror/mirrored.ts';
+import type { RegistryParts } from '../mirror/registry-origin.ts';
+import type { Upstreams } from '../mirror/upstreams.ts';
+import type { View, Views } from '../mirror/view.ts';
+import type { Config } from '../settings/schema.ts';
+import type { Files } from '../storage/files.ts';
+import type { Layout } from '../storage/layout.ts';
+import type { Redis } from '../storage/redis.ts';
+import type { StateStore } from '../storage/state-store.ts';
+import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
+import type { Examination } from '../upstream/examination.ts';
+import type { UpstreamClient } from '../upstream/http-client.ts';
+import type { Packer } from '../upstream/module-packer.ts';
+
+/** What the server offers to every kind. A kind passes on only what each of its classes names. */
+export interface SharedParts extends VersionParts, RegistryParts {
+  readonly config: Config;
+  readonly views: Views;
+  readonly upstreams: Upstreams;
+  readonly files: Files;
+  readonly redis: Redis | undefined;
+  /** A local directory for temporary files. */
+  readonly scratch: string;
+  /** Rejects while nothing may be written to the data directory. */
+  readonly requireData: () => Promise<void>;
+  /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
+  readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
+  readonly packer: Packer;
+  /** Computes the `h1:` hash of an open archive in a worker thread. Resolves to an empty text for what is no zip. */
+  readonly hashZip: (descriptor: number) => Promise<string>;
+}
+
+/** What `doctor` works with. All of it exists without a server, and while the store is down. */
+export interface DoctorParts {
+  readonly config: Config;
+  readonly client: UpstreamClient;
+  readonly upstreams: Upstreams;
+  readonly store: StateStore;
+}
+
+/** An artifact is `damaged` when it has other bytes than it should, and `unverified` when no valid hash file vouches for it. */
+export type Damage = 'damaged' | 'unverified';
+
+/** What an artifact should be like. */
+export interface Expected {
+  /** In hexadecimal; undefined when the store does not tell. */
+  readonly sha256: string | undefined;
+  readonly isHashValid: boolean;
+}
+
+/** How a kind with versions is opened by the text of an address: for its pages, its dates, and to refresh its lists. */
+export interface Versioned<M extends Mirrored = Mirrored> {
+  /** Returns the address in its usual spelling; undefined when it is of another kind. @throws INVALID_ADDRESS */
+  identify(text: string): string | undefined;
+  /** @throws a refusal of the policy */
+  open(address: string, view: View): M;
+}
+
+/** One kind of content in a running server. Operations ask it, so that none of them has a branch for each kind. */
+export interface Kind {
+  readonly stored: StoredFiles;
+  /** Undefined for a kind without versions. */
+  readonly versioned: Versioned | undefined;
+  /** Returns the protocols in which clients get this kind, by the path that each is mounted at. */
+  protocols(access: Access): Record<string, Router>;
+  /** Returns the routes of the admin API that this kind's `Transfer` calls for `export` and `import`. */
+  adminRoutes(): Route[];
+  /** For `verify`. @param hashFile the text of the artifact's hash file; undefined when it has none */
+  readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected>;
+  /** Replaces an artifact, and keeps a damaged one in `damaged/`. @throws why it cannot be fetched again */
+  repair(file: StoredFile, damage: Damage): Promise<void>;
+  /** Lists what `status` should report about the content of this kind. */
+  listWarnings(): Promise<string[]>;
+  start(background: Background): void;
+  close(): Promise<void>;
+}
+
+/** What is known of a kind without a server. These are the static members of its class. */
+export interface KindClass {
+  readonly layout: Layout;
+  readonly doors: readonly Door[];
+  /**
+   * Lists the checks of the hosts that only this kind asks.
+   * @param targets the addresses and URLs that the operator has named, of all kinds
+   * @throws INVALID_ADDRESS
+   */
+  examinations(parts: DoctorParts, targets: readonly string[]): Examination[];
+}

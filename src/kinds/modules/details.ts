@@ -1,0 +1,29 @@
+import { LRUCache } from 'lru-cache';
+import * as z from 'zod';
+import type { OpenFile } from '../../storage/files.ts';
+import { type Readme, readReadme } from './readme.ts';
+
+export const moduleDetailsSchema = z.object({
+  kind: z.literal('module'),
+  sha256: z.string().optional().describe('Of the package, once it is stored'),
+  readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
+  note: z.string().optional().describe('Why there is no README'),
+});
+export type ModuleDetails = z.infer<typeof moduleDetailsSchema>;
+
+/** Reads the READMEs of stored packages, and keeps the last ones. */
+export class Readmes {
+  /** By the SHA-256 of the package and the directory in it. */
+  private readonly known = new LRUCache<string, Readme>({ max: 32 });
+
+  async read(sha256: string, subdir: string, open: () => Promise<OpenFile>): Promise<Readme> {
+    const key = `${sha256} ${subdir}`;
+    let readme = this.known.get(key);
+    if (!readme) {
+      const file = await open();
+      readme = await readReadme(file, subdir).finally(() => file.close());
+      this.known.set(key, readme);
+    }
+    return readme;
+  }
+}

@@ -1,0 +1,52 @@
+import { type Archive, archiveName, Provider, parseArchiveName } from '../../address/address.ts';
+import { isVersion, type Version } from '../../address/version.ts';
+import { hasCode } from '../../errors.ts';
+import type { Layout, ParsedPath } from '../../storage/layout.ts';
+import { splitPath } from '../../storage/listing.ts';
+
+const ROOT = 'providers';
+const RECORD = '.release.json';
+
+/** `providers/HOST/NAMESPACE/TYPE/` has `VERSION.release.json`, the archives, and an `.h1` file beside each archive. */
+export const providerLayout: Layout = {
+  kind: 'provider',
+  root: ROOT,
+  directoryOf: (address) => `${ROOT}/${address}`,
+  isArtifact: (name) => name.endsWith('.zip') || name.endsWith('.tar.gz'),
+  hashPathOf: (artifact) => `${artifact}.h1`,
+  parse(path): ParsedPath | undefined {
+    const [directory, name] = splitPath(path);
+    const address = directory.slice(ROOT.length + 1);
+    const recorded = parseRecordName(name);
+    if (recorded) return { role: 'record', kind: 'provider', address, version: recorded };
+    const archive = providerLayout.isArtifact(name) ? parseArchivePath(path) : undefined;
+    return (
+      archive && { role: 'artifact', kind: 'provider', address, version: archive.version, platform: archive.platform }
+    );
+  },
+};
+
+/** The name is the same in the store, in an export and in the admin API. */
+export function recordName(version: Version): string {
+  return version + RECORD;
+}
+
+export function parseRecordName(name: string): Version | undefined {
+  const version = name.slice(0, -RECORD.length);
+  return name.endsWith(RECORD) && isVersion(version) ? version : undefined;
+}
+
+export function archivePath(archive: Archive): string {
+  return `${providerLayout.directoryOf(`${archive.provider}`)}/${archiveName(archive)}`;
+}
+
+/** The inverse of `archivePath`; undefined for any other path. */
+export function parseArchivePath(path: string): Archive | undefined {
+  const [root, hostname = '', namespace = '', type = '', name, ...rest] = path.split('/');
+  if (root !== ROOT || name === undefined || rest.length > 0) return undefined;
+  try {
+    return parseArchiveName(Provider.parse(hostname, namespace, type), name);
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
+  }
+}

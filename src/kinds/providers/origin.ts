@@ -1,0 +1,47 @@
+import type { Platform, Provider } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
+import type { Incoming } from '../../cache/artifact.ts';
+import type { Origin } from '../../mirror/origin.ts';
+import { RegistryOrigin } from '../../mirror/registry-origin.ts';
+import type { Upstream } from '../../upstream/upstream.ts';
+import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
+import { ProviderRegistry, verifyRelease } from './registry.ts';
+import type { Release } from './release.ts';
+
+/** Where releases and their archives come from: a registry, or the publisher of a CLI. */
+export interface ProviderOrigin extends Origin {
+  /** Returns a release whose digests and signature are verified. @throws NOT_FOUND, INTEGRITY */
+  release(listed: ListedVersion): Promise<Release>;
+  /** Verifies a release that another mirror has exported. Asks nobody. @throws INTEGRITY */
+  verifyImported(version: Version, release: Release): Promise<void>;
+  openArchive(listed: ListedVersion, platform: Platform, offset: number, signal: AbortSignal): Promise<Incoming>;
+  /** In bytes. */
+  archiveSize(listed: ListedVersion, platform: Platform): Promise<number>;
+}
+
+/** A provider at its registry. */
+export class ProviderAtRegistry extends RegistryOrigin<Provider> implements ProviderOrigin {
+  versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
+    return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
+  }
+
+  release(listed: ListedVersion): Promise<Release> {
+    return this.ask((base) => this.registry(base).release(this.address, listed));
+  }
+
+  verifyImported(version: Version, release: Release): Promise<void> {
+    return verifyRelease(this.upstream, `${this.address} ${version}`, release);
+  }
+
+  openArchive(listed: ListedVersion, platform: Platform, offset: number, signal: AbortSignal): Promise<Incoming> {
+    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, offset, signal));
+  }
+
+  archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {
+    return this.ask((base) => this.registry(base).archiveSize(this.address, listed, platform));
+  }
+
+  private registry(base: string, upstream: Upstream = this.upstream): ProviderRegistry {
+    return new ProviderRegistry(this.parts.upstreamClient, upstream, base);
+  }
+}

@@ -1,0 +1,137 @@
+import type { Router } from 'express';
+import { CLIS, isCli, Provider } from '../../address/address.ts';
+import { HeadStarts } from '../../cache/head-starts.ts';
+import { LarderError } from '../../errors.ts';
+import { type Access, clientOf } from '../../http/access.ts';
+import type { Door } from '../../http/door.ts';
+import { urlsOfService } from '../../http/door.ts';
+import { openForRequest } from '../../http/open.ts';
+import type { Route } from '../../http/route.ts';
+import { transferPartsOf } from '../../http/transfer.ts';
+import { withCooldown } from '../../mirror/cooldown-check.ts';
+import type { Download } from '../../mirror/download.ts';
+import type { View } from '../../mirror/view.ts';
+import type { Client } from '../../policy/client.ts';
+import type { StoredFile } from '../../storage/stored-files.ts';
+import { StoredFiles } from '../../storage/stored-files.ts';
+import { connectionSteps } from '../../upstream/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
+import type { Damage, DoctorParts, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import { cliReleases } from './cli-protocol.ts';
+import { CliPublisher } from './cli-publisher.ts';
+import { parseArchivePath, providerLayout } from './layout.ts';
+import { findSuggestion } from './legacy-names.ts';
+import { legacyNames } from './legacy-names-protocol.ts';
+import { networkMirror } from './mirror-protocol.ts';
+import type { ProviderParts } from './mirrored-provider.ts';
+import { MirroredProvider } from './mirrored-provider.ts';
+import { ociRegistry, sendToOci } from './oci-protocol.ts';
+import { ProviderAtRegistry } from './origin.ts';
+import type { OpenProvider } from './params.ts';
+import { providerRegistry } from './registry-protocol.ts';
+import { providerTransferRoutes } from './transfer-routes.ts';
+import { providerUploadRoutes } from './upload-routes.ts';
+
+/** The CLIs ask for all lists before the first release, and an `init` may have dozens. */
+const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
+const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
+
+/** Providers, and the CLIs, whose releases have the same form. */
+export class Providers implements Kind {
+  static readonly layout = providerLayout;
+  static readonly doors: readonly Door[] = [
+    { label: 'clis', urls: /^\/(?:terraform|tofu|opentofu)\// },
+    { label: 'oci', urls: /^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/, sendError: sendToOci },
+    { label: 'mirror', urls: /^(?:\/get\/[^/]+)?\/providers\// },
+    { label: 'registry', urls: urlsOfService('providers') },
+  ];
+
+  /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
+  static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
+    const mirrored = Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname));
+    return mirrored.map((cli) => {
+      const upstream = upstreams.get(cli.hostname);
+      const publisher = new CliPublisher(client, upstream, cli);
+      const list = async (): Outcome => `${(await publisher.versions()).versions.length} of ${cli.type} are listed`;
+      const steps: Step[] = [...connectionSteps(client, upstream, publisher.filesUrl), ['releases', list]];
+      return withCooldown({ subject: cli.hostname, steps }, config, client, upstream);
+    });
+  }
+
+  readonly stored: StoredFiles;
+  readonly versioned: Versioned<MirroredProvider> = {
+    identify: (text) => (text.split('/').length === 3 ? `${parseProvider(text)}` : undefined),
+    open: (address, view) => this.open(parseProvider(address), view),
+  };
+  private readonly parts: SharedParts & ProviderParts;
+
+  constructor(parts: SharedParts) {
+    this.parts = { ...parts, nextReleases: new HeadStarts(NEXT_RELEASES) };
+    this.stored = new StoredFiles(providerLayout, parts.catalog);
+  }
+
+  /** @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy */
+  open(provider: Provider, view: View): MirroredProvider {
+    const { parts } = this;
+    const upstream = parts.upstreams.get(provider.hostname, view.client?.token);
+    const origin = isCli(provider)
+      ? new CliPublisher(parts.upstreamClient, upstream, provider)
+      : new ProviderAtRegistry(parts, upstream, provider);
+    return new MirroredProvider(parts, view, providerLayout, origin, provider);
+  }
+
+  protocols(access: Access): Record<string, Router> {
+    const { views, files, policy } = this.parts;
+    const open: OpenProvider = (res, provider) => openForRequest(res, this.open(provider, views.for(clientOf(res))));
+    const suggest = (client: Client, missing: Provider): Promise<Provider> =>
+      findSuggestion(this.parts, client, this.open(missing, views.for(client)));
+    return {
+      '/providers/:hostname/:namespace/:type': networkMirror(open, access),
+      '/registry/:hostname/v1/providers/-/:type': legacyNames(open, suggest),
+      '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(open, access),
+      '/terraform': cliReleases(CLIS.terraform, open, access),
+      '/tofu': cliReleases(CLIS.tofu, open, access),
+      '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, open, access),
+      '/v2': ociRegistry(open, files, policy),
+    };
+  }
+
+  adminRoutes(): Route[] {
+    const parts = transferPartsOf(this.parts, (provider: Provider, view) => this.open(provider, view));
+    return [...providerTransferRoutes(parts), ...providerUploadRoutes(parts)];
+  }
+
+  /** The hash file has the `h1:` hash, so the SHA-256 comes from the release. */
+  async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+    return { sha256: (await this.findArchive(file)).sha256, isHashValid: HASH_FILE.test(hashFile?.trim() ?? '') };
+  }
+
+  async repair(file: StoredFile, damage: Damage): Promise<void> {
+    const { catalog } = this.parts;
+    await catalog.remove(file.hashPath);
+    if (damage === 'damaged') await catalog.setAside(file.path);
+    await (await this.findArchive(file)).store();
+  }
+
+  async listWarnings(): Promise<string[]> {
+    return [];
+  }
+
+  start(): void {}
+
+  async close(): Promise<void> {}
+
+  private findArchive({ path }: StoredFile): Promise<Download> {
+    const archive = parseArchivePath(path);
+    if (!archive) throw new LarderError('INVALID_ADDRESS', `${path} is no archive of a provider`);
+    return this.open(archive.provider, this.parts.views.forMaintenance()).findArchive(
+      archive.version,
+      archive.platform,
+    );
+  }
+}
+
+function parseProvider(address: string): Provider {
+  const [hostname = '', namespace = '', type = ''] = address.split('/');
+  return Provider.parse(hostname, namespace, type);
+}

@@ -1,0 +1,159 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { basename, join, posix } from 'node:path';
+import type { Archive, Platform } from '../../address/address.ts';
+import { archiveName, Provider, parseArchiveName } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
+import { isVersion } from '../../address/version.ts';
+import { explain, hasCode, LarderError } from '../../errors.ts';
+import { parseDisposable } from '../../json.ts';
+import { parseProviderAddress } from '../../terraform/sources.ts';
+import type { TransferState } from '../../transfer/admin-api.ts';
+import { type ExportReader, refuseRecord } from '../../transfer/export-reader.ts';
+import type { ExportWriter } from '../../transfer/export-writer.ts';
+import { upgradeExportedPath } from '../../transfer/format-1.ts';
+import type { Importer } from '../../transfer/importer.ts';
+import { writeWhole } from '../../transfer/manifest.ts';
+import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
+import { parseClaims, readOldRelease } from './format-1.ts';
+import { parseRecordName, recordName } from './layout.ts';
+import type { Release } from './release.ts';
+import { releaseSchema } from './release.ts';
+
+/** Any file that looks like an artifact is an item, so that one at a wrong path is reported and not ignored. */
+const ARTIFACT = /\.(?:zip|tar\.gz|bundle)$/;
+/** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
+const UNPACKED = /^(?:[^/]+\/){3}\d+\.\d[^/]*\/[a-z\d]+_[a-z\d]+$|^(?:[^/]+\/)?terraform-provider-[^/]+_v\d[^/]*$/;
+const ROUTES = '/admin/files/providers';
+
+/** An export has providers at its top, in the layout of a network mirror, so that any web server can serve it. */
+export const providerTransfer: Transfer = {
+  owns: () => true,
+  isUnlisted: () => false,
+  isItem: (path) => ARTIFACT.test(path) && !path.startsWith('modules/'),
+  normalize: (item) => pathOf(archiveAt(item)),
+  export: exportVersion,
+
+  pathsOf({ address, version, platforms }) {
+    const provider = parseProviderAddress(address);
+    return [
+      `${address}/${recordName(version)}`,
+      ...platforms.map((platform) => pathOf({ provider, version, platform })),
+    ];
+  },
+
+  subjectAt(item) {
+    const { provider, version } = archiveAt(item);
+    return { kind: 'provider', address: `${provider}`, version };
+  },
+
+  async importAll(paths, importer) {
+    for (const path of paths) {
+      if (ARTIFACT.test(path)) await importer.take(path, () => importArchive(path, importer));
+      else if (UNPACKED.test(path)) await importer.take(path, refuseUnpacked);
+    }
+  },
+
+  hasEarlier: (item, importer) => importer.hasSame(`${ROUTES}/${item}`, importer.reader.findEarlier(item)?.sha256),
+};
+
+/** Lists the archives that the `VERSION.json` of network mirrors name. They stand in for a manifest. */
+export async function listPromised(root: string, paths: readonly string[]): Promise<string[]> {
+  const promised: string[] = [];
+  for (const path of paths.filter((path) => /^(?!modules\/).*\/\d[^/]*(?<!\.release)\.json$/.test(path))) {
+    for (const { url = '' } of parseClaims(await readFile(join(root, path), 'utf8')).values())
+      if (/^[\w.+-]+$/.test(url)) promised.push(`${posix.dirname(path)}/${url}`);
+  }
+  return promised;
+}
+
+function pathOf(archive: Archive): string {
+  return `${archive.provider}/${archiveName(archive)}`;
+}
+
+/** @throws INVALID_ADDRESS unless the path is that of an archive */
+function archiveAt(path: string): Archive {
+  const [hostname = '', namespace = '', type = '', name, ...rest] = upgradeExportedPath(path).split('/');
+  const archive = name && rest.length === 0 && parseArchiveName(Provider.parse(hostname, namespace, type), name);
+  if (archive) return archive;
+  throw new LarderError('INVALID_ADDRESS', 'it is skipped: no archive of a provider has such a path');
+}
+
+async function exportVersion(
+  { address, version, platforms }: StoredVersion,
+  writer: ExportWriter,
+): Promise<TransferState> {
+  const provider = parseProviderAddress(address);
+  const record = `${address}/${recordName(version)}`;
+  const release = await writer.server.json<Release>(`${ROUTES}/${record}`);
+  const isCarried = (platform: Platform): boolean =>
+    writer.isCarried(pathOf({ provider, version, platform }), release.packages[platform]?.sha256 ?? '');
+  if (platforms.every(isCarried)) return 'present';
+  await writer.writeRecord(record, release);
+  const outcomes: unknown[] = [];
+  for (const platform of platforms) {
+    const path = pathOf({ provider, version, platform });
+    outcomes.push(await writer.download(path, `providers/${path}`).catch((error) => error));
+  }
+  const errors = outcomes.filter((outcome) => outcome instanceof Error);
+  if (!writer.isDryRun && errors.length < platforms.length) await writeMirrorFiles(provider, version, release, writer);
+  if (errors.length > 0) throw new LarderError('STORAGE', errors.map(explain).join('; '));
+  return outcomes.includes('stored') ? 'stored' : 'present';
+}
+
+/** Writes the documents of the network mirror protocol, which a web server answers to clients. */
+async function writeMirrorFiles(
+  provider: Provider,
+  version: Version,
+  { packages }: Release,
+  writer: ExportWriter,
+): Promise<void> {
+  const directory = join(writer.root, `${provider}`);
+  // The documents also name what earlier exports have carried, so that this export can be copied over them.
+  const earlier = Object.keys(writer.carried.earlier).filter((path) => path.startsWith(`${provider}/`));
+  const earlierNames = earlier.map((path) => basename(path));
+  const present = await readdir(directory);
+  const names = new Set([...present, ...earlierNames]);
+  const hashes = await writer.server.json<Record<Platform, string[]>>(`${ROUTES}/${provider}/${version}.json`);
+  const archives = Object.entries(packages).flatMap(([platform, { sha256 }]) => {
+    const url = archiveName({ provider, version, platform });
+    return names.has(url) ? [[platform, { url, hashes: hashes[platform] ?? [`zh:${sha256}`] }]] : [];
+  });
+  await writeWhole(join(directory, `${version}.json`), JSON.stringify({ archives: Object.fromEntries(archives) }));
+  const versions = [
+    version,
+    ...present.map((name) => /^(.*)(?<!\.release)\.json$/.exec(name)?.[1] ?? '').filter(isVersion),
+    ...earlierNames.flatMap((name) => parseRecordName(name) ?? []),
+  ];
+  const index = { versions: Object.fromEntries(versions.map((name) => [name, {}])) };
+  await writeWhole(join(directory, 'index.json'), JSON.stringify(index));
+}
+
+async function importArchive(path: string, importer: Importer): Promise<TransferState> {
+  const { reader, server } = importer;
+  const archive = archiveAt(path);
+  const target = `${ROUTES}/${pathOf(archive)}`;
+  const [sha256, release] = [await reader.verify(path), await findRelease(reader, path, archive)];
+  importer.targets.set(path, target);
+  if (await importer.hasSame(target, sha256)) return 'present';
+  if (importer.isDryRun) return 'stored';
+  if (release) await server.json(`${ROUTES}/${archive.provider}/${recordName(archive.version)}`, 'PUT', release);
+  await importer.upload(path, target).catch((error) => {
+    if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
+    importer.requireTrust(error.message);
+    return importer.upload(path, `/admin/archives/${pathOf(archive)}?sha256=${sha256}`);
+  });
+  return 'stored';
+}
+
+/** Returns undefined when the directory has no release, as after `providers mirror`. @throws NOT_FOUND, INTEGRITY */
+async function findRelease(reader: ExportReader, path: string, archive: Archive): Promise<Release | undefined> {
+  const record = `${posix.dirname(path)}/${recordName(archive.version)}`;
+  const bytes = await reader.read(record);
+  if (!bytes) return readOldRelease((name) => reader.read(name), path, archive, reader.manifest.files[path]);
+  return parseDisposable(releaseSchema, bytes.toString()) ?? refuseRecord(record);
+}
+
+async function refuseUnpacked(): Promise<never> {
+  const message = 'it is skipped: an unpacked provider cannot be verified';
+  throw new LarderError('INTEGRITY', message, { hint: 'import the zip of its release' });
+}

@@ -1,0 +1,105 @@
+import { randomUUID } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Router } from 'express';
+import type { Background } from '../../background.ts';
+import { explain } from '../../errors.ts';
+import type { Access } from '../../http/access.ts';
+import type { Door } from '../../http/door.ts';
+import type { Route } from '../../http/route.ts';
+import type { View } from '../../mirror/view.ts';
+import { OPERATOR } from '../../policy/client.ts';
+import type { Summary } from '../../storage/listing.ts';
+import { isActingForOwner } from '../../storage/owner.ts';
+import type { StoredFile } from '../../storage/stored-files.ts';
+import { StoredFiles } from '../../storage/stored-files.ts';
+import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
+import type { Expected, Kind, SharedParts } from '../kind.ts';
+import { Clones } from './clones.ts';
+import { git, sendToGit } from './git-protocol.ts';
+import { examineGitHosts } from './host-checks.ts';
+import { addressOfBundle, repositoryLayout } from './layout.ts';
+import type { RepositoryParts } from './mirrored-repository.ts';
+import { MirroredRepository } from './mirrored-repository.ts';
+import { repositoryTransferRoutes } from './transfer-routes.ts';
+
+/** A git host that answers may take longer than a registry for a fetch, because the tag that a client wants may be new. */
+const FETCH_PATIENCE_MS = 10_000;
+const CLEAN_EVERY_MS = 3_600_000;
+
+/** Each bundle is an address of its own, and a directory has several. */
+class StoredBundles extends StoredFiles {
+  override async countIn(_directory: string, { artifacts }: Summary): Promise<number> {
+    return artifacts;
+  }
+}
+
+/** Git repositories, which clients clone through the mirror. */
+export class Repositories implements Kind {
+  static readonly layout = repositoryLayout;
+  static readonly doors: readonly Door[] = [{ label: 'git', urls: /^\/git\//, sendError: sendToGit }];
+  static readonly examinations = examineGitHosts;
+
+  readonly stored: StoredFiles;
+  readonly versioned = undefined;
+  readonly clones: Clones;
+  /** Git refuses a clone of another user, so root makes its own clones here, and leaves none behind. */
+  private readonly temporaryRoot: string | undefined;
+  private readonly parts: SharedParts & RepositoryParts;
+
+  constructor(parts: SharedParts) {
+    const { config, scratch, logger } = parts;
+    this.stored = new StoredBundles(repositoryLayout, parts.catalog);
+    this.temporaryRoot = isActingForOwner() ? join(scratch, randomUUID()) : undefined;
+    this.clones = new Clones(this.temporaryRoot ?? join(config.data, 'git'), scratch, parts, logger);
+    const refreshed = parts.createLocalCache({ deadlineMs: LONGEST_GIT_MS, patienceMs: FETCH_PATIENCE_MS });
+    this.parts = { ...parts, clones: this.clones, refreshed, gitHosts: config.git };
+  }
+
+  /** @throws INVALID_ADDRESS, or a refusal of the policy */
+  open(url: URL, view: View): MirroredRepository {
+    return new MirroredRepository(this.parts, view, url);
+  }
+
+  protocols(access: Access): Record<string, Router> {
+    return { '/git/:hostname': git((client, url) => this.open(url, this.parts.views.for(client)), access) };
+  }
+
+  adminRoutes(): Route[] {
+    return repositoryTransferRoutes((url) => this.open(url, this.parts.views.sealedFor(OPERATOR)), this.clones);
+  }
+
+  async readExpected(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+    return { sha256: hashFile, isHashValid: hashFile !== undefined };
+  }
+
+  /**
+   * Tries this replica's clone first, and then the git host. Leaves the bundle in place until there is a good one,
+   * because replicas remove their clones of a repository whose bundle is gone.
+   */
+  async repair({ path, hashPath }: StoredFile): Promise<void> {
+    const address = addressOfBundle(path);
+    const repository = this.open(new URL(`https://${address}`), this.parts.views.forMaintenance());
+    try {
+      await repository.repair();
+    } catch (withoutHost) {
+      await this.parts.catalog.remove(hashPath); // so that neither an export nor an import takes the bundle for intact
+      await repository.fetchAgain().catch((error) => {
+        const advice = `to import it, export ${address} without --since at a mirror that has it`;
+        throw new Error(`${explain(error)}; ${explain(withoutHost)}; ${advice}`);
+      });
+    }
+  }
+
+  async listWarnings(): Promise<string[]> {
+    return [];
+  }
+
+  start(background: Background): void {
+    background.every('removing old git clones', CLEAN_EVERY_MS, () => this.clones.clean(), 0);
+  }
+
+  async close(): Promise<void> {
+    if (this.temporaryRoot) await rm(this.temporaryRoot, { recursive: true, force: true });
+  }
+}

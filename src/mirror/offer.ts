@@ -1,0 +1,92 @@
+import type { Version } from '../address/version.ts';
+import type { Answer, HostState } from '../cache/metadata-cache.ts';
+import type { Validity } from '../cache/validity.ts';
+import { explain, type LarderError } from '../errors.ts';
+import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
+import type { ClientRules } from './client-rules.ts';
+import { type Ages, explainMissingDates } from './cooldown.ts';
+import type { News } from './new-versions.ts';
+import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
+
+/** The versions that a client is told about, and those that the policy refuses. */
+export interface Offer extends VersionList {
+  readonly withheld: readonly Withheld[];
+  /** Why versions are held back although they may be old enough. */
+  readonly missingDates?: LarderError | undefined;
+}
+
+interface Sources {
+  /** The list of the origin. While the mirror is sealed, none of its versions is offered. */
+  readonly list: VersionList;
+  readonly stored: readonly ListedVersion[];
+  readonly ages: Ages;
+  readonly isSealed: boolean;
+  /** Whether blocked versions stay in the list. */
+  readonly listsBlocked: boolean;
+}
+
+/** Joins the versions of the origin and of the store, and applies the rules. Ends the validity with the next cooldown. */
+export function makeOffer(
+  { list, stored, ages, isSealed, listsBlocked }: Sources,
+  rules: ClientRules,
+  validity: Validity,
+): Offer & News {
+  const { since, missingDates } = ages;
+  const versions = new Map((isSealed ? [] : list.versions).map((listed) => [listed.version, listed]));
+  for (const entry of stored) {
+    const listed = versions.get(entry.version) ?? entry;
+    const platforms = new Set([...listed.platforms, ...entry.platforms]);
+    versions.set(entry.version, { ...listed, platforms: [...platforms] });
+    delete since[entry.version]; // what is stored has no cooldown
+  }
+  const now = Date.now();
+  const withheld = [...versions.keys()].flatMap((version) => {
+    const refusal = rules.refusal(version, since[version]);
+    return refusal ? [{ version, refusal: explainMissingDates(refusal, missingDates) }] : [];
+  });
+  for (const { version, refusal } of withheld) {
+    const heldUntil = rules.heldUntil(version, since[version] ?? 0);
+    if (heldUntil > now) validity.until(heldUntil);
+    if (!listsBlocked || refusal.code !== 'BLOCKED') versions.delete(version);
+  }
+  const { knownSince = now, added } = list;
+  const [isAdded, isStored] = [new Set(added), new Set(stored.map(({ version }) => version))];
+  const wasHeld = (version: Version): boolean =>
+    since[version] !== undefined && rules.heldUntil(version, since[version]) > knownSince;
+  const newcomers = [...versions.keys()].filter(
+    (version) => !isStored.has(version) && (isAdded.has(version) || wasHeld(version)),
+  );
+  const warnings = [...list.warnings, ...describeWithheld(withheld)];
+  if (missingDates) warnings.push(`${explain(missingDates)}.`);
+  if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
+  else withheld.push(...readWithheld(rules.subject.address, list).filter(({ version }) => !versions.has(version)));
+  return { versions: [...versions.values()], warnings, withheld, missingDates, stored, newcomers };
+}
+
+interface Hosts {
+  /** Of the origin, for the warning. */
+  readonly hostname: string;
+  readonly listHost: HostState;
+  readonly fileHost: HostState;
+}
+
+/** Leaves versions out of an offer while the origin or its files cannot be reached. The validity ends with such an outage. */
+export function leaveOutInOutage(
+  answer: Answer<Offer & News>,
+  unstored: readonly Version[],
+  { hostname, listHost, fileHost }: Hosts,
+  validity: Validity,
+): Answer<Offer & News> {
+  const findFailure = (): LarderError | undefined =>
+    [listHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
+  const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : answer.stale);
+  validity.while(() => !outage && !findFailure());
+  if (!outage) return answer;
+  const versions = answer.value.versions.filter(({ version }) => !unstored.includes(version));
+  const warning = `Not stored, and left out while ${hostname} or its files cannot be reached: ${unstored.join(', ')}.`;
+  return {
+    ...answer,
+    stale: outage,
+    value: { ...answer.value, versions, warnings: [...answer.value.warnings, warning] },
+  };
+}

@@ -1,0 +1,33 @@
+import type { HostState } from '../cache/metadata-cache.ts';
+import type { Dates } from '../upstream/publication-dates.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { VersionList } from '../upstream/version-list.ts';
+
+/**
+ * Where the versions of one address come from, such as its registry. Each kind adds the methods for its files. An origin
+ * applies no rule and keeps no answer: `Mirrored` does both.
+ */
+export interface Origin {
+  readonly upstream: Upstream;
+  /** The health of the host that has the list of versions. */
+  readonly listHost: HostState;
+  /** The health of all hosts that are needed to describe one version. */
+  readonly releaseHosts: HostState;
+  /** Undefined when the origin does not tell when versions were published. */
+  readonly dates: DateSource | undefined;
+  /**
+   * @param earlier is returned if the list has not changed
+   * @param upstream the origin's own with another token, to find out whether that token may see the address
+   * @throws NOT_FOUND when the origin has no such address
+   */
+  versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
+}
+
+export interface DateSource {
+  /** Whether a publisher can choose the date, as that of a git tag. */
+  readonly canBeBackdated: boolean;
+  /** Says how to do without dates that cannot be read. */
+  readonly hint: string;
+  /** Leaves out versions without a date. Resolves to undefined when another mirror is asked and has no dates at all. */
+  fetch(): Promise<Dates | undefined>;
+}

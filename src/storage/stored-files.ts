@@ -1,0 +1,97 @@
+import type { Platform } from '../address/address.ts';
+import type { KindName } from '../address/pattern.ts';
+import type { Catalog } from './catalog.ts';
+import { type Content, isInLayout, type Layout } from './layout.ts';
+import type { Listing, Summary } from './listing.ts';
+
+/** An artifact in the store, such as an archive, a package or a bundle. */
+export interface StoredFile {
+  readonly kind: KindName;
+  readonly path: string;
+  readonly hashPath: string;
+  /** In bytes. */
+  readonly size: number;
+  /** When a client last had it, or else when it was stored, in milliseconds since the epoch. */
+  readonly usedAt: number;
+  readonly platform?: Platform | undefined;
+  /** What it belongs to. Modules may share a package, and a package whose records are gone belongs to nothing. */
+  readonly contents: readonly Content[];
+}
+
+/**
+ * Lists what is stored of one kind, by its layout. A kind needs a subclass only if the path of a file does not tell what
+ * the file belongs to. Every asynchronous method throws STORAGE.
+ */
+export class StoredFiles {
+  /** Whether `listIn` gives the same result for the same listing, so that callers may keep it. */
+  readonly isSelfContained: boolean = true;
+
+  constructor(
+    readonly layout: Layout,
+    protected readonly catalog: Catalog,
+  ) {}
+
+  /** Lists every directory of this kind that has files. */
+  async listDirectories(): Promise<[directory: string, summary: Summary][]> {
+    const { directories } = await this.catalog.survey();
+    return [...directories].filter(([directory]) => isInLayout(this.layout, directory));
+  }
+
+  /** Lists all artifacts, also empty ones. */
+  async list(): Promise<StoredFile[]> {
+    const files: StoredFile[] = [];
+    for (const [directory] of await this.listDirectories())
+      for (const file of this.describeAll(directory, await this.catalog.recall(directory))) files.push(file);
+    return files;
+  }
+
+  /** Lists the artifacts of the addresses in one directory. */
+  async listIn(directory: string, listing: Listing): Promise<StoredFile[]> {
+    return this.describeAll(directory, listing);
+  }
+
+  /** Counts the addresses in one directory that have an artifact. */
+  async countIn(_directory: string, { artifacts }: Summary): Promise<number> {
+    return Math.min(artifacts, 1);
+  }
+
+  /** Lists the files that hold what an origin has said about a version. */
+  async listRecords(): Promise<(Content & { path: string })[]> {
+    const records: (Content & { path: string })[] = [];
+    for (const [directory] of await this.listDirectories()) {
+      for (const name of (await this.catalog.recall(directory)).keys()) {
+        const path = `${directory}/${name}`;
+        const parsed = this.layout.isArtifact(name) ? undefined : this.layout.parse(path);
+        if (parsed) records.push({ kind: parsed.kind, address: parsed.address, version: parsed.version, path });
+      }
+    }
+    return records;
+  }
+
+  /** Returns undefined unless the listing has an artifact with this name. */
+  protected describe(directory: string, name: string, listing: Listing): StoredFile | undefined {
+    const path = `${directory}/${name}`;
+    const entry = listing.get(name);
+    const parsed = entry && this.layout.isArtifact(name) ? this.layout.parse(path) : undefined;
+    if (!entry || !parsed) return undefined;
+    const { kind, address, version, platform } = parsed;
+    const hashPath = this.layout.hashPathOf(path);
+    const hash = listing.get(hashPath.slice(directory.length + 1));
+    const usedAt = this.catalog.lastUse(path, (hash ?? entry).modifiedAt);
+    return { kind, path, hashPath, size: entry.size, usedAt, platform, contents: [{ kind, address, version }] };
+  }
+
+  private describeAll(directory: string, listing: Listing): StoredFile[] {
+    return [...listing.keys()].flatMap((name) => this.describe(directory, name, listing) ?? []);
+  }
+}
+
+/** Lists the artifacts of all kinds. @throws STORAGE */
+export async function listStoredFiles(kinds: readonly StoredFiles[]): Promise<StoredFile[]> {
+  return (await Promise.all(kinds.map((kind) => kind.list()))).flat();
+}
+
+/** Removes files, each after the hash that vouches for it. Downloads under way can finish. @throws STORAGE */
+export function removeStored(catalog: Catalog, files: readonly StoredFile[]): Promise<void> {
+  return catalog.removeAll(files.flatMap(({ hashPath, path }) => [hashPath, path]));
+}
