@@ -24,6 +24,8 @@ interface Entry {
   readonly rendered: Rendered;
   readonly subject: Subject;
   readonly validity: Validity;
+  /** The clients that the policy has let through. The validity ends when a block or an allowance changes. */
+  readonly allowed: WeakSet<Client>;
   /** Of the request, because documents contain URLs with it. */
   readonly host: string | undefined;
   readonly isDownload: boolean;
@@ -37,7 +39,7 @@ interface Entry {
 
 /**
  * Keeps rendered documents and small files for as long as their data stays the same. A request for one identifies the
- * client, asks the policy and sends; it needs no router, and the store only to replace an expired listing.
+ * client, asks the policy once for each client, and sends; it needs no router, and the store only to replace an expired listing.
  */
 export class AnswerCache {
   /** By URL. An answer that is for one client only has the client's ID before it. */
@@ -67,7 +69,8 @@ export class AnswerCache {
     const isPersonal = hasLinks || isDownload || upstream.forwardsToken;
     validity.until(Date.now() + LONGEST_MS);
     const metrics = { door: findDoor(res.app.locals.doors, url).label, outcome: outcomeOf(res), answers: 0, bytes: 0 };
-    const entry = { rendered, subject, validity, host: headers.host, isDownload, countUses, ...metrics };
+    const allowed = new WeakSet<Client>();
+    const entry = { rendered, subject, validity, allowed, host: headers.host, isDownload, countUses, ...metrics };
     this.entries.delete(url);
     this.entries.set(isPersonal ? `${id} ${url}` : url, entry);
   }
@@ -80,10 +83,17 @@ export class AnswerCache {
     const { method, url = '', headers } = req;
     const client = method === 'GET' && !headers.range ? this.clients.recall(tokenIn(req)) : undefined;
     const entry = client && (this.entries.get(url) ?? this.entries.get(`${client.id} ${url}`));
-    if (!client || !entry || entry.host !== headers.host || this.policy.refusal(client, entry.subject)) route(req, res);
+    if (!client || !entry || entry.host !== headers.host || !this.isAllowed(client, entry)) route(req, res);
     else if (entry.validity.holds()) this.send(req, res, client, entry);
     else if (!mayRenew) route(req, res);
     else void this.renew(req, res, route, entry);
+  }
+
+  private isAllowed(client: Client, { allowed, subject }: Entry): boolean {
+    if (allowed.has(client)) return true;
+    if (this.policy.refusal(client, subject)) return false;
+    allowed.add(client);
+    return true;
   }
 
   private async renew(
