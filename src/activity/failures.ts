@@ -1,28 +1,30 @@
+import * as z from 'zod';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
+import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
 
 const LIMITS = { maxRows: 200, maxAgeMs: 24 * 3_600_000 };
-/** In characters. Clients choose the path, and with it a part of the reason. */
+/** In characters. Paths and reasons are cut, because a client chooses the path and the reason may quote it. */
 const LONGEST_TEXT = 600;
 const RULE_CODES = ['NOT_ALLOWED', 'TOKEN_REFUSED', 'FORBIDDEN', 'BLOCKED'];
 
-interface Failure {
-  readonly status: number;
-  readonly code: string;
-  readonly reason: string;
-  readonly path: string;
-  readonly client: string;
-}
+const failureRowSchema = z.object({
+  status: z.number(),
+  code: z.string(),
+  reason: z.string(),
+  path: z.string(),
+  client: z.string(),
+  count: z.number(),
+  lastAt: time,
+});
+export type FailureRow = Infer<typeof failureRowSchema>;
+type Failure = Omit<FailureRow, 'count' | 'lastAt'>;
 
-export interface FailureRow extends Failure {
-  readonly count: number;
-  /** In ISO 8601. */
-  readonly lastAt: string;
-}
+export const recentFailuresSchema = z.object({ failed: z.array(failureRowSchema), refused: z.array(failureRowSchema) });
+export type RecentFailures = Infer<typeof recentFailuresSchema>;
 
-export type RecentFailures = Readonly<Record<'failed' | 'refused', readonly FailureRow[]>>;
 type Key = [status: number, code: string, reason: string, path: string, client: string];
 
 /** Why requests have failed lately. Refusals have a list of their own, so that they cannot crowd out the errors. */
@@ -40,7 +42,7 @@ export class Failures {
     this.refused.start(background);
   }
 
-  /** Ignores what is part of the protocols: clients ask for what may not exist, and first ask without their token. */
+  /** Ignores 404 and 401, which are normal: clients ask for what may not exist, and first ask without their token. */
   record({ status, code, reason, path, client }: Failure): void {
     const key: Key = [status, code, reason.slice(0, LONGEST_TEXT), path.slice(0, LONGEST_TEXT), client];
     if (status >= 500) this.failed.add(key);

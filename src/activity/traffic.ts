@@ -1,20 +1,22 @@
+import * as z from 'zod';
 import type { Logger } from '../logger.ts';
 import { minutes } from '../metrics.ts';
+import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
 
 const MINUTE_MS = 60_000;
 const MINUTES = 60;
 
-export interface Minute {
-  /** Its beginning, in ISO 8601. */
-  readonly time: string;
-  readonly servedBytes: number;
-  readonly fetchedBytes: number;
-  readonly hits: number;
-  readonly misses: number;
-  readonly failures: number;
-}
+export const minuteSchema = z.object({
+  time: time.describe('The beginning of the minute'),
+  servedBytes: z.number(),
+  fetchedBytes: z.number(),
+  hits: z.number(),
+  misses: z.number(),
+  failures: z.number(),
+});
+export type Minute = Infer<typeof minuteSchema>;
 
 /** What all replicas have sent and fetched in the last hour. */
 export class Traffic extends Tally<[minute: number, name: string]> {

@@ -1,30 +1,35 @@
+import * as z from 'zod';
 import { hostnameHint, isHostname, Pattern, type Subject } from '../address/pattern.ts';
 import type { Logger } from '../logger.ts';
-import { type Paged, type Paging, pageOf } from '../paging.ts';
+import { type Paging, pagedSchema, pageOf } from '../paging.ts';
+import { type Infer, kind, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
 
 /** How often one client has downloaded one version. */
-export interface UsageRow extends Subject {
-  readonly client: string;
-  readonly count: number;
-  /** In ISO 8601. */
-  readonly lastAt: string;
-}
+const usageRowSchema = z.object({
+  kind,
+  address: z.string(),
+  version: z.string().optional(),
+  client: z.string(),
+  count: z.number(),
+  lastAt: time,
+});
+export type UsageRow = Infer<typeof usageRowSchema>;
 
-export interface UsageReport extends Paged<UsageRow> {
-  /** Earlier downloads may be missing. In ISO 8601. */
-  readonly since: string;
-}
+export const usageReportSchema = pagedSchema(usageRowSchema).extend({
+  since: time.describe('Earlier downloads may be missing'),
+});
+export type UsageReport = Infer<typeof usageReportSchema>;
 
 interface UsageQuery extends Paging {
-  /** Read as blocks read them, so that the report shows all that a block would refuse. */
+  /** They match as the patterns of blocks do, so that the report shows all that a block would refuse. */
   readonly patterns: readonly string[];
   /** Leaves out all other addresses. */
   readonly address?: string | undefined;
 }
 
-/** Who has downloaded what. */
+/** Counts the downloads of each client and version, across all replicas. */
 export class Usage extends Tally<[kind: Subject['kind'], address: string, version: string, client: string]> {
   constructor(files: Files, logger: Logger) {
     super(files, 'state/counts-v1/usage.json', logger, { maxRows: 20_000 });

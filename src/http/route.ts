@@ -2,6 +2,7 @@ import type { Request, Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
+import type { DeepReadonly } from '../schemas.ts';
 
 /** The type of a body that is not JSON. The handler reads or writes such a body itself. */
 type MediaType = `${string}/${string}`;
@@ -40,7 +41,6 @@ export interface Input {
   readonly isHeld?: boolean;
 }
 
-type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
 type Result<Answer> = Answer extends z.ZodType ? DeepReadonly<z.input<Answer>> : unknown;
 
 interface Declaration<Path extends string, Query, Body, Answer>

@@ -1,41 +1,51 @@
-import type { KindName, Subject } from '../address/pattern.ts';
+import * as z from 'zod';
+import type { Subject } from '../address/pattern.ts';
 import { compareVersions, type Version } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Details } from '../kinds/index.ts';
 import type { AnyMirrored, Mirrors } from '../kinds/mirrors.ts';
 import type { Offer } from '../mirror/offer.ts';
 import { describeWithheld } from '../mirror/withheld.ts';
-import { type Paged, type Paging, pageOf } from '../paging.ts';
+import { type Paged, pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
-import type { InventoryEntry } from './inventory.ts';
+import { type Infer, kind } from '../schemas.ts';
+import { type InventoryEntry, inventoryEntrySchema } from './inventory.ts';
 import { type Found, type SearchQuery, search } from './search.ts';
 
-export interface VersionRow {
-  readonly version: Version;
-  readonly stored?: Pick<InventoryEntry, 'platforms' | 'bytes' | 'pinned'> | undefined;
-  /** Why clients do not get it. */
-  readonly withheld?: { readonly isBlocked: boolean; readonly reason: string } | undefined;
-}
+const address = z.string().describe('Of a provider or a module, with the hostname');
+
+const versionRowSchema = z.object({
+  version: z.string(),
+  stored: inventoryEntrySchema.pick({ platforms: true, bytes: true, pinned: true }).optional(),
+  withheld: z
+    .object({ isBlocked: z.boolean(), reason: z.string() })
+    .optional()
+    .describe('Why clients do not get this version'),
+});
+export type VersionRow = Infer<typeof versionRowSchema>;
 
 /** The versions of an address, the newest first. */
-export interface Versions extends Paged<VersionRow> {
-  readonly kind: KindName;
-  readonly address: string;
-  /** The version that was asked for, on whichever page it is. By default the newest release that is stored. */
-  readonly selected?: VersionRow | undefined;
-  /** Why the list may be incomplete. */
-  readonly warnings: readonly string[];
-}
+export const versionsSchema = pagedSchema(versionRowSchema).extend({
+  kind,
+  address,
+  selected: versionRowSchema
+    .optional()
+    .describe('The version that was asked for, on whichever page it is; by default the newest stored release'),
+  warnings: z.array(z.string()).describe('Why the list may be incomplete'),
+});
+export type Versions = Infer<typeof versionsSchema>;
 
-interface VersionsQuery extends Paging {
-  readonly address: string;
-  readonly version?: Version | undefined;
-  /** Leaves out what is not stored. */
-  readonly stored: boolean;
-}
+export const versionsQuerySchema = pagingSchema.extend({
+  address,
+  version: z.string().optional().describe('The version to return as selected'),
+  stored: z.stringbool().default(false).describe('Whether to list only stored versions'),
+});
+type VersionsQuery = Infer<typeof versionsQuerySchema>;
 
-/** Describes what is mirrored for the web UI, to each person within their addresses. It fetches no artifact. */
+export const releaseQuerySchema = z.object({ address, version: z.string() });
+
+/** Describes what is mirrored for the web UI. A client sees only the addresses that it may use. No artifact is fetched. */
 export class Browse {
   constructor(
     private readonly mirrors: Mirrors,
@@ -52,7 +62,7 @@ export class Browse {
     const subject = this.mirrors.identify(query.address);
     const stored = await this.listStored(subject);
     const offer = await this.readOffer(client, subject).catch((error): Offer => {
-      // What the search has shown keeps its page when it is blocked as a whole or gone from its registry.
+      // The search lists every stored address, so its page must open even when it is blocked or its registry has removed it.
       if (stored.length === 0 || !this.isVisible(client, subject) || !(error instanceof LarderError)) throw error;
       const withheld = stored.flatMap(({ version }) => {
         const refusal = this.policy.refusal(OPERATOR, { ...subject, version });
@@ -72,7 +82,10 @@ export class Browse {
     return (await this.open(client, this.mirrors.identify(address))).describe(version);
   }
 
-  /** Operators see all that is stored. Where a registry decides by the client's token, others find nothing by searching. */
+  /**
+   * Administrators see all that is stored. Other clients find nothing of a registry with `credentials.forward`, because
+   * only that registry knows what their token may read.
+   */
   private isVisible(client: Client, subject: Subject): boolean {
     if (client.isAdmin) return true;
     const refusal = this.policy.refusal(client, subject);

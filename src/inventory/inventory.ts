@@ -1,21 +1,23 @@
-import type { Platform } from '../address/address.ts';
+import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
+import { type Infer, kind, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import type { Content } from '../storage/layout.ts';
 import type { Listing } from '../storage/listing.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
 
 /** What operators see of a version or a repository that is stored. */
-export interface InventoryEntry extends Content {
-  /** Empty for a kind that has no platforms. */
-  readonly platforms: readonly Platform[];
-  readonly bytes: number;
-  /** In ISO 8601. */
-  readonly usedAt: string;
-  readonly pinned: boolean;
-}
+export const inventoryEntrySchema = z.object({
+  kind,
+  address: z.string(),
+  version: z.string().describe('Empty for a repository'),
+  platforms: z.array(z.string()).describe('Empty for a kind that has no platforms'),
+  bytes: z.number(),
+  usedAt: time,
+  pinned: z.boolean(),
+});
+export type InventoryEntry = Infer<typeof inventoryEntrySchema>;
 
 /** The catalog, and what it holds of each kind. */
 export interface Store {

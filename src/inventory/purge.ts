@@ -1,32 +1,32 @@
-import type { Platform } from '../address/address.ts';
+import * as z from 'zod';
+import { parsePlatform } from '../address/address.ts';
 import { parsePatterns } from '../address/pattern.ts';
+import { patterns } from '../http/schemas.ts';
+import type { Infer } from '../schemas.ts';
+import { duration } from '../settings/schema.ts';
 import type { Content } from '../storage/layout.ts';
 import type { StoredFile } from '../storage/stored-files.ts';
 import { listStoredFiles, removeStored } from '../storage/stored-files.ts';
 import type { Store } from './inventory.ts';
 
-interface PurgeRequest {
-  readonly patterns: readonly string[];
-  /** Only the archives of this platform. */
-  readonly platform?: Platform | undefined;
-  /** Only files that nobody has used for so many milliseconds. */
-  readonly unused?: number | undefined;
-  /** Whether to remove what is pinned, too. By default a purge of whole versions does, and a narrower one does not. */
-  readonly pinned?: boolean | undefined;
-  readonly dryRun?: boolean | undefined;
-}
+export const purgeRequestSchema = z.strictObject({
+  patterns,
+  platform: z.string().transform(parsePlatform).optional().describe('Only the archives of this platform'),
+  unused: duration.optional().describe('Only what nobody has used for so long, such as 90d'),
+  pinned: z.boolean().optional().describe('Also what is pinned; by default, unless platform or unused is given'),
+  dryRun: z.boolean().optional().describe('Remove nothing'),
+});
+type PurgeRequest = Infer<typeof purgeRequestSchema>;
 
-export interface Purged {
-  readonly dryRun: boolean;
-  /** The versions and repositories that lose something. */
-  readonly purged: readonly string[];
-  /** Those that stay because they are pinned. */
-  readonly pinned: readonly string[];
-  /** Those of `purged` that are pinned. */
-  readonly despitePins: readonly string[];
-  readonly files: readonly string[];
-  readonly bytes: number;
-}
+export const purgedSchema = z.object({
+  dryRun: z.boolean(),
+  purged: z.array(z.string()).describe('The versions and repositories that lose a file or a record'),
+  pinned: z.array(z.string()).describe('What stays because it is pinned'),
+  despitePins: z.array(z.string()).describe('What is removed although it is pinned'),
+  files: z.array(z.string()),
+  bytes: z.number(),
+});
+export type Purged = Infer<typeof purgedSchema>;
 
 /**
  * Removes what the request selects. Without `platform` and `unused` it also removes the records of the versions, so that
@@ -48,7 +48,7 @@ export async function purge(
     (platform === undefined || built?.replace('.tar.gz', '') === platform.replace('.tar.gz', '')) &&
     (unused === undefined || usedAt <= Date.now() - unused);
 
-  catalog.expireAll(); // for what was copied in, and for the latest uses at other replicas
+  catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
   const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
@@ -56,7 +56,7 @@ export async function purge(
   const purged = [...records, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
     await removeStored(catalog, files);
-    // The records last: after an interruption, only they tell whose packages are left.
+    // Records go last: if the purge is interrupted, only they tell which version the remaining packages belong to.
     await catalog.removeAll(records.map(({ path }) => path));
     catalog.announcePurge();
   }

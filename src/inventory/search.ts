@@ -1,26 +1,30 @@
+import * as z from 'zod';
 import type { Subject } from '../address/pattern.ts';
-import type { Version } from '../address/version.ts';
-import { type Paged, type Paging, pageOf } from '../paging.ts';
+import { type Paged, pageOf, pagingSchema } from '../paging.ts';
+import { type Infer, kind, time } from '../schemas.ts';
 import type { InventoryEntry } from './inventory.ts';
 
-/** What is stored of a provider, a module or a repository. */
-export interface Found extends Omit<Subject, 'version'> {
-  /** Of the stored versions. A repository has none. */
-  readonly newest?: Version | undefined;
-  readonly versions: number;
-  readonly bytes: number;
-  /** In ISO 8601. */
-  readonly usedAt: string;
-}
+/** A result of a search: the sum of what is stored of one address. */
+export const foundSchema = z.object({
+  kind,
+  address: z.string(),
+  newest: z.string().optional().describe('The newest stored version; a repository has none'),
+  versions: z.number(),
+  bytes: z.number(),
+  usedAt: time,
+});
+export type Found = Infer<typeof foundSchema>;
 
-export interface SearchQuery extends Paging {
-  /** Words that an address has to contain. */
-  readonly query: string;
-  readonly kind?: Subject['kind'] | undefined;
-  /** Without it, names that are one of the words come first. */
-  readonly sort?: 'name' | 'kind' | 'versions' | 'bytes' | 'usedAt' | undefined;
-  readonly order: 'ascending' | 'descending';
-}
+export const searchQuerySchema = pagingSchema.extend({
+  query: z.string().max(300).default('').describe('Words that an address has to contain'),
+  kind: kind.optional(),
+  sort: z
+    .enum(['name', 'kind', 'versions', 'bytes', 'usedAt'])
+    .optional()
+    .describe('By default, names that equal one of the words come first'),
+  order: z.enum(['ascending', 'descending']).default('ascending'),
+});
+export type SearchQuery = Infer<typeof searchQuerySchema>;
 
 /** Searches the addresses of what is stored. @param inventory with the oldest version first */
 export function search(
@@ -30,7 +34,7 @@ export function search(
 ): Paged<Found> {
   const words = query.query.toLowerCase().match(/\S+/g) ?? [];
   const matches = ({ kind, address }: Subject): boolean => {
-    // Or "terraform" would find all of registry.terraform.io.
+    // Only words with a dot or a colon are looked for in the hostname, or "terraform" would match all of registry.terraform.io.
     const contains = (word: string): boolean =>
       (/[.:]/.test(word) ? address.toLowerCase() : nameOf(address)).includes(word);
     return (query.kind ?? kind) === kind && words.every(contains);

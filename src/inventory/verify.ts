@@ -1,7 +1,9 @@
+import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
 import { explain } from '../errors.ts';
 import type { ItemProgress, Job } from '../jobs/jobs.ts';
 import type { Damage, Kind } from '../kinds/kind.ts';
+import { type Infer, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
 import type { StoredFile } from '../storage/stored-files.ts';
@@ -31,8 +33,15 @@ export async function verify(job: Job, options: VerifyOptions): Promise<void> {
   }
 }
 
-/** Lists what `verify` has moved aside: where it is now, where it was, its size in bytes, and when it was written. */
-export async function listDamaged(files: Files): Promise<{ id: string; file: string; size: number; at: string }[]> {
+export const damagedFileSchema = z.object({
+  id: z.string().describe('Its path in the store now'),
+  file: z.string().describe('The path that it had'),
+  size: z.number(),
+  at: time.describe('When it was written'),
+});
+
+/** Lists the files that `verify` has moved to `damaged/`. */
+export async function listDamaged(files: Files): Promise<Infer<typeof damagedFileSchema>[]> {
   const damaged = [];
   for await (const { path, size, modifiedAt } of files.walk('damaged')) {
     damaged.push({ id: path, file: path.slice('damaged/'.length), size, at: new Date(modifiedAt).toISOString() });
