@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
-import { archiveName } from '../address/address.ts';
+import { archiveName } from '../address/archive.ts';
 import { parseDisposable } from '../json.ts';
 import { packageRecordSchema } from '../kinds/modules/format-1.ts';
 import { releasePaths } from '../kinds/providers/format-1.ts';
@@ -45,7 +45,7 @@ export async function upgradeManifest(
   const files: Manifest['files'] = {};
   for (const { address, version, platform, sha256 } of old.archives)
     files[
-      spell(`providers/${address}/${archiveName({ provider: parseProviderAddress(address), version, platform })}`)
+      spell(`providers/${address}/${archiveName({ program: parseProviderAddress(address), version, build: platform })}`)
     ] = sha256;
   for (const { address, version, subdir, sha256 } of old.packages) {
     const path = `modules/${address}/${version}`;
@@ -55,7 +55,7 @@ export async function upgradeManifest(
     files[spell(`${path}.tar.gz`)] = sha256;
   }
   for (const { address, version, sha256 } of old.releases) {
-    const names = releasePaths(`providers/${address}`, parseProviderAddress(address).type, version);
+    const names = releasePaths(`providers/${address}`, parseProviderAddress(address), version);
     const contents = await Promise.all(names.map(read));
     const pieces = contents.flatMap((content) => [Buffer.from(`${content?.length ?? '-'}\n`), content ?? Buffer.of()]);
     const agrees = hashBytes(Buffer.concat(pieces)) === sha256;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { archiveName, Module, Provider, parseArchiveName, parseHostname } from '../../src/address/address.ts';
+import { Module, Provider, parseHostname } from '../../src/address/address.ts';
+import { archiveName, parseArchiveName } from '../../src/address/archive.ts';
 import { Pattern } from '../../src/address/pattern.ts';
 import {
   canonicalModuleVersion,
@@ -38,8 +39,8 @@ test.for([
   ['google', '1.0.0-rc.1', 'linux_arm'],
   ['my_type', '2.3.1-RC1+b.1', 'windows_386'],
 ])('the archive of %s %s for %s is found by its name', ([type = '', version = '', platform = '']) => {
-  const archive = { provider: Provider.parse('example.com', 'acme', type), version, platform };
-  expect(parseArchiveName(archive.provider, archiveName(archive))).toEqual(archive);
+  const archive = { program: Provider.parse('example.com', 'acme', type), version, build: platform };
+  expect(parseArchiveName(archive.program, archiveName(archive))).toEqual(archive);
   expect(parseArchiveName(Provider.parse('example.com', 'acme', 'other'), archiveName(archive))).toBeUndefined();
 });
 

@@ -1,5 +1,7 @@
 import * as z from 'zod';
-import { archiveName, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
+import { archiveName, parseArchiveName } from '../../address/archive.ts';
+import { type Cli, HASHICORP, OPENTOFU } from '../../address/cli.ts';
+import type { Build } from '../../address/format.ts';
 import { canonicalVersion, type Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { HostState } from '../../cache/metadata-cache.ts';
@@ -13,35 +15,45 @@ import type { ProviderOrigin } from './origin.ts';
 import { digestsIn, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 
-/** Where the list and the files of each CLI are, and what follows SHA256SUMS in the names of its signatures. */
-const LAYOUTS = {
-  terraform: {
-    list: 'https://releases.hashicorp.com/terraform/index.json',
-    files: 'https://releases.hashicorp.com/terraform/',
+interface Site {
+  /** Returns the URL of the list of versions. */
+  readonly list: (name: string) => string;
+  /** Returns the URL below which each version has a directory. */
+  readonly files: (name: string) => string;
+  /** The suffixes of the OpenPGP signatures of SHA256SUMS. The first that exists is verified. */
+  readonly openpgp: readonly string[];
+  /** The suffixes of the files for cosign, which are passed on to clients and not verified. */
+  readonly cosign: readonly string[];
+}
+
+const SITES: Record<Cli['hostname'], Site> = {
+  [HASHICORP]: {
+    list: (name) => `https://${HASHICORP}/${name}/index.json`,
+    files: (name) => `https://${HASHICORP}/${name}/`,
     openpgp: ['.72D7468F.sig', '.sig'], // the second may be by a key that was revoked in 2021
     cosign: [],
   },
-  tofu: {
-    list: 'https://get.opentofu.org/tofu/api.json',
-    files: 'https://github.com/opentofu/opentofu/releases/download/v',
+  [OPENTOFU]: {
+    list: (name) => `https://${OPENTOFU}/${name}/api.json`,
+    files: () => 'https://github.com/opentofu/opentofu/releases/download/',
     openpgp: ['.gpgsig'],
     cosign: ['.sig', '.pem'],
   },
 };
 
-/** A CLI at its publisher, who has no registry but a list and signed files. */
+/** The origin of a CLI: a website with a list of versions, and with archives and a signed SHA256SUMS for each. */
 export class CliPublisher implements ProviderOrigin {
   readonly dates = undefined;
-  private readonly layout: (typeof LAYOUTS)[keyof typeof LAYOUTS];
+  private readonly site: Site;
   /** Without `url` in the settings, only the host of the list gets the token. */
   private readonly sendsTokenForFiles: boolean;
 
   constructor(
     private readonly client: UpstreamClient,
     readonly upstream: Upstream,
-    private readonly cli: Provider,
+    private readonly cli: Cli,
   ) {
-    this.layout = LAYOUTS[cli.type === 'tofu' ? 'tofu' : 'terraform'];
+    this.site = SITES[cli.hostname];
     this.sendsTokenForFiles = upstream.url !== undefined;
   }
 
@@ -56,7 +68,7 @@ export class CliPublisher implements ProviderOrigin {
 
   /** A URL of the host that has the files. */
   get filesUrl(): URL {
-    return new URL(this.upstream.url ?? this.layout.files);
+    return new URL(this.upstream.url ?? this.site.files(this.cli.name));
   }
 
   versions(earlier?: VersionList, upstream: Upstream = this.upstream): Promise<VersionList> {
@@ -65,16 +77,16 @@ export class CliPublisher implements ProviderOrigin {
       const versions = entries.flatMap(({ id, version: published = id, files, builds }) => {
         const version = canonicalVersion(published);
         const names = [...files, ...builds.map(({ filename }) => filename)];
-        const platforms = names.flatMap((name) => parseArchiveName(this.cli, name)?.platform ?? []);
+        const platforms = names.flatMap((name) => parseArchiveName(this.cli, name)?.build ?? []);
         return version && platforms.length > 0 ? [{ version, published, protocols: [], platforms }] : [];
       });
       if (versions.length > 0) return { versions, warnings: [] };
       throw new LarderError(
         'UPSTREAM_INVALID',
-        `${upstream.hostname} did not answer with versions of ${this.cli.type}`,
+        `${upstream.hostname} did not answer with versions of ${this.cli.name}`,
       );
     };
-    return this.ask(() => this.client.getList(upstream, this.locate(this.layout.list), earlier, parse));
+    return this.ask(() => this.client.getList(upstream, this.listUrl, earlier, parse));
   }
 
   release(listed: ListedVersion): Promise<Release> {
@@ -93,21 +105,19 @@ export class CliPublisher implements ProviderOrigin {
     await verifyRelease(this.upstream, `${this.cli} ${version}`, release);
   }
 
-  openArchive(listed: ListedVersion, platform: Platform, offset: number, signal: AbortSignal): Promise<Incoming> {
-    const url = this.archiveUrl(listed, platform);
+  openArchive(listed: ListedVersion, build: Build, offset: number, signal: AbortSignal): Promise<Incoming> {
+    const url = this.archiveUrl(listed, build);
     return this.ask(() => this.client.open(this.upstream, url, offset, signal, this.sendsTokenForFiles));
   }
 
-  archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {
-    return this.ask(() =>
-      this.client.getSize(this.upstream, this.archiveUrl(listed, platform), this.sendsTokenForFiles),
-    );
+  archiveSize(listed: ListedVersion, build: Build): Promise<number> {
+    return this.ask(() => this.client.getSize(this.upstream, this.archiveUrl(listed, build), this.sendsTokenForFiles));
   }
 
   private async readRelease({ version, published }: ListedVersion): Promise<Release> {
-    const { files, openpgp, cosign } = this.layout;
+    const { openpgp, cosign } = this.site;
     const read = (suffix: string): Promise<Buffer> => {
-      const url = this.locate(`${files}${published}/${this.cli.type}_${published}_SHA256SUMS${suffix}`);
+      const url = this.fileUrl(published, this.cli.checksumsName(published) + suffix);
       return this.client.getFile(this.upstream, url, this.sendsTokenForFiles);
     };
     const shasums = `${await read('')}`;
@@ -119,27 +129,35 @@ export class CliPublisher implements ProviderOrigin {
     const signature = openpgp.map((suffix) => signatures[suffix]).find(Boolean);
     const packages: Release['packages'] = {};
     for (const [filename, sha256] of digestsIn(shasums)) {
-      const archive = parseArchiveName(this.cli, filename);
-      if (archive?.version === version) packages[archive.platform] = { filename, sha256 };
+      const archive = parseArchiveName(this.cli, plainName(filename));
+      if (archive?.version === version) packages[archive.build] = { filename, sha256 };
     }
     return { packages, shasums, signature, signatures, protocols: [], signingKeys: { gpg_public_keys: [] } };
   }
 
-  /** The list and the files that it names must exist, so a 404 is the publisher's fault. */
+  /** Asks the publisher. The list and the files that it names must exist, so a 404 becomes UPSTREAM_INVALID. */
   private ask<T>(question: () => Promise<T>): Promise<T> {
     const { health } = this.client;
-    health.relate(apiOf(this.upstream.hostname, 'providers'), this.locate(this.layout.list));
-    health.relate(filesOf(this.cli), this.locate(this.layout.files));
+    health.relate(apiOf(this.upstream.hostname, 'providers'), this.listUrl);
+    health.relate(filesOf(this.cli), this.locate(this.site.files(this.cli.name)));
     return question().catch((error) => {
       throw hasCode(error, 'NOT_FOUND') ? new LarderError('UPSTREAM_INVALID', error.message) : error;
     });
   }
 
-  private archiveUrl({ version, published }: ListedVersion, platform: Platform): URL {
-    return this.locate(`${this.layout.files}${published}/${archiveName({ provider: this.cli, version, platform })}`);
+  private archiveUrl({ version, published }: ListedVersion, build: Build): URL {
+    return this.fileUrl(published, archiveName({ program: this.cli, version, build }));
   }
 
-  /** Leads a URL of the publisher to the `url` of the settings, if there is one. */
+  private fileUrl(published: string, name: string): URL {
+    return this.locate(`${this.site.files(this.cli.name)}${this.cli.directoryOf(published)}/${name}`);
+  }
+
+  private get listUrl(): URL {
+    return this.locate(this.site.list(this.cli.name));
+  }
+
+  /** Replaces the host in a URL of the publisher by the `url` of the settings, if there is one. */
   private locate(url: string): URL {
     const standIn = this.upstream.url?.replace(/\/+$/, '');
     return new URL(standIn ? url.replace(/^https:\/\/[^/]+/, standIn) : url);
@@ -147,14 +165,20 @@ export class CliPublisher implements ProviderOrigin {
 }
 
 /** Checks that the archives belong to this version. The signature alone does not prove that. @throws INTEGRITY */
-function checkNames(provider: Provider, version: Version, { packages }: Release): void {
-  const platforms = Object.keys(packages);
-  const isRight = (platform: Platform) => packages[platform]?.filename === archiveName({ provider, version, platform });
-  if (platforms.length > 0 && platforms.every(isRight)) return;
-  throw new LarderError('INTEGRITY', `SHA256SUMS of ${provider} ${version} does not list the archives of this version`);
+function checkNames(cli: Cli, version: Version, { packages }: Release): void {
+  const isRight = ([build, { filename }]: [Build, { filename: string }]): boolean =>
+    plainName(filename) === archiveName({ program: cli, version, build });
+  const archives = Object.entries(packages);
+  if (archives.length > 0 && archives.every(isRight)) return;
+  throw new LarderError('INTEGRITY', `SHA256SUMS of ${cli} ${version} does not list the archives of this version`);
 }
 
-/** OpenTofu has `id` and `files`, HashiCorp the others. */
+/** Removes the `./` that names have in some SHA256SUMS, such as that of Nomad 0.10.1. */
+function plainName(filename: string): string {
+  return filename.replace(/^\.\//, '');
+}
+
+/** A version in a list. OpenTofu's has `id` and `files`, and HashiCorp's has `version` and `builds`. */
 const entry = z.object({
   id: z.string().default(''),
   version: z.string().optional(),

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import * as z from 'zod';
-import type { Platform } from '../../address/address.ts';
+import type { Build } from '../../address/format.ts';
 import type { Signer } from '../../upstream/signature.ts';
 import { verifySignature } from '../../upstream/signature.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -13,11 +13,11 @@ export const providerDetailsSchema = z.object({
 });
 export type ProviderDetails = z.infer<typeof providerDetailsSchema>;
 
-/** Describes a version for its page. @param hashes of each platform's archive */
+/** Describes a version for its page in the web UI. @param hashes those of each archive */
 export async function describeRelease(
   upstream: Upstream,
   release: Release,
-  hashes: Record<Platform, string[]>,
+  hashes: Record<Build, string[]>,
 ): Promise<ProviderDetails> {
   const archives = Object.keys(hashes)
     .sort()

@@ -2,7 +2,8 @@
 
 import { posix } from 'node:path';
 import * as z from 'zod';
-import { type Archive, archiveName, type Platform, type Provider } from '../../address/address.ts';
+import type { Platform } from '../../address/address.ts';
+import { type Archive, archiveName, type Program } from '../../address/archive.ts';
 import type { Version } from '../../address/version.ts';
 import { parseDisposable } from '../../json.ts';
 import type { Claim } from '../../transfer/format-1.ts';
@@ -40,9 +41,9 @@ export function parseClaims(text: string | undefined): Map<Platform, Claim> {
 }
 
 /** Returns the paths of SHA256SUMS, its signature, and the file with the keys. */
-export function releasePaths(directory: string, type: string, version: Version): string[] {
+export function releasePaths(directory: string, program: Program, version: Version): string[] {
   return ['SHA256SUMS', 'SHA256SUMS.sig', 'release.json'].map(
-    (name) => `${directory}/terraform-provider-${type}_${version}_${name}`,
+    (name) => `${directory}/${program.archivePrefix}${version}_${name}`,
   );
 }
 
@@ -50,22 +51,22 @@ export function releasePaths(directory: string, type: string, version: Version):
 export async function readRelease(
   read: (path: string) => Promise<Buffer | undefined>,
   directory: string,
-  provider: Provider,
+  program: Program,
   version: Version,
 ): Promise<Release> {
   const [shasums, signature, statement] = await Promise.all(
-    releasePaths(directory, provider.type, version).map((path) => read(path)),
+    releasePaths(directory, program, version).map((path) => read(path)),
   );
-  return toRelease(provider, version, { shasums, signature, statement });
+  return toRelease(program, version, { shasums, signature, statement });
 }
 
 /** Translates the files of a version. Without SHA256SUMS, the release has no packages. */
-export function toRelease({ type }: Provider, version: Version, files: ReleaseFiles): Release {
+export function toRelease(program: Program, version: Version, files: ReleaseFiles): Release {
   const shasums = files.shasums?.toString() ?? '';
   const statement = parseDisposable(statementSchema, files.statement?.toString());
   const digests = [...digestsIn(shasums)];
   const usual = digests.filter(
-    ([name]) => name.startsWith(`terraform-provider-${type}_${version}_`) && name.endsWith('.zip'),
+    ([name]) => name.startsWith(`${program.archivePrefix}${version}_`) && name.endsWith('.zip'),
   );
   const packages: Release['packages'] = {};
   for (const [filename, sha256] of usual.length > 0 ? usual : digests) {
@@ -85,12 +86,12 @@ export function toRelease({ type }: Provider, version: Version, files: ReleaseFi
   };
 }
 
-/** Adds an archive to a release, unless that has its platform. SHA256SUMS may list it under any name. */
+/** Adds an archive to a release that lacks its platform. SHA256SUMS may list the archive under any name. */
 export function addPackage(release: Release, archive: Archive, sha256: string): void {
-  if (release.packages[archive.platform]) return;
+  if (release.packages[archive.build]) return;
   const [filename = archiveName(archive)] =
     [...digestsIn(release.shasums)].find(([, listed]) => listed === sha256) ?? [];
-  release.packages[archive.platform] = { filename, sha256 };
+  release.packages[archive.build] = { filename, sha256 };
 }
 
 /**
@@ -105,7 +106,7 @@ export async function readOldRelease(
   sha256: string | undefined,
 ): Promise<Release | undefined> {
   if (!path.startsWith('providers/')) return undefined;
-  const release = await readRelease(read, posix.dirname(path), archive.provider, archive.version);
+  const release = await readRelease(read, posix.dirname(path), archive.program, archive.version);
   if (sha256) addPackage(release, archive, sha256);
-  return release.packages[archive.platform] && release;
+  return release.packages[archive.build] && release;
 }

@@ -11,11 +11,11 @@ const MAX_FILES = 100_000;
  * included, sorted by the entry's name. Returns an empty text when the file cannot be read as a zip. Reads all of it,
  * so it runs in a worker thread.
  * @param file a path or a descriptor
- * @param directories false leaves them out, as the hash of the unpacked files does
+ * @param directories false leaves the entries of directories out, as the hash of the unpacked files does
  * @throws RangeError when its entries overlap, or are too many or too large
  */
 export async function hashZip(file: string | number, { directories = true } = {}): Promise<string> {
-  const names: string[] = []; // as latin1, which sorts like the bytes
+  const names: string[] = []; // in latin1, so that the names sort like their bytes
   const digests = new Map<string, string>();
   let files = 0;
   let bytes = 0;
@@ -35,7 +35,7 @@ export async function hashZip(file: string | number, { directories = true } = {}
       digests.set(name, hash.digest('hex')); // when two entries have the same name, both lines have the last digest
     }
   } catch (error) {
-    // A disk that fails says nothing about the file, which would be removed as no zip.
+    // Pass on errors of the disk, or the caller would remove a good file for being no zip.
     if (error instanceof RangeError || (error as NodeJS.ErrnoException).syscall) throw error;
     return '';
   }

@@ -1,18 +1,23 @@
-import { type Archive, archiveName, Provider, parseArchiveName } from '../../address/address.ts';
+import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
+import { findFormat } from '../../address/format.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
 import type { Layout, ParsedPath } from '../../storage/layout.ts';
 import { splitPath } from '../../storage/listing.ts';
 
 const ROOT = 'providers';
+const OCI_ROOT = 'oci';
 const RECORD = '.release.json';
 
-/** `providers/HOST/NAMESPACE/TYPE/` has `VERSION.release.json`, the archives, and an `.h1` file beside each archive. */
+/**
+ * `providers/HOST/NAMESPACE/TYPE/` has `VERSION.release.json`, the archives, and an `.h1` file beside each archive. CLIs
+ * are stored in the same way. An export has the same paths without `providers/`.
+ */
 export const providerLayout: Layout = {
   kind: 'provider',
   root: ROOT,
   directoryOf: (address) => `${ROOT}/${address}`,
-  isArtifact: (name) => name.endsWith('.zip') || name.endsWith('.tar.gz'),
+  isArtifact: (name) => findFormat(name) !== undefined,
   hashPathOf: (artifact) => `${artifact}.h1`,
   parse(path): ParsedPath | undefined {
     const [directory, name] = splitPath(path);
@@ -21,12 +26,12 @@ export const providerLayout: Layout = {
     if (recorded) return { role: 'record', kind: 'provider', address, version: recorded };
     const archive = providerLayout.isArtifact(name) ? parseArchivePath(path) : undefined;
     return (
-      archive && { role: 'artifact', kind: 'provider', address, version: archive.version, platform: archive.platform }
+      archive && { role: 'artifact', kind: 'provider', address, version: archive.version, platform: archive.build }
     );
   },
 };
 
-/** The name is the same in the store, in an export and in the admin API. */
+/** Returns the name of a version's record, which is the same in the store, in an export and in the admin API. */
 export function recordName(version: Version): string {
   return version + RECORD;
 }
@@ -36,8 +41,12 @@ export function parseRecordName(name: string): Version | undefined {
   return name.endsWith(RECORD) && isVersion(version) ? version : undefined;
 }
 
+export function recordPath(program: Program, version: Version): string {
+  return `${providerLayout.directoryOf(`${program}`)}/${recordName(version)}`;
+}
+
 export function archivePath(archive: Archive): string {
-  return `${providerLayout.directoryOf(`${archive.provider}`)}/${archiveName(archive)}`;
+  return `${providerLayout.directoryOf(`${archive.program}`)}/${archiveName(archive)}`;
 }
 
 /** The inverse of `archivePath`; undefined for any other path. */
@@ -45,8 +54,18 @@ export function parseArchivePath(path: string): Archive | undefined {
   const [root, hostname = '', namespace = '', type = '', name, ...rest] = path.split('/');
   if (root !== ROOT || name === undefined || rest.length > 0) return undefined;
   try {
-    return parseArchiveName(Provider.parse(hostname, namespace, type), name);
+    return parseArchiveName(parseProgram(`${hostname}/${namespace}/${type}`), name);
   } catch (error) {
     if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
   }
+}
+
+/** Returns the directory with the OCI manifests of a provider. They are made from its releases, and may be removed. */
+export function ociDirectory(program: Program): string {
+  return `${OCI_ROOT}/${program}`;
+}
+
+/** @param reference the end of a URL, such as `manifests/sha256:…` */
+export function ociPath(program: Program, reference: string): string {
+  return `${ociDirectory(program)}/${reference.replace(':', '-')}`;
 }

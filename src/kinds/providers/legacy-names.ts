@@ -26,7 +26,8 @@ export async function findSuggestion(
   missing: MirroredProvider,
 ): Promise<Provider> {
   const { upstream, address } = missing;
-  const { hostname, type } = address;
+  const { hostname } = address;
+  const type = address instanceof Provider ? address.type : address.name;
   const load = async (): Promise<string> => {
     const base = serviceUrl(await parts.discover(upstream), 'providers.v1', hostname);
     const { json } = await parts.upstreamClient.getJson(upstream, new URL(`-/${type}/versions`, base));

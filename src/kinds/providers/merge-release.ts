@@ -1,4 +1,4 @@
-import type { Platform } from '../../address/address.ts';
+import type { Build } from '../../address/format.ts';
 import type { Release } from './release.ts';
 
 /**
@@ -6,14 +6,14 @@ import type { Release } from './release.ts';
  * new signature, but takes nothing away.
  * @returns `changed`: the platforms that were published again with other bytes, or withdrawn
  */
-export function mergeRelease(known: Release, later: Release): { release: Release; changed: Platform[] } {
+export function mergeRelease(known: Release, later: Release): { release: Release; changed: Build[] } {
   const hasKeys = ({ signingKeys }: Release): boolean => signingKeys.gpg_public_keys.length > 0;
   const lacksShasums = known.shasums !== '' && later.shasums === '';
   const isPoorer = lacksShasums || (known.signature && !later.signature) || (hasKeys(known) && !hasKeys(later));
-  const isUnanswered = (platform: Platform): boolean => !later.packages[platform] && !!later.unanswered?.[platform];
+  const isUnanswered = (platform: Build): boolean => !later.packages[platform] && !!later.unanswered?.[platform];
   const changed = Object.entries(known.packages)
     .filter(([platform]) => !isUnanswered(platform))
-    .filter(([platform]) => !lacksShasums || later.packages[platform]) // some are known from SHA256SUMS alone
+    .filter(([platform]) => !lacksShasums || later.packages[platform]) // without SHA256SUMS, an answer lacks most platforms
     .filter(([platform, { sha256 }]) => later.packages[platform]?.sha256 !== sha256)
     .map(([platform]) => platform);
   if (isPoorer || changed.length > 0 || Object.keys(known.packages).some(isUnanswered))

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type Archive, type Platform, type Provider, parseArchiveName } from '../../address/address.ts';
-import { newestOf, type Version } from '../../address/version.ts';
+import { type Archive, newestVersion, type Program, parseArchiveName } from '../../address/archive.ts';
+import { type Build, formatOf, ZIP } from '../../address/format.ts';
+import type { Version } from '../../address/version.ts';
 import { unlessLate } from '../../async.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { HeadStarts } from '../../cache/head-starts.ts';
@@ -17,16 +18,16 @@ import { refuseIfSealed } from '../../mirror/view.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';
-import { archivePath, providerLayout, recordName } from './layout.ts';
+import { archivePath, providerLayout, recordName, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import type { ProviderOrigin } from './origin.ts';
 import type { Release } from './release.ts';
 import { releaseSchema } from './release.ts';
 
-/** With the SHA-256 in hexadecimal and the size in bytes. */
-export type ArchiveFile = Readonly<{ platform: Platform; sha256: string; size: number }>;
+/** An archive of a release, with its SHA-256 in hexadecimal and its size in bytes. */
+export type ArchiveFile = Readonly<{ build: Build; sha256: string; size: number }>;
 
-/** How long a request waits until files that were copied in have been compared with their records. */
+/** How long a request waits while archives that an operator has copied into the store are compared with their records. */
 const COMPARE_MS = 3_000;
 
 export interface ProviderParts extends VersionParts {
@@ -37,7 +38,7 @@ export interface ProviderParts extends VersionParts {
 }
 
 /** A provider or a CLI: versions with a signed release, and an archive for each platform. */
-export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, ProviderParts> {
+export class MirroredProvider extends Mirrored<Program, ProviderOrigin, ProviderParts> {
   protected readonly listsBlocked = false;
 
   async describe(version: Version): Promise<ProviderDetails> {
@@ -53,7 +54,8 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
   }
 
   private async beginRelease(versions: readonly ListedVersion[]): Promise<void> {
-    const newest = newestOf(
+    const newest = newestVersion(
+      this.address,
       versions.map(({ version }) => version),
       [],
     );
@@ -68,44 +70,44 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
   }
 
   /**
-   * Returns what the registry says about a version, or what it said first if that has changed.
-   * @param platform has to be part of the release; publishers may add it later
+   * Returns the release of a version. If the origin has changed its digests since, returns the first ones.
+   * @param build an archive that the release must have; a release without it is fetched again, since it may have been added
    * @throws NOT_FOUND
    */
-  async release(version: Version, platform?: Platform): Promise<Answer<Release>> {
-    await this.checkWithCooldown(version); // its record may be older than the cooldown
-    return this.releaseAtAnyAge(version, platform);
+  async release(version: Version, build?: Build): Promise<Answer<Release>> {
+    await this.checkWithCooldown(version); // the record may have been written before a cooldown was configured
+    return this.releaseAtAnyAge(version, build);
   }
 
-  /** Does the same for an import, to which no cooldown applies. */
-  private async releaseAtAnyAge(version: Version, platform?: Platform): Promise<Answer<Release>> {
+  /** Like `release`, but without the cooldown, which does not apply to an import. */
+  private async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
     const load = async () => {
       const listed = await this.find(version);
       const release = await (this.parts.nextReleases.take(`${this.address} ${version}`) ?? this.askForRelease(listed));
       return this.keepFirst(version, release);
     };
-    const isComplete = ({ packages }: Release) => !platform || packages[platform] !== undefined;
+    const isComplete = ({ packages }: Release) => !build || packages[build] !== undefined;
     const question = { record: this.recordOf(version), schema: releaseSchema, load, isComplete };
     const { packages: freshMs } = this.parts.freshness;
     let answer = await this.readRelease(version, { ...question, freshMs });
-    const soonerMs = platform || answer.stale ? undefined : await this.freshnessIfPartial(version, answer.value);
+    const soonerMs = build || answer.stale ? undefined : await this.freshnessIfPartial(version, answer.value);
     if (soonerMs !== undefined && soonerMs < freshMs)
       answer = await this.readRelease(version, { ...question, freshMs: soonerMs });
     // The record may know more than the cache: another process may have written it.
     const first = await this.store.withoutOutage(this.firstRelease(version));
     const value = first ? mergeRelease(first, answer.value).release : answer.value;
     if (isComplete(value)) return { ...answer, value };
-    const reason = platform && answer.value.unanswered?.[platform];
+    const reason = build && answer.value.unanswered?.[build];
     if (reason) throw new LarderError('UPSTREAM_INVALID', reason);
-    throw answer.stale ?? new LarderError('NOT_FOUND', `${this.address} ${version} does not exist for ${platform}`);
+    throw answer.stale ?? new LarderError('NOT_FOUND', `${this.address} ${version} does not exist for ${build}`);
   }
 
-  /** Returns how long a release stays fresh that may lack a platform, in milliseconds; undefined when it has all. */
+  /** Returns a shorter freshness, in milliseconds, for a release that may lack archives; undefined when it has all. */
   private async freshnessIfPartial(version: Version, { packages, unanswered }: Release): Promise<number | undefined> {
     const { versions: listMs } = this.parts.freshness;
     if (unanswered) return Math.min(listMs, INCOMPLETE_MS);
-    const listed = await this.find(version).catch(() => undefined); // the release is good without its list
-    const mayLack = listed?.platforms.length === 0 || listed?.platforms.some((platform) => !packages[platform]);
+    const listed = await this.find(version).catch(() => undefined); // the release is served even if the list cannot be read
+    const mayLack = listed?.platforms.length === 0 || listed?.platforms.some((build) => !packages[build]);
     return mayLack ? listMs : undefined;
   }
 
@@ -114,14 +116,14 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
    * is stored. While the mirror is sealed, lists only the platforms whose archive is stored.
    * @throws NOT_FOUND
    */
-  async hashes(version: Version): Promise<Answer<Record<Platform, string[]>>> {
+  async hashes(version: Version): Promise<Answer<Record<Build, string[]>>> {
     const answer = await this.release(version);
     const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
-    const reading = Object.entries(answer.value.packages).map(async ([platform, { sha256, h1 }]) => {
-      const isStored = stored?.platforms.includes(platform);
+    const reading = Object.entries(answer.value.packages).map(async ([build, { sha256, h1 }]) => {
+      const isStored = stored?.platforms.includes(build);
       if (this.view.isSealed() && !isStored) return [];
-      const known = h1 ?? (isStored && (await this.store.withoutOutage(this.readH1(version, platform))));
-      return [[platform, [...(known ? [known] : []), `zh:${sha256}`]]];
+      const known = h1 ?? (isStored && (await this.store.withoutOutage(this.readH1(version, build))));
+      return [[build, [...(known ? [known] : []), `zh:${sha256}`]]];
     });
     const value = Object.fromEntries((await Promise.all(reading)).flat());
     return { ...answer, value };
@@ -137,28 +139,28 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
     const hasStored = Boolean((await this.store.withoutOutage(this.listStored(version)))?.length);
     const known: ArchiveFile[] = [];
     let problem: unknown;
-    const looks = Object.entries(packages).map(async ([platform, { sha256, size }]) => {
+    const looks = Object.entries(packages).map(async ([build, { sha256, size }]) => {
       try {
-        known.push({ platform, sha256, size: size ?? (await this.findSize(version, platform, sha256)) });
+        known.push({ build, sha256, size: size ?? (await this.findSize(version, build, sha256)) });
       } catch (error) {
         if (!hasStored && !hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
         problem = error;
         if (hasCode(error, 'NOT_FOUND', 'SEALED')) return;
-        this.parts.logger.warn('a platform is left out', { archive: `${this.address} ${version} ${platform}`, error });
+        this.parts.logger.warn('a platform is left out', { archive: `${this.address} ${version} ${build}`, error });
       }
     });
     await Promise.all(looks);
     if (known.length === 0 && problem) throw problem;
-    return known.sort((a, b) => (a.platform < b.platform ? -1 : 1));
+    return known.sort((a, b) => (a.build < b.build ? -1 : 1));
   }
 
   /** Returns the size of an archive in bytes. It is unverified until the archive is stored. */
-  private async findSize(version: Version, platform: Platform, sha256: string): Promise<number> {
-    const { size } = await this.findArchive(version, platform);
+  private async findSize(version: Version, build: Build, sha256: string): Promise<number> {
+    const { size } = await this.findArchive(version, build);
     if (size) return size;
     const load = async () => {
       const listed = await this.find(version);
-      return this.ask((origin) => origin.archiveSize(listed, platform));
+      return this.ask((origin) => origin.archiveSize(listed, build));
     };
     const { startedAt, parts, view } = this;
     const key = `size ${this.directory} ${sha256}`;
@@ -169,25 +171,25 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
 
   /**
    * Returns an archive, which is fetched when it is first opened. Does not ask the registry about a stored one.
-   * @param upload its bytes, so that the registry need not be asked for them
+   * @param upload the bytes of an imported archive, which are used instead of a download
    * @throws NOT_FOUND
    */
-  async findArchive(version: Version, platform: Platform, upload?: Incoming): Promise<Download> {
+  async findArchive(version: Version, build: Build, upload?: Incoming): Promise<Download> {
     this.rules.select(version);
-    const place = this.placeOf(version, platform);
+    const place = this.placeOf(version, build);
     const artifact: Artifact = {
       ...place,
       expectedSha256: async () => {
-        const { value } = await (upload ? this.releaseAtAnyAge(version, platform) : this.release(version, platform));
-        return value.packages[platform]?.sha256;
+        const { value } = await (upload ? this.releaseAtAnyAge(version, build) : this.release(version, build));
+        return value.packages[build]?.sha256;
       },
       fetch: async (offset, signal) => {
         if (upload) return upload;
-        refuseIfSealed(this.view, `${this.address} ${version} for ${platform}`);
+        refuseIfSealed(this.view, `${this.address} ${version} for ${build}`);
         const listed = await this.find(version);
-        return this.ask((origin) => origin.openArchive(listed, platform, offset, signal));
+        return this.ask((origin) => origin.openArchive(listed, build, offset, signal));
       },
-      hash: (sha256) => (place.path.endsWith('.zip') ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
+      hash: (sha256) => (formatOf(build) === ZIP ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
     };
     const download = await this.store.downloadOf(artifact);
     return { ...download, sha256: download.sha256 ?? (await artifact.expectedSha256()) };
@@ -203,12 +205,12 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
   }
 
   /**
-   * Keeps what another mirror knows of a release, unless the registry tells. It can only add to what is known here.
+   * Records a release that another mirror has exported, unless the origin answers. An import only adds to a record.
    * @throws INTEGRITY when its digests or its signature do not match
    */
   async importRelease(version: Version, release: Release): Promise<void> {
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
-    const addsPlatforms = Object.keys(release.packages).some((platform) => !known?.value.packages[platform]);
+    const addsPlatforms = Object.keys(release.packages).some((build) => !known?.value.packages[build]);
     if (known && !(known.stale && addsPlatforms)) return;
     await this.origin.verifyImported(version, release);
     const first = await this.firstRelease(version);
@@ -221,38 +223,38 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
   protected async listStored(only?: Version): Promise<ListedVersion[]> {
     const { catalog, artifacts } = this.parts;
     const listing = await catalog.list(this.directory);
-    const platforms = new Map<Version, Platform[]>();
+    const builds = new Map<Version, Build[]>();
     for (const [name, entry] of listing) {
       const archive = (only === undefined || name.includes(`_${only}_`)) && parseArchiveName(this.address, name);
       if (!archive || !listing.get(recordName(archive.version))?.size) continue;
       if (!artifacts.stored.seemsIntact(`${this.directory}/${name}`, entry)) continue;
       if (!listing.has(providerLayout.hashPathOf(name)) && !(await this.isRightCopy(archive))) continue;
-      platforms.set(archive.version, [...(platforms.get(archive.version) ?? []), archive.platform].sort());
+      builds.set(archive.version, [...(builds.get(archive.version) ?? []), archive.build].sort());
     }
-    return [...platforms].map(([version, platforms]) => ({ version, published: version, protocols: [], platforms }));
+    return [...builds].map(([version, platforms]) => ({ version, published: version, protocols: [], platforms }));
   }
 
-  /** Whether a file that was copied in matches its record. A comparison that takes long goes on for later requests. */
-  private async isRightCopy({ version, platform }: Archive): Promise<boolean> {
-    const finding = this.parts.artifacts.stored.find(this.placeOf(version, platform));
+  /** Whether an archive without a hash file matches its record. A slow comparison counts as no, and goes on in the background. */
+  private async isRightCopy({ version, build }: Archive): Promise<boolean> {
+    const finding = this.parts.artifacts.stored.find(this.placeOf(version, build));
     return Boolean(await unlessLate(this.startedAt + COMPARE_MS - performance.now(), finding));
   }
 
-  private placeOf(version: Version, platform: Platform): Place {
-    const path = archivePath({ provider: this.address, version, platform });
+  private placeOf(version: Version, build: Build): Place {
+    const path = archivePath({ program: this.address, version, build });
     const recordedSha256 = async (): Promise<string | undefined> =>
-      (await this.firstRelease(version))?.packages[platform]?.sha256;
+      (await this.firstRelease(version))?.packages[build]?.sha256;
     return { path, hashPath: providerLayout.hashPathOf(path), recordedSha256 };
   }
 
-  /** Returns undefined for a damaged hash, which clients would write into their lock files. */
-  private async readH1(version: Version, platform: Platform): Promise<string | undefined> {
-    const text = await this.parts.catalog.readText(this.placeOf(version, platform).hashPath);
+  /** Reads the hash file of an archive. Returns undefined for a damaged one, or clients would write it into their lock files. */
+  private async readH1(version: Version, build: Build): Promise<string | undefined> {
+    const text = await this.parts.catalog.readText(this.placeOf(version, build).hashPath);
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];
   }
 
   /**
-   * Keeps what the registry said first: a version that is published again with other bytes, or without some of them, is
+   * Records a release, and keeps the digests that were recorded first: a version that is published again with other bytes, or without some of them, is
    * either a mistake or an attack. New platforms are accepted.
    */
   private async keepFirst(version: Version, later: Release): Promise<Release> {
@@ -277,6 +279,6 @@ export class MirroredProvider extends Mirrored<Provider, ProviderOrigin, Provide
   }
 
   private recordOf(version: Version): string {
-    return `${this.directory}/${recordName(version)}`;
+    return recordPath(this.address, version);
   }
 }

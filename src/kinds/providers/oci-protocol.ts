@@ -1,20 +1,21 @@
 import { createHash } from 'node:crypto';
 import { type Response, Router } from 'express';
 import { LRUCache } from 'lru-cache';
-import { archiveName, type Provider } from '../../address/address.ts';
+import { archiveName, type Program } from '../../address/archive.ts';
 import { parseVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import { clientOf } from '../../http/access.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
+import { ociDirectory, ociPath } from './layout.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
-import { archiveIn, providerIn } from './params.ts';
+import { archiveIn, programIn } from './params.ts';
 
 const REPOSITORY = '/providers/:hostname/:namespace/:type';
 const ARTIFACT = 'application/vnd.opentofu.provider';
-/** What artifacts have instead of the configuration of an image. */
+/** The empty descriptor of the OCI specification, which an artifact has where an image has its configuration. */
 const EMPTY = { mediaType: 'application/vnd.oci.empty.v1+json', digest: digestOf('{}'), size: 2, data: 'e30=' };
 
 /** The end of a URL, such as `manifests/sha256:…`, and what is there: a manifest, or the name of an archive. */
@@ -22,22 +23,22 @@ type Entry = readonly [path: string, text: string];
 
 /**
  * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
- * registry's archives. Clients ask for the rest by digest, perhaps at another replica, so each digest has a file in the store.
+ * registry's archives. After the tag, clients ask for manifests and layers by digest, perhaps at another replica. So each
+ * digest has a file in the store that says what it stands for.
  * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
  */
 export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {
   const router = Router();
-  /** The files that could not be written. With these, clients are served while the store is full or down. */
+  /** Holds the files that could not be written, so that clients are served while the store is full or down. */
   const unwritten = new LRUCache<string, string>({ max: 10_000 });
-  const fileOf = (provider: MirroredProvider, path: string) => `oci/${provider.address}/${path.replace(':', '-')}`;
 
-  /** @throws NOT_FOUND */
+  /** Reads what a digest stands for. @throws NOT_FOUND, STORAGE */
   const find = async (provider: MirroredProvider, path: string): Promise<string> => {
-    const file = fileOf(provider, path);
+    const file = ociPath(provider.address, path);
     const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (unwritten.get(file) ?? (await files.readText(file)));
     if (text && (path.startsWith('blobs/') || path === `manifests/${digestOf(text)}`)) return text;
     if (typeof text === 'string') {
-      const hint = `an operator can remove oci/${provider.address}, which is made again`;
+      const hint = `an operator can remove ${ociDirectory(provider.address)}, which is made again`;
       throw new LarderError('STORAGE', `${file} is damaged`, { hint });
     }
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
@@ -57,13 +58,13 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   /** Stores the index of a version and all that it refers to. Returns the index. */
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
-    const write = ([path, text]: Entry) => files.writeText(fileOf(provider, path), text);
+    const write = ([path, text]: Entry) => files.writeText(ociPath(provider.address, path), text);
     try {
-      if ((await files.size(fileOf(provider, index[0]))) !== undefined) return index[1];
+      if ((await files.size(ociPath(provider.address, index[0]))) !== undefined) return index[1];
       await Promise.all(others.map(write));
-      await write(index); // last, because it says that the others are there
+      await write(index); // last, because a stored index means that all other files are stored
     } catch {
-      for (const [path, text] of [index, ...others]) unwritten.set(fileOf(provider, path), text);
+      for (const [path, text] of [index, ...others]) unwritten.set(ociPath(provider.address, path), text);
     }
     return index[1];
   };
@@ -76,14 +77,14 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   });
 
   router.get<ProviderParams>(`${REPOSITORY}/tags/list`, async (req, res) => {
-    const provider = await open(res, providerIn(req.params));
+    const provider = await open(res, programIn(req.params));
     const { value, stale } = await provider.offer();
     const tags = value.versions.map(({ version }) => version.replace('+', '_')).sort();
     sendJson(req, res, { name: `providers/${provider.address}`, tags }, stale);
   });
 
   router.get<ProviderParams & { reference: string }>(`${REPOSITORY}/manifests/:reference`, async (req, res) => {
-    const provider = await open(res, providerIn(req.params));
+    const provider = await open(res, programIn(req.params));
     const { reference } = req.params;
     const text = reference.includes(':')
       ? await findManifest(provider, req.params, reference)
@@ -93,11 +94,11 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   });
 
   router.get<ProviderParams & { digest: string }>(`${REPOSITORY}/blobs/:digest`, async (req, res) => {
-    const provider = await open(res, providerIn(req.params));
+    const provider = await open(res, programIn(req.params));
     const { digest } = req.params;
     if (digest === EMPTY.digest) return void res.set('Docker-Content-Digest', digest).send(Buffer.from('{}'));
-    const { version, platform } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });
-    const archive = await provider.findArchive(version, platform);
+    const { version, build } = archiveIn({ ...req.params, file: await find(provider, `blobs/${digest}`) });
+    const archive = await provider.findArchive(version, build);
     if (archive.sha256 && digest !== `sha256:${archive.sha256}`)
       throw new LarderError('NOT_FOUND', `${provider.address} ${version} was published again with other bytes`);
     res.set('Docker-Content-Digest', digest);
@@ -108,14 +109,14 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
 }
 
 /** Returns the index of a version, and all that it refers to. The same archives give the same bytes. */
-function describe(provider: Provider, version: Version, archives: ArchiveFile[]): [index: Entry, others: Entry[]] {
+function describe(program: Program, version: Version, archives: ArchiveFile[]): [index: Entry, others: Entry[]] {
   const others: Entry[] = [];
-  const manifests = archives.map(({ platform, sha256, size }) => {
+  const manifests = archives.map(({ build, sha256, size }) => {
     const layer = { mediaType: 'archive/zip', digest: `sha256:${sha256}`, size };
     const { text, ...target } = manifestOf('manifest', `${ARTIFACT}-target`, { config: EMPTY, layers: [layer] });
-    others.push([`blobs/${layer.digest}`, archiveName({ provider, version, platform })]);
+    others.push([`blobs/${layer.digest}`, archiveName({ program, version, build })]);
     others.push([`manifests/${target.digest}`, text]);
-    const [os, architecture] = platform.split('_');
+    const [os, architecture] = build.split('_');
     return { ...target, platform: { architecture, os } };
   });
   const { digest, text } = manifestOf('index', ARTIFACT, { manifests });
@@ -138,6 +139,6 @@ export function sendToOci(res: Response, status: number, message: string): void 
   const code =
     { 400: 'NAME_INVALID', 401: 'UNAUTHORIZED', 403: 'DENIED', 404: 'NAME_UNKNOWN', 410: 'DENIED' }[status] ??
     'UNKNOWN';
-  res.set('WWW-Authenticate', 'Basic realm="Larder"'); // or clients send no token
+  res.set('WWW-Authenticate', 'Basic realm="Larder"'); // without this header, OCI clients send no token
   res.status(status).json({ errors: [{ code, message }] });
 }

@@ -1,4 +1,5 @@
 import type { Platform, Provider } from '../../address/address.ts';
+import type { Build } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
@@ -12,14 +13,14 @@ import type { Release } from './release.ts';
 export interface ProviderOrigin extends Origin {
   /** Returns a release whose digests and signature are verified. @throws NOT_FOUND, INTEGRITY */
   release(listed: ListedVersion): Promise<Release>;
-  /** Verifies a release that another mirror has exported. Asks nobody. @throws INTEGRITY */
+  /** Verifies a release that another mirror has exported, without asking the origin. @throws INTEGRITY */
   verifyImported(version: Version, release: Release): Promise<void>;
-  openArchive(listed: ListedVersion, platform: Platform, offset: number, signal: AbortSignal): Promise<Incoming>;
-  /** In bytes. */
-  archiveSize(listed: ListedVersion, platform: Platform): Promise<number>;
+  openArchive(listed: ListedVersion, build: Build, offset: number, signal: AbortSignal): Promise<Incoming>;
+  /** Returns the size of an archive in bytes, without downloading it. */
+  archiveSize(listed: ListedVersion, build: Build): Promise<number>;
 }
 
-/** A provider at its registry. */
+/** A provider at its registry. Its archives are all zips, so a build is a platform. */
 export class ProviderAtRegistry extends RegistryOrigin<Provider> implements ProviderOrigin {
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
     return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));

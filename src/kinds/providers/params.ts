@@ -1,23 +1,24 @@
 import type { Response } from 'express';
-import { type Archive, Provider, parseArchiveName } from '../../address/address.ts';
+import { Provider } from '../../address/address.ts';
+import { type Archive, identifyProgram, type Program, parseArchiveName } from '../../address/archive.ts';
 import { LarderError } from '../../errors.ts';
 import type { WithFile } from '../../http/open.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 
 export type ProviderParams = { hostname: string; namespace: string; type: string };
 
-/** Opens a provider for the client of a request. @throws a refusal of the policy */
-export type OpenProvider = (res: Response, provider: Provider) => Promise<MirroredProvider>;
+/** Opens a provider or a CLI for the client of a request. @throws a refusal of the policy */
+export type OpenProvider = (res: Response, program: Program) => Promise<MirroredProvider>;
 
-/** @throws INVALID_ADDRESS */
-export function providerIn({ hostname, namespace, type }: ProviderParams): Provider {
-  return Provider.parse(hostname, namespace, type);
+/** Reads the address in a URL. @throws INVALID_ADDRESS */
+export function programIn({ hostname, namespace, type }: ProviderParams): Program {
+  return identifyProgram(Provider.parse(hostname, namespace, type));
 }
 
-/** @throws INVALID_ADDRESS, or NOT_FOUND when the file is no archive of the provider */
+/** Reads the address and the file in a URL. @throws INVALID_ADDRESS, or NOT_FOUND when the file is no archive of it */
 export function archiveIn(params: ProviderParams & WithFile): Archive {
-  const provider = providerIn(params);
-  const archive = parseArchiveName(provider, params.file);
+  const program = programIn(params);
+  const archive = parseArchiveName(program, params.file);
   if (archive) return archive;
-  throw new LarderError('NOT_FOUND', `${params.file} is not an archive of ${provider}`);
+  throw new LarderError('NOT_FOUND', `${params.file} is not an archive of ${program}`);
 }

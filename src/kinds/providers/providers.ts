@@ -1,5 +1,7 @@
 import type { Router } from 'express';
-import { CLIS, isCli, Provider } from '../../address/address.ts';
+import type { Provider } from '../../address/address.ts';
+import { identifyProgram, type Program, parseProgram } from '../../address/archive.ts';
+import { CLIS, Cli } from '../../address/cli.ts';
 import { HeadStarts } from '../../cache/head-starts.ts';
 import { LarderError } from '../../errors.ts';
 import { type Access, clientOf } from '../../http/access.ts';
@@ -32,7 +34,7 @@ import { providerRegistry } from './registry-protocol.ts';
 import { providerTransferRoutes } from './transfer-routes.ts';
 import { providerUploadRoutes } from './upload-routes.ts';
 
-/** The CLIs ask for all lists before the first release, and an `init` may have dozens. */
+/** Releases that are fetched ahead are kept this long, because `init` reads dozens of lists before its first release. */
 const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
 const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 
@@ -52,7 +54,7 @@ export class Providers implements Kind {
     return mirrored.map((cli) => {
       const upstream = upstreams.get(cli.hostname);
       const publisher = new CliPublisher(client, upstream, cli);
-      const list = async (): Outcome => `${(await publisher.versions()).versions.length} of ${cli.type} are listed`;
+      const list = async (): Outcome => `${(await publisher.versions()).versions.length} of ${cli.name} are listed`;
       const steps: Step[] = [...connectionSteps(client, upstream, publisher.filesUrl), ['releases', list]];
       return withCooldown({ subject: cli.hostname, steps }, config, client, upstream);
     });
@@ -60,8 +62,8 @@ export class Providers implements Kind {
 
   readonly stored: StoredFiles;
   readonly versioned: Versioned<MirroredProvider> = {
-    identify: (text) => (text.split('/').length === 3 ? `${parseProvider(text)}` : undefined),
-    open: (address, view) => this.open(parseProvider(address), view),
+    identify: (text) => (text.split('/').length === 3 ? `${parseProgram(text)}` : undefined),
+    open: (address, view) => this.open(parseProgram(address), view),
   };
   private readonly parts: SharedParts & ProviderParts;
 
@@ -71,18 +73,20 @@ export class Providers implements Kind {
   }
 
   /** @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy */
-  open(provider: Provider, view: View): MirroredProvider {
+  open(address: Program, view: View): MirroredProvider {
     const { parts } = this;
-    const upstream = parts.upstreams.get(provider.hostname, view.client?.token);
-    const origin = isCli(provider)
-      ? new CliPublisher(parts.upstreamClient, upstream, provider)
-      : new ProviderAtRegistry(parts, upstream, provider);
-    return new MirroredProvider(parts, view, providerLayout, origin, provider);
+    const program = identifyProgram(address); // a list of providers may name a CLI by its address
+    const upstream = parts.upstreams.get(program.hostname, view.client?.token);
+    const origin =
+      program instanceof Cli
+        ? new CliPublisher(parts.upstreamClient, upstream, program)
+        : new ProviderAtRegistry(parts, upstream, program);
+    return new MirroredProvider(parts, view, providerLayout, origin, program);
   }
 
   protocols(access: Access): Record<string, Router> {
     const { views, files, policy } = this.parts;
-    const open: OpenProvider = (res, provider) => openForRequest(res, this.open(provider, views.for(clientOf(res))));
+    const open: OpenProvider = (res, program) => openForRequest(res, this.open(program, views.for(clientOf(res))));
     const suggest = (client: Client, missing: Provider): Promise<Provider> =>
       findSuggestion(this.parts, client, this.open(missing, views.for(client)));
     return {
@@ -97,7 +101,7 @@ export class Providers implements Kind {
   }
 
   adminRoutes(): Route[] {
-    const parts = transferPartsOf(this.parts, (provider: Provider, view) => this.open(provider, view));
+    const parts = transferPartsOf(this.parts, (program: Program, view) => this.open(program, view));
     return [...providerTransferRoutes(parts), ...providerUploadRoutes(parts)];
   }
 
@@ -124,14 +128,6 @@ export class Providers implements Kind {
   private findArchive({ path }: StoredFile): Promise<Download> {
     const archive = parseArchivePath(path);
     if (!archive) throw new LarderError('INVALID_ADDRESS', `${path} is no archive of a provider`);
-    return this.open(archive.provider, this.parts.views.forMaintenance()).findArchive(
-      archive.version,
-      archive.platform,
-    );
+    return this.open(archive.program, this.parts.views.forMaintenance()).findArchive(archive.version, archive.build);
   }
-}
-
-function parseProvider(address: string): Provider {
-  const [hostname = '', namespace = '', type = ''] = address.split('/');
-  return Provider.parse(hostname, namespace, type);
 }

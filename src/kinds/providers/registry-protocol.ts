@@ -1,14 +1,15 @@
 import { type Response, Router } from 'express';
-import { archiveName, parsePlatform } from '../../address/address.ts';
+import { parsePlatform } from '../../address/address.ts';
+import { archiveName } from '../../address/archive.ts';
 import { parseVersion } from '../../address/version.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
-import { archiveIn, providerIn } from './params.ts';
+import { archiveIn, programIn } from './params.ts';
 import type { Checksums } from './release.ts';
 
-/** With the platform when that has a SHA256SUMS of its own. */
+/** The URL has a platform only when that platform has a SHA256SUMS of its own. */
 type ChecksumsParams = ProviderParams & WithVersion & { platform?: string };
 
 /**
@@ -20,7 +21,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<ProviderParams>('/versions', async (req, res) => {
-    const provider = await open(res, providerIn(req.params));
+    const provider = await open(res, programIn(req.params));
     const { value, stale } = await provider.offer();
     const versions = value.versions.map(({ version, protocols, platforms }) => {
       return { version, protocols, platforms: platforms.map(split) };
@@ -31,7 +32,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   router.get<ProviderParams & WithVersion & { os: string; arch: string }>(
     '/:version/download/:os/:arch',
     async (req, res) => {
-      const provider = await open(res, providerIn(req.params));
+      const provider = await open(res, programIn(req.params));
       const version = parseVersion(req.params.version);
       const platform = parsePlatform(`${req.params.os}_${req.params.arch}`);
       const { value: release, stale } = await provider.release(version, platform);
@@ -44,7 +45,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
         protocols: release.protocols,
         ...split(platform),
         filename: release.packages[platform]?.filename,
-        download_url: await urlOf(archiveName({ provider: provider.address, version, platform })),
+        download_url: await urlOf(archiveName({ program: provider.address, version, build: platform })),
         shasums_url: await urlOf(shasums),
         shasums_signature_url: await urlOf(`${shasums}.sig`),
         shasum: release.packages[platform]?.sha256,
@@ -57,7 +58,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   );
 
   const readChecksums = async (params: ChecksumsParams, res: Response): Promise<Checksums> => {
-    const provider = await open(res, providerIn(params));
+    const provider = await open(res, programIn(params));
     const platform = params.platform && parsePlatform(params.platform);
     const { value: release } = await provider.release(parseVersion(params.version), platform);
     return (platform && release.packages[platform]?.checksums) || release;
@@ -73,8 +74,8 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
   });
 
   router.get<ProviderParams & WithVersion & WithFile>('/:version/:file', async (req, res) => {
-    const { provider, version, platform } = archiveIn(req.params);
-    await sendArtifact(req, res, await (await open(res, provider)).findArchive(version, platform));
+    const { program, version, build } = archiveIn(req.params);
+    await sendArtifact(req, res, await (await open(res, program)).findArchive(version, build));
   });
 
   return router;

@@ -31,7 +31,7 @@ export class ProviderRegistry {
       if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
       const versions = parsed.data.versions.flatMap((entry) => {
         const version = canonicalVersion(entry.version);
-        if (version === undefined) return []; // the CLIs skip these too
+        if (version === undefined) return []; // the CLIs also skip a version that they cannot read
         const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
         return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
       });
@@ -110,7 +110,7 @@ export class ProviderRegistry {
     });
   }
 
-  /** Returns the size of an archive in bytes, which its host knows. */
+  /** Asks the host of an archive for its size in bytes. */
   async archiveSize(provider: Provider, listed: ListedVersion, platform: Platform): Promise<number> {
     const { url, needsToken } = this.archiveOf(await this.package(provider, listed, platform, RECENT_MS));
     return this.client.getSize(this.upstream, url, needsToken);
@@ -122,7 +122,7 @@ export class ProviderRegistry {
     return { url, needsToken: document.use_mirror_credentials && isOwnFile(this.upstream, new URL(this.base), url) };
   }
 
-  /** Returns the package document of any platform, because some may have none or fail. */
+  /** Returns the first package document that can be read. A listed platform may have none, or its request may fail. */
   private async anyPackage(provider: Provider, listed: ListedVersion): Promise<PackageDocument> {
     const { platforms } = listed;
     const likely = LIKELY_PLATFORMS.filter((platform) => platforms.length === 0 || platforms.includes(platform));
@@ -195,7 +195,7 @@ async function verifyPackages(
   { shasums, signature, signingKeys }: Checksums,
   packages: readonly Release['packages'][Platform][],
 ): Promise<void> {
-  const known = upstream.key && (await readFile(upstream.key, 'utf8')); // an import must not bring another one
+  const known = upstream.key && (await readFile(upstream.key, 'utf8')); // a configured key wins over keys in the release
   const keys = known ? [{ ascii_armor: known }] : signingKeys.gpg_public_keys;
   const signed = signature === undefined ? undefined : Buffer.from(signature, 'base64');
   await verifyShasums(upstream, name, keys, Buffer.from(shasums), signed);
@@ -234,13 +234,13 @@ export function digestsIn(shasums: string): Map<string, string> {
   return digests;
 }
 
-/** When so many platforms answer 5xx, the registry is in trouble and is spared the others. */
+/** After so many package documents have failed with 5xx, the registry counts as down and no more are requested. */
 const MAX_FAILED_PLATFORMS = 3;
 
-/** How old a package document may be when a download begins: clients have usually just asked for the release. */
+/** How long a package document is reused for a download. It has usually just been fetched for the release. */
 const RECENT_MS = 30_000;
 
-/** Asked for first, because clients probably download one of these next. */
+/** The package documents of these platforms are requested first, because a download probably needs one of them next. */
 const LIKELY_PLATFORMS = ['linux_amd64', 'linux_arm64', 'darwin_arm64', 'windows_amd64'];
 
 const listedVersion = z.object({
@@ -273,7 +273,7 @@ const packageDocument = z.object({
     .catch(undefined),
 });
 
-/** With the URL that it came from, which its relative URLs refer to. */
+/** A registry's answer for one platform, with the URL of that answer, against which its relative URLs are resolved. */
 type PackageDocument = z.infer<typeof packageDocument> & { readonly platform: Platform; readonly url: URL };
 
 /**

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 
 const checksumsSchema = z.object({
-  /** The registry's own bytes, which are what the signature covers; empty when it publishes none. */
+  /** The text of SHA256SUMS, unchanged because the signature covers it; empty when the registry publishes none. */
   shasums: z.string(),
   /** Base64; missing when the release is not signed. */
   signature: z.string().optional(),
@@ -10,12 +10,13 @@ const checksumsSchema = z.object({
 });
 export type Checksums = z.infer<typeof checksumsSchema>;
 
-/** What a registry says about one version of a provider. Cached, stored and exported as JSON. */
+/** What an origin says about one version of a provider or a CLI. It is cached, stored and exported as JSON. */
 export const releaseSchema = z.object({
+  /** The archives, by `Build`. */
   packages: z.record(
     z.string(),
     z.object({
-      /** Its name in SHA256SUMS. */
+      /** The name of the archive in SHA256SUMS. */
       filename: z.string(),
       /** Hexadecimal. */
       sha256: z.string(),
@@ -23,15 +24,15 @@ export const releaseSchema = z.object({
       h1: z.string().optional(),
       /** In bytes, when the registry publishes it. */
       size: z.number().optional(),
-      /** When the platform has a SHA256SUMS of its own. */
+      /** Set only when the platform has a SHA256SUMS of its own. */
       checksums: checksumsSchema.optional(),
     }),
   ),
   ...checksumsSchema.shape,
-  /** Of a CLI: everything that signs SHA256SUMS, in base64, by what follows this in the name. */
+  /** Only for a CLI: the signatures and certificates of SHA256SUMS in base64, by the suffix of their names, such as `.sig`. */
   signatures: z.record(z.string(), z.string()).optional(),
   protocols: z.array(z.string()),
-  /** Why the registry could not tell about some platforms, by platform. */
+  /** The error messages for platforms whose package document could not be read. */
   unanswered: z.record(z.string(), z.string()).optional(),
   /** `packages` of the registry's answer, passed on unchanged. */
   registryHashes: z.unknown().optional(),

@@ -1,6 +1,7 @@
 import type { Response } from 'express';
 import * as z from 'zod';
-import type { Archive, Provider } from '../../address/address.ts';
+import type { Archive, Program } from '../../address/archive.ts';
+import { formatOf } from '../../address/format.ts';
 import { parseVersion } from '../../address/version.ts';
 import { ignoreNotFound } from '../../errors.ts';
 import type { Route } from '../../http/route.ts';
@@ -9,16 +10,16 @@ import type { TransferParts } from '../../http/transfer.ts';
 import { ifStored, sendStored, uploadIn } from '../../http/transfer.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
-import { archiveIn, providerIn } from './params.ts';
+import { archiveIn, programIn } from './params.ts';
 import { releaseSchema } from './release.ts';
 
 const PROVIDER = '/files/providers/:hostname/:namespace/:type';
 
 const nothing = z.object({});
 
-export type ProviderTransferParts = TransferParts<Provider, MirroredProvider>;
+export type ProviderTransferParts = TransferParts<Program, MirroredProvider>;
 
-/** Carries releases and archives from one mirror to another. An archive is compared with its release, so that comes first. */
+/** The routes for `export` and `import`. An archive is compared with its release, so the release is imported first. */
 export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
   const { open, openSealed } = parts;
   return [
@@ -29,7 +30,7 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
       role: 'admin',
       answer: releaseSchema,
       handle: async ({ params }) => {
-        const [provider, version] = [providerIn(params), parseVersion(params.version)];
+        const [provider, version] = [programIn(params), parseVersion(params.version)];
         const stored = await ifStored(openSealed(provider).release(version)).catch(ignoreNotFound);
         return (stored ?? (await open(provider).release(version))).value;
       },
@@ -41,7 +42,7 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
       role: 'admin',
       answer: z.record(z.string(), z.array(z.string())),
       handle: async ({ params }) => {
-        const provider = openSealed(providerIn(params));
+        const provider = openSealed(programIn(params));
         return (await ifStored(provider.hashes(parseVersion(params.version)))).value;
       },
     }),
@@ -54,7 +55,7 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
       body: releaseSchema,
       answer: nothing,
       handle: async ({ params, body }) => {
-        await open(providerIn(params)).importRelease(parseVersion(params.version), body);
+        await open(programIn(params)).importRelease(parseVersion(params.version), body);
         return {};
       },
     }),
@@ -75,8 +76,8 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
       body: 'application/octet-stream',
       answer: nothing,
       handle: async ({ params, req }) => {
-        const { provider, version, platform } = archiveIn(params);
-        const archive = await open(provider).findArchive(version, platform, uploadIn(req));
+        const { program, version, build } = archiveIn(params);
+        const archive = await open(program).findArchive(version, build, uploadIn(req));
         await archive.store();
         return {};
       },
@@ -84,14 +85,13 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
   ];
 }
 
-/** @throws NOT_FOUND unless it is stored */
+/** Sends a stored archive, and fetches none. @throws NOT_FOUND */
 export async function sendArchive(
   { openSealed, files }: ProviderTransferParts,
   res: Response,
   archive: Archive,
 ): Promise<void> {
-  const { provider, version, platform } = archive;
-  const found = await ifStored(openSealed(provider).findArchive(version, platform));
-  const path = archivePath(archive);
-  await sendStored(files, res, path, found, path.endsWith('.zip') ? 'application/zip' : 'application/gzip');
+  const { program, version, build } = archive;
+  const found = await ifStored(openSealed(program).findArchive(version, build));
+  await sendStored(files, res, archivePath(archive), found, formatOf(build).mediaType);
 }

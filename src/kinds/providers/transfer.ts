@@ -1,12 +1,11 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, join, posix } from 'node:path';
-import type { Archive, Platform } from '../../address/address.ts';
-import { archiveName, Provider, parseArchiveName } from '../../address/address.ts';
+import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
+import type { Build } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import { isVersion } from '../../address/version.ts';
 import { explain, hasCode, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
-import { parseProviderAddress } from '../../terraform/sources.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
 import { type ExportReader, refuseRecord } from '../../transfer/export-reader.ts';
 import type { ExportWriter } from '../../transfer/export-writer.ts';
@@ -34,16 +33,13 @@ export const providerTransfer: Transfer = {
   export: exportVersion,
 
   pathsOf({ address, version, platforms }) {
-    const provider = parseProviderAddress(address);
-    return [
-      `${address}/${recordName(version)}`,
-      ...platforms.map((platform) => pathOf({ provider, version, platform })),
-    ];
+    const program = parseProgram(address);
+    return [`${address}/${recordName(version)}`, ...platforms.map((build) => pathOf({ program, version, build }))];
   },
 
   subjectAt(item) {
-    const { provider, version } = archiveAt(item);
-    return { kind: 'provider', address: `${provider}`, version };
+    const { program, version } = archiveAt(item);
+    return { kind: 'provider', address: `${program}`, version };
   },
 
   async importAll(paths, importer) {
@@ -56,7 +52,7 @@ export const providerTransfer: Transfer = {
   hasEarlier: (item, importer) => importer.hasSame(`${ROUTES}/${item}`, importer.reader.findEarlier(item)?.sha256),
 };
 
-/** Lists the archives that the `VERSION.json` of network mirrors name. They stand in for a manifest. */
+/** Lists the archives that the `VERSION.json` files of a network mirror name, for a directory without a manifest. */
 export async function listPromised(root: string, paths: readonly string[]): Promise<string[]> {
   const promised: string[] = [];
   for (const path of paths.filter((path) => /^(?!modules\/).*\/\d[^/]*(?<!\.release)\.json$/.test(path))) {
@@ -67,13 +63,13 @@ export async function listPromised(root: string, paths: readonly string[]): Prom
 }
 
 function pathOf(archive: Archive): string {
-  return `${archive.provider}/${archiveName(archive)}`;
+  return `${archive.program}/${archiveName(archive)}`;
 }
 
 /** @throws INVALID_ADDRESS unless the path is that of an archive */
 function archiveAt(path: string): Archive {
   const [hostname = '', namespace = '', type = '', name, ...rest] = upgradeExportedPath(path).split('/');
-  const archive = name && rest.length === 0 && parseArchiveName(Provider.parse(hostname, namespace, type), name);
+  const archive = name && rest.length === 0 && parseArchiveName(parseProgram(`${hostname}/${namespace}/${type}`), name);
   if (archive) return archive;
   throw new LarderError('INVALID_ADDRESS', 'it is skipped: no archive of a provider has such a path');
 }
@@ -82,41 +78,41 @@ async function exportVersion(
   { address, version, platforms }: StoredVersion,
   writer: ExportWriter,
 ): Promise<TransferState> {
-  const provider = parseProviderAddress(address);
+  const program = parseProgram(address);
   const record = `${address}/${recordName(version)}`;
   const release = await writer.server.json<Release>(`${ROUTES}/${record}`);
-  const isCarried = (platform: Platform): boolean =>
-    writer.isCarried(pathOf({ provider, version, platform }), release.packages[platform]?.sha256 ?? '');
+  const isCarried = (build: Build): boolean =>
+    writer.isCarried(pathOf({ program, version, build }), release.packages[build]?.sha256 ?? '');
   if (platforms.every(isCarried)) return 'present';
   await writer.writeRecord(record, release);
   const outcomes: unknown[] = [];
-  for (const platform of platforms) {
-    const path = pathOf({ provider, version, platform });
+  for (const build of platforms) {
+    const path = pathOf({ program, version, build });
     outcomes.push(await writer.download(path, `providers/${path}`).catch((error) => error));
   }
   const errors = outcomes.filter((outcome) => outcome instanceof Error);
-  if (!writer.isDryRun && errors.length < platforms.length) await writeMirrorFiles(provider, version, release, writer);
+  if (!writer.isDryRun && errors.length < platforms.length) await writeMirrorFiles(program, version, release, writer);
   if (errors.length > 0) throw new LarderError('STORAGE', errors.map(explain).join('; '));
   return outcomes.includes('stored') ? 'stored' : 'present';
 }
 
 /** Writes the documents of the network mirror protocol, which a web server answers to clients. */
 async function writeMirrorFiles(
-  provider: Provider,
+  program: Program,
   version: Version,
   { packages }: Release,
   writer: ExportWriter,
 ): Promise<void> {
-  const directory = join(writer.root, `${provider}`);
+  const directory = join(writer.root, `${program}`);
   // The documents also name what earlier exports have carried, so that this export can be copied over them.
-  const earlier = Object.keys(writer.carried.earlier).filter((path) => path.startsWith(`${provider}/`));
+  const earlier = Object.keys(writer.carried.earlier).filter((path) => path.startsWith(`${program}/`));
   const earlierNames = earlier.map((path) => basename(path));
   const present = await readdir(directory);
   const names = new Set([...present, ...earlierNames]);
-  const hashes = await writer.server.json<Record<Platform, string[]>>(`${ROUTES}/${provider}/${version}.json`);
-  const archives = Object.entries(packages).flatMap(([platform, { sha256 }]) => {
-    const url = archiveName({ provider, version, platform });
-    return names.has(url) ? [[platform, { url, hashes: hashes[platform] ?? [`zh:${sha256}`] }]] : [];
+  const hashes = await writer.server.json<Record<Build, string[]>>(`${ROUTES}/${program}/${version}.json`);
+  const archives = Object.entries(packages).flatMap(([build, { sha256 }]) => {
+    const url = archiveName({ program, version, build });
+    return names.has(url) ? [[build, { url, hashes: hashes[build] ?? [`zh:${sha256}`] }]] : [];
   });
   await writeWhole(join(directory, `${version}.json`), JSON.stringify({ archives: Object.fromEntries(archives) }));
   const versions = [
@@ -136,7 +132,7 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
   importer.targets.set(path, target);
   if (await importer.hasSame(target, sha256)) return 'present';
   if (importer.isDryRun) return 'stored';
-  if (release) await server.json(`${ROUTES}/${archive.provider}/${recordName(archive.version)}`, 'PUT', release);
+  if (release) await server.json(`${ROUTES}/${archive.program}/${recordName(archive.version)}`, 'PUT', release);
   await importer.upload(path, target).catch((error) => {
     if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
     importer.requireTrust(error.message);

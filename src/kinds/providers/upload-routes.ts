@@ -16,7 +16,7 @@ import {
   withRefusals,
 } from '../../http/uploads.ts';
 import { addPackage, toRelease } from './format-1.ts';
-import { archiveIn, providerIn } from './params.ts';
+import { archiveIn, programIn } from './params.ts';
 import type { ProviderTransferParts } from './transfer-routes.ts';
 import { sendArchive } from './transfer-routes.ts';
 
@@ -55,18 +55,18 @@ function archiveRoutes(parts: ProviderTransferParts): Route[] {
       answer: uploaded.extend({ provider: z.string(), platform: z.string(), sha256: z.string() }),
       handle: async ({ params, query, req, res }) => {
         const archive = archiveIn(params);
-        const { provider, version, platform } = archive;
-        const mirrored = parts.openSealed(provider);
-        const known = await mirrored.findArchive(version, platform).catch(ignoreAbsent);
+        const { program, version, build } = archive;
+        const mirrored = parts.openSealed(program);
+        const known = await mirrored.findArchive(version, build).catch(ignoreAbsent);
         const sha256 = agree(query.sha256 ?? digestIn(req) ?? known?.sha256, known?.sha256);
         const isNew = known?.size === undefined;
         await receiveUpload(req, parts.scratch, 'zip', sha256, async (upload) => {
-          const release = toRelease(provider, version, {});
+          const release = toRelease(program, version, {});
           addPackage(release, archive, sha256);
           if (!known) await mirrored.importRelease(version, release).catch(refuseSignature);
-          await (await mirrored.findArchive(version, platform, upload)).store();
+          await (await mirrored.findArchive(version, build, upload)).store();
         });
-        return { outcome: setOutcome(res, isNew), provider: `${provider}`, version, platform, sha256 };
+        return { outcome: setOutcome(res, isNew), provider: `${program}`, version, platform: build, sha256 };
       },
     }),
   ];
@@ -81,7 +81,7 @@ function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
       role: 'admin',
       answer: releaseFiles,
       handle: async ({ params }) => {
-        const { value } = await ifStored(openSealed(providerIn(params)).release(parseVersion(params.version)));
+        const { value } = await ifStored(openSealed(programIn(params)).release(parseVersion(params.version)));
         const statement = {
           signing_keys: value.signingKeys,
           protocols: value.protocols,
@@ -104,7 +104,7 @@ function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
       body: releaseFiles,
       answer: uploaded.extend({ provider: z.string(), what: z.string() }),
       handle: async ({ params, body, res }) => {
-        const [provider, version] = [providerIn(params), parseVersion(params.version)];
+        const [provider, version] = [programIn(params), parseVersion(params.version)];
         const files = Object.entries(body).map(([name, text = '']) => [name, Buffer.from(text, 'base64')]);
         const release = toRelease(provider, version, Object.fromEntries(files));
         const packages = Object.entries(release.packages);

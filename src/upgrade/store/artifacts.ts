@@ -8,7 +8,8 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import type { BulkheadPolicy } from 'cockatiel';
 import * as z from 'zod';
-import { type Archive, archiveName, type Provider, parseArchiveName } from '../../address/address.ts';
+import type { Provider } from '../../address/address.ts';
+import { type Archive, archiveName, parseArchiveName } from '../../address/archive.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
@@ -97,8 +98,8 @@ async function upgradeRelease(
     const own = listing.has(`${name}.json`)
       ? parseDisposable(claimSchema, await files.readText(`${file.path}.json`))
       : undefined;
-    const claim = { ...claims.get(archive.platform), ...own };
-    const verified = await verifyArchive(directory, file, claim, release.packages[archive.platform]?.sha256);
+    const claim = { ...claims.get(archive.build), ...own };
+    const verified = await verifyArchive(directory, file, claim, release.packages[archive.build]?.sha256);
     if (!verified) {
       directory.report(file.path, MISMATCH);
       continue;
