@@ -2,29 +2,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Response } from 'express';
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
-import { problems, startedJob, time } from '../http/schemas.ts';
-import type { Job, Jobs } from '../jobs/jobs.ts';
-import { coverage } from './needs.ts';
+import { startedJob } from '../http/schemas.ts';
+import { type Job, type JobSummary, type Jobs, jobSchema, jobSummarySchema } from '../jobs/jobs.ts';
 
 /** How often the events of a job tell what has changed. */
 const EVENTS_EVERY_MS = 500;
-
-export const jobItem = z.object({
-  item: z.string(),
-  state: z.enum(['waiting', 'present', 'stored', 'failed']),
-  reason: z.string().optional(),
-});
-const job = z.object({
-  id: z.string(),
-  operation: z.enum(['warm', 'verify']),
-  heal: z.boolean().optional(),
-  name: z.string().optional().describe('What it fetches'),
-  ...coverage.partial().shape,
-  state: z.enum(['running', 'done', 'cancelled']),
-  startedAt: time,
-  updatedAt: time,
-});
-const jobSummary = job.extend({ size: z.number(), failures: z.number() });
 
 export function jobRoutes(jobs: Jobs): Route[] {
   return [
@@ -33,7 +15,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
       path: '/jobs',
       summary: 'List the jobs, the newest first',
       role: 'admin',
-      answer: z.array(jobSummary),
+      answer: z.array(jobSummarySchema),
       handle: async () => (await jobs.list()).map(summarize),
     }),
     route({
@@ -41,7 +23,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
       path: '/jobs/:id',
       summary: 'Get a job with its items',
       role: 'admin',
-      answer: job.extend({ items: z.array(jobItem), problems }),
+      answer: jobSchema,
       handle: ({ params }) => jobs.get(params.id),
     }),
     route({
@@ -81,11 +63,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
   ];
 }
 
-function summarize({
-  items,
-  problems,
-  ...job
-}: Job): Omit<Job, 'items' | 'problems'> & { size: number; failures: number } {
+function summarize({ items, problems, ...job }: Job): JobSummary {
   const failed = items.filter(({ state }) => state === 'failed');
   return { ...job, size: items.length, failures: failed.length + problems.length };
 }

@@ -1,49 +1,21 @@
 import { bulkhead } from 'cockatiel';
 import type { Response } from 'express';
-import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { file, platforms, problems, startedJob } from '../http/schemas.ts';
+import { startedJob } from '../http/schemas.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
-import { findGaps, type Gaps } from '../needs/gaps.ts';
+import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
 import type { Planning } from '../needs/plan.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import { CLI_NAMES } from '../terraform/input.ts';
+import { needsSchema } from '../terraform/needs.ts';
 import { keepAlive, writeNow } from './keep-alive.ts';
 
-/** More requests for gaps wait. */
+/** Further requests for gaps wait in a queue. */
 const CONCURRENT_CHECKS = 4;
 const DEADLINE_MINUTES = 30;
 const PROGRESS_EVERY_MS = 1_000;
 const EVENTS = 'text/event-stream';
-
-const path = z.string().max(4_096);
-const configFile = file.extend({
-  path,
-  link: path.optional().describe('Of a link to a directory: the real path of that directory'),
-  error: z.string().optional().describe('Why the sender could not read the file'),
-});
-const needs = z.strictObject({
-  files: z.array(configFile).max(100_000).optional(),
-  providers: z.array(z.string().max(2_000)).optional(),
-  modules: z.array(z.string().max(2_000)).optional(),
-  clis: z.array(z.string().max(2_000)).optional(),
-  platforms: platforms.max(100).optional(),
-  ownPlatform: platforms.element.optional().describe('Counts when neither platforms nor warm.platforms names one'),
-  client: z.enum(CLI_NAMES).optional(),
-});
-export const coverage = z.object({
-  clients: z.array(z.enum(CLI_NAMES)),
-  platforms: z.array(z.string()),
-  notes: z.array(z.string()).describe('What the reader should know, but is no bad news'),
-});
-const gap = z.object({
-  item: z.string(),
-  reason: z.string(),
-  code: z.string().describe('SEALED for what is merely not stored; else a refusal such as BLOCKED'),
-  neededBy: z.array(z.string()).describe('The first ten directories or files that need it'),
-});
 
 export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, planning: Planning): Route[] {
   const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
@@ -54,7 +26,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       summary: 'Start a job that fetches what is needed',
       isChange: 'without body',
       role: 'admin',
-      body: needs,
+      body: needsSchema,
       status: 202,
       answer: startedJob,
       handle: async ({ body }) => ({ job: await jobs.start('warm', body) }),
@@ -64,16 +36,11 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       path: '/gaps',
       summary: 'Find what would fail for this client if every upstream were unreachable',
       role: 'read',
-      body: needs,
-      answer: coverage.extend({
-        missing: z.array(gap),
-        there: z.array(z.string()).describe('The names of the items that are there'),
-        problems: problems.describe('What was not checked'),
-        present: z.object({ archives: z.number(), packages: z.number() }).describe('How many items are there'),
-      }),
+      body: needsSchema,
+      answer: gapsSchema,
       handle: async ({ body, res }) => {
         await catalog.requireStore();
-        catalog.expire(); // so that changes by hand and by replicas count
+        catalog.expire(); // so that files which an operator or another replica has just changed count
         const mirror = mirrors.sealedFor(clientOf(res));
         let progress = 'waiting for other checks';
         const onProgress = (text: string): void => {
@@ -102,6 +69,7 @@ async function untilDeadline(res: Response, check: (signal: AbortSignal) => Prom
     return {
       missing: [],
       there: [],
+      presentItems: [],
       problems: [{ file: '.', message }],
       present: { archives: 0, packages: 0 },
       clients: [],

@@ -4,6 +4,7 @@ import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Gaps } from '../needs/gaps.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { Server } from './admin-client.ts';
+import { type ItemVersion, parseItemName } from './earlier-gaps.ts';
 import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
 
@@ -51,17 +52,20 @@ async function selectNeeded(
 ): Promise<Selection> {
   const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(plain)))];
   const needs = await readNeeds(paths, { ...options, platform });
-  const { there, missing, problems } = await askForGaps(server, needs);
-  const versionOf = (item: string): string => item.toLowerCase().split(' ', 2).join(' ');
-  const versions = new Set(there.map(versionOf));
-  const addresses = new Set(there.map((item) => item.split(' ')[0]));
+  const { presentItems, there, missing, problems } = await askForGaps(server, needs);
+  const hasFields = presentItems !== undefined; // false for a server of 0.3
+  const present = hasFields ? presentItems : there.map(parseItemName);
+  const keyOf = ({ address, version }: Omit<ItemVersion, 'item'>): string => `${address} ${version}`.toLowerCase();
+  const versions = new Set(present.map(keyOf));
+  const addresses = new Set(present.map(({ address }) => address));
   // Submodules are repositories of their own, and no item names them.
   const needsGit = stored.some(({ kind, address }) => kind === 'repository' && addresses.has(address));
   return {
-    entries: stored.filter((entry) =>
-      entry.kind === 'repository' ? needsGit : versions.has(versionOf(nameOf(entry))),
+    entries: stored.filter((entry) => (entry.kind === 'repository' ? needsGit : versions.has(keyOf(entry)))),
+    // Without --platform, a version is complete with the platforms that are stored.
+    missing: missing.filter(
+      (gap) => options.platform || !versions.has(keyOf(hasFields ? gap : parseItemName(gap.item))),
     ),
-    missing: missing.filter(({ item }) => options.platform || !versions.has(versionOf(item))),
     problems,
   };
 }

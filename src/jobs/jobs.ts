@@ -5,74 +5,82 @@ import type { Background } from '../background.ts';
 import { explain, ignoreNotFound, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
+import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
-import type { Problem } from '../terraform/input.ts';
-import type { Coverage, Needs } from '../terraform/needs.ts';
+import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 
-/** How far a job is. One that warms has a coverage once it is planned. */
-export interface Progress extends Partial<Coverage> {
-  items: readonly ItemProgress[];
-  problems: readonly Problem[];
-}
+/** An operation replaces the fields of its job while it runs. */
+type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-export interface ItemProgress {
-  readonly item: string;
-  readonly state: 'waiting' | 'present' | 'stored' | 'failed';
-  readonly reason?: string;
-}
+/** Only warm jobs since 0.4 have all fields. The items of a verify job are the paths of stored files. */
+export const itemProgressSchema = itemSchema.partial().extend({
+  item: itemSchema.shape.item,
+  state: z.enum(['waiting', 'present', 'stored', 'failed']),
+  reason: z.string().optional(),
+});
+export type ItemProgress = Infer<typeof itemProgressSchema>;
 
-export interface Job extends Progress {
-  readonly id: string;
-  readonly operation: 'warm' | 'verify';
-  /** Of verify: false to only report what is damaged. */
-  readonly heal?: boolean | undefined;
-  /** What it fetches. Jobs of earlier releases have none. */
-  name?: string;
-  state: 'running' | 'done' | 'cancelled';
-  readonly startedAt: string;
-  /** When it was written last: each second while somebody works on it. */
-  updatedAt: string;
-}
+/** How far a job has come. A warm job gets its clients, platforms and notes when its plan is complete. */
+const progressSchema = coverageSchema.partial().extend({
+  items: z.array(itemProgressSchema),
+  problems: coverageSchema.shape.problems,
+});
+export type Progress = Writable<Infer<typeof progressSchema>>;
+
+export const jobSchema = progressSchema.extend({
+  id: z.string(),
+  operation: z.enum(['warm', 'verify']),
+  heal: z.boolean().optional().describe('Of verify: false when damaged files are only reported'),
+  name: z.string().optional().describe('What the job fetches. Jobs of earlier releases have no name'),
+  state: z.enum(['running', 'done', 'cancelled']),
+  startedAt: time,
+  updatedAt: time.describe('When the job was last saved: each second while a replica works on it'),
+});
+export type Job = Writable<Infer<typeof jobSchema>>;
+
+export const jobSummarySchema = jobSchema.omit({ items: true, problems: true }).extend({
+  size: z.number().describe('How many items the job has'),
+  failures: z.number().describe('How many items have failed or were not checked'),
+});
+export type JobSummary = Infer<typeof jobSummarySchema>;
 
 /** Updates the progress until everything is done or the signal aborts. */
 type Operation = (needs: Needs, progress: Job, signal: AbortSignal) => Promise<void>;
 
-/** Holds each job without its needs, which may be large and are removed when there is nothing to retry. */
+/** Holds a file for each job. The request is kept apart, because it may be large and is removed once nothing is left to retry. */
 const JOBS = 'state/jobs';
 const NEEDS = `${JOBS}/needs`;
 /** Holds an empty file for each job that has to run. Removing it cancels the job. */
 const RUNNING = `${JOBS}/running`;
 
 const SAVE_EVERY_MS = 1_000;
-/** Not more often, because lists are what a bucket charges most for. */
+/** How often abandoned jobs are looked for. Listing is the most expensive request to a bucket. */
 const LOOK_EVERY_MS = 5_000;
-/** Long enough for a slow disk. */
+/** A running job that has not been saved for this long is taken over. A slow disk must not cause that. */
 const ABANDONED_AFTER_MS = 10_000;
-/** Older ones are removed. */
+/** Older jobs are removed. */
 const KEPT_JOBS = 50;
 
-/** Loose, so that the fields of other releases stay. */
-const jobSchema = z.looseObject({
-  id: z.string(),
-  operation: z.enum(['warm', 'verify']),
-  state: z.enum(['running', 'done', 'cancelled']),
+/** Checks only what this class reads, and keeps unknown fields, because other releases write job files too. */
+const storedJobSchema = z.looseObject({
+  ...jobSchema.pick({ id: true, operation: true, state: true }).shape,
   startedAt: z.string(),
   updatedAt: z.string(),
   items: z.array(z.looseObject({ item: z.string(), state: z.string() })),
   problems: z.array(z.looseObject({ message: z.string() })),
 });
-/** The operation checks the rest. */
-const needsSchema = z.looseObject({});
+/** The request was validated before it was stored. */
+const storedNeedsSchema = z.looseObject({});
 
 /**
- * Operations that take long. Jobs are files in the store. Each is run by the process that starts it, and by a replica
- * when that has ended.
+ * Runs long operations. Jobs are files in the store. The process that starts a job runs it; if that process ends, another
+ * replica takes the job over.
  */
 export class Jobs {
-  /** Those that run here. */
+  /** The jobs that this process runs, by ID. The value is undefined until the job's file has been read. */
   private readonly own = new Map<string, Job | undefined>();
-  /** Is called when a job has run to its end here. */
+  /** Is called when a job has run to its end in this process. */
   onEnd = (_job: Job): void => {};
   /** Aborts when this process is about to end. */
   readonly stopping = new AbortController();
@@ -83,7 +91,7 @@ export class Jobs {
     private readonly operations: Readonly<Record<Job['operation'], Operation>>,
   ) {}
 
-  /** Goes on with the jobs of processes that have ended, from now on. */
+  /** Starts to look for jobs whose process has ended, and continues them. */
   takeOver(background: Background): void {
     background.every('looking for abandoned jobs', LOOK_EVERY_MS, () => this.runAbandoned());
   }
@@ -91,14 +99,14 @@ export class Jobs {
   /** Starts a job and returns its ID. */
   async start(operation: Job['operation'], needs: Needs, heal?: boolean): Promise<string> {
     const startedAt = new Date().toISOString();
-    const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // sorted by time
+    const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // IDs sort by time
     await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify(needs));
     await this.run({ id, operation, heal, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
     await this.removeOld().catch((error) => this.logger.warn('old jobs cannot be removed', { error }));
     return id;
   }
 
-  /** A job whose file is damaged counts as cancelled, and has that as its problem. @throws NOT_FOUND */
+  /** Returns a job. If its file is damaged, the job counts as cancelled and names the damage as its problem. @throws NOT_FOUND */
   async get(id: string): Promise<Job> {
     const own = this.own.get(id);
     if (own) return own;
@@ -108,13 +116,13 @@ export class Jobs {
     return job.state === 'running' && !(await this.isWanted(id)) ? { ...job, state: 'cancelled' } : job;
   }
 
-  /** Lists the newest first. */
+  /** Lists the jobs, the newest first. */
   async list(): Promise<Job[]> {
     const jobs = await Promise.all((await this.listIds()).map((id) => this.get(id).catch(ignoreNotFound)));
-    return jobs.filter((job) => job !== undefined); // an old one may have been removed meanwhile
+    return jobs.filter((job) => job !== undefined); // an old job may have been removed meanwhile
   }
 
-  /** Goes through a job again, unless all went well. What is stored costs nothing. @throws NOT_FOUND */
+  /** Runs a job again, unless it has succeeded completely. Stored items are not fetched again. @throws NOT_FOUND */
   async retry(id: string): Promise<void> {
     const job = await this.get(id);
     const isOpen = (await this.files.size(`${NEEDS}/${id}.json`)) !== undefined;
@@ -127,7 +135,7 @@ export class Jobs {
     await this.files.remove(`${RUNNING}/${id}`);
   }
 
-  /** Leaves the jobs to other replicas, or to the next start. */
+  /** Stops working on jobs. Another replica, or the next start of this one, continues them. */
   close(): void {
     this.stopping.abort();
   }
@@ -138,7 +146,7 @@ export class Jobs {
     void this.begin(job.id);
   }
 
-  /** Begins the jobs that nobody works on any more. */
+  /** Begins the running jobs that no replica works on any more. */
   private async runAbandoned(): Promise<void> {
     for (const id of await this.files.list(RUNNING)) {
       const job = await this.get(id).catch(() => undefined);
@@ -146,7 +154,7 @@ export class Jobs {
     }
   }
 
-  /** Works on a job until it has ended, also when the disk is full for a while. */
+  /** Works on a job until it has ended. Tries again when the job cannot be saved, as on a full disk. */
   private async begin(id: string): Promise<void> {
     if (this.own.has(id)) return;
     this.own.set(id, undefined);
@@ -164,8 +172,8 @@ export class Jobs {
 
   private async work(id: string): Promise<void> {
     const job = await this.get(id).catch(ignoreNotFound);
-    if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // it has ended or been removed
-    const needs = parseDisposable(needsSchema, await this.files.readText(`${NEEDS}/${id}.json`));
+    if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // ended or removed
+    const needs = parseDisposable(storedNeedsSchema, await this.files.readText(`${NEEDS}/${id}.json`));
     this.own.set(id, job);
     const cancelling = new AbortController();
     const signal = AbortSignal.any([this.stopping.signal, cancelling.signal]);
@@ -180,7 +188,7 @@ export class Jobs {
     try {
       for (let isOver = false; !isOver; ) {
         isOver = await Promise.race([working, delay(SAVE_EVERY_MS, false, { ref: false })]);
-        // Whoever has cancelled or finished the job has the last word.
+        // Do not overwrite a job that was cancelled meanwhile, or that another replica has finished.
         if (this.stopping.signal.aborted || !(await this.isWanted(id))) return;
         await this.write(isOver ? { ...job, state: 'done' } : job);
       }
@@ -204,7 +212,7 @@ export class Jobs {
     return this.files.writeText(`${JOBS}/${job.id}.json`, JSON.stringify(job));
   }
 
-  /** Lists the newest first. */
+  /** Lists the IDs of the jobs, the newest first. */
   private async listIds(): Promise<string[]> {
     return (await this.files.list(JOBS))
       .map((name) => name.replace('.json', ''))
@@ -224,7 +232,7 @@ export class Jobs {
 function parseJob(id: string, text: string): Job {
   const path = `${JOBS}/${id}.json`;
   try {
-    return parseStored(path, jobSchema, text, 'start the job again') as unknown as Job;
+    return parseStored(path, storedJobSchema, text, 'start the job again') as unknown as Job;
   } catch (error) {
     const never = new Date(0).toISOString();
     const problems = [{ file: id, message: explain(error) }];
@@ -236,8 +244,13 @@ function parseJob(id: string, text: string): Job {
 /** Returns a name such as `hashicorp/aws 5.1.0, acme/net/aws 1.2.0 and 3 more`. */
 function nameOf({ operation, state, items }: Job): string {
   if (operation === 'verify') return 'all that is stored';
-  const shorten = ({ item }: ItemProgress): string => item.replace(/^[^/]+\/| [a-z\d]+_[a-z\d.]+$/g, '');
-  const names = [...new Set(items.map(shorten))];
+  const names = [...new Set(items.map(shortNameOf))];
   if (names.length === 0) return state === 'running' ? 'nothing yet' : 'nothing';
   return names.length <= 3 ? names.join(', ') : `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`;
+}
+
+/** Leaves out the hostname and the platform. An item that 0.3 has stored has no fields, and keeps its whole name. */
+function shortNameOf({ item, address, version, constraints = [], ref }: ItemProgress): string {
+  if (address === undefined) return item;
+  return [address.slice(address.indexOf('/') + 1), version, ...constraints, ref].filter(Boolean).join(' ');
 }

@@ -1,22 +1,23 @@
 import type { Download } from '../mirror/download.ts';
 import type { Problem } from '../terraform/input.ts';
+import { type ItemFields, type NamedItem, nameItem } from '../terraform/needs.ts';
 import { remember } from '../terraform/parser.ts';
 
-/** A file that `init` downloads. */
+/** Something that clients download, such as the archive of a provider for one platform. */
 export interface Item {
-  /** Such as `registry.terraform.io/hashicorp/aws 5.1.0 linux_amd64`. */
-  readonly name: string;
-  /** Whether it holds a module. */
-  readonly isPackage?: boolean;
-  /** Whether planning has found it in the store, or has put it there. */
+  readonly fields: NamedItem;
+  /** Whether the item was stored while planning, which has to read modules, or was in the store before. */
   readonly isStored?: boolean;
-  /** Whether planning has stored it. */
+  /** Whether the item was fetched while planning. */
   readonly isNew?: boolean;
-  /** Rejects when the mirror cannot have it. */
-  find(): Promise<Omit<Download, 'open'>>;
+  /** Rejects with the reason why the mirror cannot serve the item. */
+  find(): Promise<Pick<Download, 'size' | 'store'>>;
 }
 
-/** Is told of each item once. @param neededBy the first root modules that need it, complete when the plan is */
+/**
+ * Is called once for each item.
+ * @param neededBy the first root modules that need the item; the set grows until the plan is complete
+ */
 export type OnItem = (item: Item, neededBy: ReadonlySet<string>) => void;
 
 const LISTED_ROOTS = 10;
@@ -24,12 +25,12 @@ const LISTED_UNITS = 3;
 const LISTED_PROBLEMS = 10_000;
 const MAX_ITEMS = 50_000;
 
-/** What a plan has found so far, each thing once. */
+/** Collects the items, problems and notes of a plan, without duplicates. */
 export class Findings {
-  /** What the reader should know, but is no bad news. */
+  /** Remarks that do not change the exit status. */
   readonly notes = new Set<string>();
   private readonly reported = new Map<string, Problem>();
-  /** The units that a problem of a shared file affects, by its key in `reported`. */
+  /** The Terragrunt units that a problem in an included file affects, by the problem's key in `reported`. */
   private readonly affected = new Map<string, Set<string>>();
   private readonly neededBy = new Map<string, Set<string>>();
 
@@ -50,17 +51,17 @@ export class Findings {
 
   /** @param root the directory or file that needs the item; empty for what operators list themselves */
   add(item: Item, root: string): void {
-    const known = this.neededBy.get(item.name);
+    const known = this.neededBy.get(item.fields.item);
     const roots = known ?? new Set();
     if (root && roots.size < LISTED_ROOTS) roots.add(root);
     if (known) return;
     if (this.neededBy.size < MAX_ITEMS) {
-      this.neededBy.set(item.name, roots);
+      this.neededBy.set(item.fields.item, roots);
       this.onItem(item, roots);
     } else this.report([{ file: '.', message: 'the request is over the limit of 50,000 items; split it' }]);
   }
 
-  /** @param unit the directory of a unit that has the problems because of another file */
+  /** @param unit the directory of a Terragrunt unit, when the problems are in a file that the unit includes */
   report(problems: readonly Problem[], unit?: string): void {
     for (const found of problems) {
       const isListed = this.reported.size < LISTED_PROBLEMS;
@@ -72,7 +73,7 @@ export class Findings {
   }
 }
 
-/** Returns an item that the mirror cannot have. */
-export function unavailable(name: string, error: unknown): Item {
-  return { name, find: () => Promise.reject(error) };
+/** Returns an item that the mirror cannot serve. */
+export function unavailable(fields: ItemFields, error: unknown): Item {
+  return { fields: nameItem(fields), find: () => Promise.reject(error) };
 }

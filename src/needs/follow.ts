@@ -24,7 +24,7 @@ interface OpenAttempt {
 /** A finished release is not fetched again after it was purged or evicted. */
 type Attempt = OpenAttempt | 'finished';
 
-/** Those of one address. Replicas share them. */
+/** The attempts for the releases of one address. Replicas share them. */
 type Attempts = Record<Version, Attempt>;
 
 interface FollowerOptions {
@@ -34,7 +34,7 @@ interface FollowerOptions {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
 
-/** Starts a warm job for each new release of what `warm.follow` names and clients use, once the rules offer it. */
+/** Starts a warm job for each new release of an address that `warm.follow` names and that clients use, once the rules offer it. */
 export class Follower {
   private readonly patterns: readonly Pattern[];
   private readonly looking = new Set<string>();
@@ -50,7 +50,7 @@ export class Follower {
     return this.patterns.some((pattern) => pattern.matches(address));
   }
 
-  /** Looks at a list in the background. */
+  /** Checks the version list of an address for new releases, in the background. */
   follow(use: ListUse): void {
     const { address } = use;
     if (!this.wants(address) || this.looking.has(address)) return;
@@ -94,7 +94,7 @@ export class Follower {
     return { job: await this.options.jobs.start('warm', needs), needs, at: Date.now() };
   }
 
-  /** Runs a job again that has failed, also in part. Returns the same attempt while there is nothing to do yet. */
+  /** Retries a job in which anything has failed. Returns the attempt unchanged while its job runs or its retry is not due. */
   private async resume(attempt: OpenAttempt): Promise<Attempt> {
     const { jobs } = this.options;
     const job = await jobs.get(attempt.job).catch(ignoreNotFound);

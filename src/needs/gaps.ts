@@ -1,30 +1,32 @@
-import { type ErrorCode, explain, hasCode, LarderError } from '../errors.ts';
+import * as z from 'zod';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
-import type { Coverage, Needs } from '../terraform/needs.ts';
+import type { Infer } from '../schemas.ts';
+import { coverageSchema, itemSchema, type NamedItem, type Needs } from '../terraform/needs.ts';
 import type { Item } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
 
-export interface Gaps extends Coverage {
-  readonly missing: readonly Gap[];
-  /** The names of the items that are there. */
-  readonly there: readonly string[];
-  /** How many items are there. */
-  readonly present: { readonly archives: number; readonly packages: number };
-}
+const gapSchema = itemSchema.extend({
+  reason: z.string(),
+  code: z.string().describe('SEALED for what is merely not stored; else a refusal such as BLOCKED'),
+  neededBy: z.array(z.string()).describe('The first ten directories or files that need the item'),
+});
+export type Gap = Infer<typeof gapSchema>;
 
-interface Gap {
-  readonly item: string;
-  readonly reason: string;
-  /** SEALED for what is merely not stored, so that `warm` can ask for it. */
-  readonly code: ErrorCode;
-  /** The first ten directories or files that need it. */
-  readonly neededBy: readonly string[];
-}
+export const gapsSchema = coverageSchema.extend({
+  missing: z.array(gapSchema),
+  there: z.array(z.string()).describe('The names of the items that are there'),
+  presentItems: z.array(itemSchema).describe('The items that are there, with their fields'),
+  present: z
+    .object({ archives: z.number(), packages: z.number() })
+    .describe('How many items are there. Modules and repositories count as packages, all others as archives'),
+});
+export type Gaps = Infer<typeof gapsSchema>;
 
 /**
  * Finds what would fail if no upstream could be reached now.
- * @param options with a mirror that asks nobody
+ * @param options with a sealed view of the mirror, which asks no upstream
  * @throws the reason of the signal
  */
 export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps> {
@@ -39,30 +41,28 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
     items.push({ item, neededBy }),
   );
   const missing: Gap[] = [];
-  const there: string[] = [];
-  const present = { archives: 0, packages: 0 };
+  const presentItems: NamedItem[] = [];
   for (const [index, { item, neededBy }] of items.entries()) {
     signal.throwIfAborted();
     onProgress?.(`${index} of ${items.length} items checked`);
     const cause = item.isStored ? undefined : await findCause(item);
-    if (cause) missing.push({ item: item.name, ...cause, neededBy: [...neededBy] });
-    else {
-      there.push(item.name);
-      present[item.isPackage ? 'packages' : 'archives'] += 1;
-    }
+    if (cause) missing.push({ ...item.fields, ...cause, neededBy: [...neededBy] });
+    else presentItems.push(item.fields);
   }
-  return { missing, there, present, ...coverage };
+  const packages = presentItems.filter(({ kind }) => kind === 'module' || kind === 'repository').length;
+  const present = { archives: presentItems.length - packages, packages };
+  return { missing, there: presentItems.map(({ item }) => item), presentItems, present, ...coverage };
 }
 
-/** Returns why an item is missing; undefined when it is there. */
+/** Returns why an item is missing; undefined when a sealed mirror would serve it. */
 async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> | undefined> {
   const notStored = { reason: 'it is not stored', code: 'SEALED' } as const;
   try {
     return (await find()).size === undefined ? notStored : undefined;
   } catch (error) {
-    // With a cause, only a part is missing, such as a submodule.
+    // An error with a cause names the part that is missing, such as a git submodule.
     if (hasCode(error, 'SEALED')) return error.cause ? { ...notStored, reason: error.message } : notStored;
-    // A sealed mirror knows only what is stored, so the upstream may have it.
+    // A sealed mirror knows only what is stored, so the upstream may still have the item.
     if (hasCode(error, 'NOT_FOUND')) return { ...notStored, reason: `in the store, ${explain(error)}` };
     if (error instanceof LarderError) return { reason: explain(error), code: error.code };
     throw error;

@@ -16,25 +16,26 @@ import type { Copied } from '../terraform/terragrunt-stack.ts';
 import { type Findings, unavailable } from './findings.ts';
 import type { Resolver } from './resolver.ts';
 
-/** What the runs of one plan share. */
+/** What all simulated runs of `init` in one plan share. */
 export interface InitContext {
   readonly parser: Parser;
   readonly resolver: Resolver;
   readonly findings: Findings;
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
+  /** Whether the hashes in lock files are compared with those of the stored archives. */
   readonly comparesHashes: boolean;
-  /** Collects the modules that any run has read. */
+  /** Collects the directories of the modules that any run has read. */
   readonly reached: Set<string>;
 }
 
 const MAX_DEPTH = 50;
 const MAX_CALLS = 10_000;
 
-/** Follows one run of `init`, and adds what it would download to the findings. */
+/** Simulates one run of `init`, and adds what it would download to the findings. */
 export class Init {
   private readonly providers: RequiredProviders;
-  /** The modules that need the same whatever their inputs are, and have been read. */
+  /** The modules that are not read a second time, because their needs do not depend on their inputs. */
   private readonly settled = new Set<string>();
   private calls = 0;
   /** Whether a remote state, or a module that was not read, may need more providers. */
@@ -42,7 +43,7 @@ export class Init {
   /** Where the backend `local` of the root module keeps the state. */
   private statePath: string | undefined;
 
-  /** @param root where it runs; empty for what operators list themselves */
+  /** @param root the directory in which `init` runs; empty for what operators list themselves */
   constructor(
     private readonly context: InitContext,
     private readonly cli: CliName,
@@ -65,27 +66,27 @@ export class Init {
     await this.addProviders();
   }
 
-  /** Adds a provider by itself. */
+  /** Adds a provider that no configuration requires, such as one of a warm list. */
   async addProvider(provider: Provider, constraints: string): Promise<void> {
     this.providers.add(provider, constraints);
     await this.addProviders();
   }
 
-  /** Adds a module that is not local, and what it needs. @throws what cannot be checked */
+  /** Adds a module that is not local, and what that module needs. @throws why the source cannot be checked */
   async addModule(source: string, constraints: string): Promise<void> {
     const place = await this.fetch(source, constraints);
     if (place) await this.follow(place, undefined, 1);
     await this.addProviders();
   }
 
-  /** Adds the repository from which a stack copies. Returns its files, unless the mirror cannot have it. */
+  /** Adds the repository from which a Terragrunt stack copies a unit. Returns its files, if the mirror can serve it. */
   async fetchForStack(address: string): Promise<Copied | undefined> {
     const { item, subdir, read } = await this.context.resolver.repository(address);
     this.context.findings.add(item, this.root);
     return read && { tree: await read(), directory: posix.normalize(subdir) };
   }
 
-  /** Applies a lock file. @param isAllNeeded whether entries count that nothing is known to require */
+  /** Applies a lock file. @param isAllNeeded whether entries are needed even if no configuration requires them */
   async addLocked(file: ConfigFile | undefined, isAllNeeded: boolean): Promise<void> {
     const { findings } = this.context;
     const { unused, problems } = this.providers.lock(file);
@@ -97,9 +98,10 @@ export class Init {
     }
     for (const { provider, version } of unused) {
       await this.addArchives(provider, [version]).catch((error) => {
-        const name = `${provider} ${version}`;
-        if (isAllNeeded || hasCode(error, 'UPSTREAM_UNREACHABLE')) findings.add(unavailable(name, error), this.root);
-        else findings.notes.add(`${file?.path}: ${name} is not available, but only the lock file names it`);
+        const item = unavailable({ kind: 'provider', address: `${provider}`, version }, error);
+        if (isAllNeeded || hasCode(error, 'UPSTREAM_UNREACHABLE')) findings.add(item, this.root);
+        else
+          findings.notes.add(`${file?.path}: ${provider} ${version} is not available, but only the lock file names it`);
       });
     }
   }
@@ -108,7 +110,8 @@ export class Init {
   private async addProviders(): Promise<void> {
     for (const { provider, constraints } of this.providers.byAddress.values()) {
       await this.addArchives(provider, [...constraints]).catch((error) => {
-        this.context.findings.add(unavailable([provider, ...constraints].join(' '), error), this.root);
+        const item = unavailable({ kind: 'provider', address: `${provider}`, constraints: [...constraints] }, error);
+        this.context.findings.add(item, this.root);
       });
     }
   }
@@ -126,7 +129,7 @@ export class Init {
     for (const item of await resolver.archives(provider, constraints)) findings.add(item, this.root);
   }
 
-  /** Collects what a module and all that it calls need. */
+  /** Collects the needs of a module, and of all modules that it calls. */
   private async follow({ tree, directory }: Place, inputs: Inputs | undefined, depth: number): Promise<void> {
     const { findings, parser, reached } = this.context;
     const id = posix.join(tree.name, directory);
@@ -163,7 +166,7 @@ export class Init {
     if (!usesInputs) this.settled.add(id);
   }
 
-  /** Adds the package of a module. Returns where the module is, unless the mirror cannot have it. */
+  /** Adds the package of a module. Returns the module's directory in it, if the mirror can serve the package. */
   private async fetch(source: string, constraints: string): Promise<Place | undefined> {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
@@ -182,7 +185,7 @@ export class Init {
     return Module.parse(this.context.registriesByName.get(hostname) ?? hostname, namespace, name, system);
   }
 
-  /** Adds the module of a unit. Returns where it is, if that is known. */
+  /** Adds the module that is the `source` of a Terragrunt unit. Returns the module's directory, if that is known. */
   private async findSource(request: FileTree, { file, source, problems }: Unit): Promise<Place | undefined> {
     const { findings, registriesByName } = this.context;
     for (const problem of problems) findings.report([problem], problem.file === file.path ? undefined : this.root);
@@ -203,7 +206,7 @@ export class Init {
     }
   }
 
-  /** Reports a local state that may exist without having been sent. Those that were sent count by themselves. */
+  /** Reports the state file of a `local` backend as not checked, unless the command would have found and sent it. */
   private requireState(request: FileTree): void {
     const path = this.statePath;
     if (path === undefined || /^(?:\.\/)?[^/\\]+\.tfstate$/.test(path)) return;
@@ -223,7 +226,7 @@ export class Init {
 /** Returns the module that a relative path leads to. @throws NOT_FOUND, INVALID_REQUEST */
 function enter({ tree, directory: from }: Place, path: string): Place {
   const directory = tree.resolve(from, path);
-  const isTopOfPackage = tree.name !== '' && directory === '.'; // some have configurations only in directories
+  const isTopOfPackage = tree.name !== '' && directory === '.'; // some packages have modules only in subdirectories
   if (isTopOfPackage || filesOf(tree.filesIn(directory), 'module', 'unit').length > 0) return { tree, directory };
   if (tree.name === '') throw notAmongFiles(directory);
   throw new LarderError('NOT_FOUND', `${posix.join(tree.name, directory)} is not among the files`);

@@ -1,37 +1,38 @@
+import * as z from 'zod';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { MirroredProvider } from '../kinds/providers/mirrored-provider.ts';
-import type { ConfigFile, Problem } from '../terraform/input.ts';
+import type { Infer } from '../schemas.ts';
+import { type ConfigFile, type Problem, problemSchema } from '../terraform/input.ts';
 import { type LockEntry, readLockFile } from '../terraform/lock-file.ts';
+import { platformSchema } from '../terraform/needs.ts';
 
-export interface LockOptions {
-  /** All, unless some are given. */
-  readonly platforms?: readonly Platform[] | undefined;
-  /** Stores the archives of the platforms, so that their `h1:` is known. */
-  readonly fetch?: boolean | undefined;
-  /** Adds the `zh:` of the other platforms too. */
-  readonly allChecksums?: boolean | undefined;
-}
+export const lockOptionsSchema = z.strictObject({
+  platforms: z.array(platformSchema).optional().describe('By default all platforms'),
+  fetch: z.boolean().optional().describe('Store the archives of the platforms, so that their h1: is known'),
+  allChecksums: z.boolean().optional().describe('Add the zh: of the other platforms too'),
+});
+type LockOptions = Infer<typeof lockOptionsSchema>;
 
-export interface CompletedLockFile {
-  readonly text: string;
-  readonly problems: Problem[];
-  readonly providers: LockedProvider[];
-}
+const lockedProviderSchema = z.object({
+  address: z.string(),
+  version: z.string(),
+  outcome: z.enum(['completed', 'unchanged', 'failed']),
+  added: z.array(z.string()),
+  missing: z.array(z.object({ platform: z.string(), reason: z.string() })).describe('Platforms without a known h1:'),
+  unsupported: z.array(z.string()).describe('The named platforms for which the version does not exist'),
+  reason: z.string().optional(),
+});
+export type LockedProvider = Infer<typeof lockedProviderSchema>;
 
-export interface LockedProvider {
-  readonly address: string;
-  readonly version: string;
-  readonly outcome: 'completed' | 'unchanged' | 'failed';
-  readonly added: string[];
-  /** The named platforms whose `h1:` is not known. */
-  readonly missing: { platform: Platform; reason: string }[];
-  /** The named platforms for which the version does not exist. */
-  readonly unsupported: Platform[];
-  readonly reason?: string;
-}
+export const completedLockFileSchema = z.object({
+  text: z.string(),
+  problems: z.array(problemSchema),
+  providers: z.array(lockedProviderSchema),
+});
+export type CompletedLockFile = Infer<typeof completedLockFileSchema>;
 
 /** Adds the hashes that a lock file lacks: `zh:` for the platforms, `h1:` where it is known. Changes nothing else. */
 export async function completeLockFile(
@@ -126,7 +127,7 @@ export function findConflict(
   });
 }
 
-/** Puts each hash before the next one in the list, as the CLIs sort them. */
+/** Inserts hashes into the `hashes` list of an entry, in the order in which the CLIs sort them. */
 function addHashes(text: string, { start, end }: LockEntry, hashes: readonly string[]): string {
   if (hashes.length === 0) return text;
   const newLine = text.includes('\r\n') ? '\r\n' : '\n';

@@ -18,7 +18,7 @@ import { Findings, type OnItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
 import { Resolver } from './resolver.ts';
 
-/** What every plan of a server works with. */
+/** The parts of the server that every plan needs. */
 export interface Planning {
   readonly workers: Workers;
   readonly config: Pick<Config, 'warm' | 'upstreams' | 'publicUrl'>;
@@ -29,7 +29,7 @@ export interface PlanOptions extends Planning {
   readonly signal: AbortSignal;
   /** Whether to compare the hashes of lock files with what is stored. */
   readonly comparesHashes?: boolean;
-  /** Is told what is being done, such as `12 of 200 directories read`. */
+  /** Receives the progress as text, such as `12 of 200 directories read`. */
   readonly onProgress?: (text: string) => void;
 }
 
@@ -51,7 +51,7 @@ export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): 
   await planner.addSingleFiles(tree);
   for (const { path, entries, problems } of lists) {
     const file = path === undefined ? undefined : tree.find(posix.normalize(path));
-    if (file && opened.has(file)) continue; // it was named for Terragrunt's `file()`
+    if (file && opened.has(file)) continue; // no list: Terragrunt's `file()` reads it
     findings.report(problems);
     await planner.addList(entries);
   }
@@ -59,7 +59,7 @@ export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): 
   return planner.finish();
 }
 
-/** Reads the lists in the request itself, and those among its files. */
+/** Reads the entries in the request's own fields, and the warm lists among its files. */
 async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<(WarmList & { path?: string })[]> {
   const entries = (['providers', 'modules', 'clis'] as const).flatMap((kind) =>
     (needs[kind] ?? []).map((text, index) => ({ kind, text: normalizeEntry(text), file: kind, line: index + 1 })),
@@ -123,7 +123,7 @@ class Planner {
     return opened;
   }
 
-  /** Adds what version files, and lock files under another name, say by themselves. */
+  /** Adds the needs of version files, and of lock files with another name than `.terraform.lock.hcl`. */
   async addSingleFiles(tree: FileTree): Promise<void> {
     for (const files of tree.directories.values()) {
       await this.context.parser.pause();
@@ -178,12 +178,12 @@ class Planner {
 
   private async addCli(provider: Provider, constraints: string, file?: string): Promise<void> {
     const cli = provider === CLIS.tofu ? 'opentofu' : 'terraform';
-    // A CLI names the client only when nothing else does: the configurations may not have been checked for it.
+    // The answer names this CLI as a client only if it has no other: the configurations were not checked for it.
     if (this.clients.size === 0) this.clients.add(cli);
     await new Init(this.context, cli, file).addProvider(provider, constraints);
   }
 
-  /** Returns the clients to cover, and records them for the answer. @param told those that files tell of */
+  /** Returns the clients to cover, and records them for the answer. @param told the clients that the files point to */
   private chooseClients(told: readonly CliName[]): readonly CliName[] {
     const { warm, upstreams } = this.options.config;
     const named = this.needs.client ?? warm.client;

@@ -8,7 +8,7 @@ import { isWanted } from '../terraform/request.ts';
 import { readTreeFiles } from '../upstream/git/tree-files.ts';
 
 const MAX_BYTES = 64 * 2 ** 20;
-/** Unpacking is synchronous, and a slice may grow a thousandfold. */
+/** Unpacking blocks the thread, and compressed bytes may grow a thousandfold, so the archive is unpacked in small slices. */
 const SLICE_BYTES = 16 * 1024;
 
 /** Reads the configuration files in a tar archive, and closes it. @throws INVALID_REQUEST past a limit */

@@ -8,6 +8,7 @@ import type { Offer } from '../mirror/offer.ts';
 import { FileTree } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
 import type { LockEntry } from '../terraform/lock-file.ts';
+import { type ItemFields, nameItem } from '../terraform/needs.ts';
 import { type Parser, remember } from '../terraform/parser.ts';
 import { newestModule } from '../terraform/sources.ts';
 import { shellWord } from '../text.ts';
@@ -20,16 +21,16 @@ import { readCheckout, readPackage } from './read-package.ts';
 /** The package of a module. */
 export interface Package {
   readonly item: Item;
-  /** The module's directory in it. */
+  /** The directory of the module in the package. */
   readonly subdir: string;
-  /** Undefined when the mirror cannot have the package. */
+  /** Undefined when the mirror cannot serve the package. */
   readonly read?: () => Promise<FileTree>;
 }
 
 interface Hashes {
-  /** Those of the stored archives. */
+  /** The hashes of the stored archives. */
   readonly known: Record<Platform, string[]>;
-  /** The `zh:` of all platforms. */
+  /** The `zh:` hashes of all platforms. */
   readonly published: readonly string[];
 }
 
@@ -39,7 +40,7 @@ export class Resolver {
   private readonly choices = new Map<string, Promise<Version>>();
   private readonly hashes = new Map<string, Promise<Hashes>>();
   private readonly packages = new Map<string, Promise<Package>>();
-  /** By package, which several modules may share. */
+  /** The files of each package. Several modules may share a package. */
   private readonly contents = new Map<string, Promise<ConfigFile[]>>();
   private readonly trees = new Map<string, Promise<FileTree>>();
   private readonly checkedRepositories = new Set<string>();
@@ -53,7 +54,8 @@ export class Resolver {
 
   /** Returns a provider's archive for each platform. @throws why no version can be chosen */
   async archives(provider: Provider, constraints: readonly string[]): Promise<Item[]> {
-    const open = () => this.mirror.openProvider(provider); // anew each time, because its answers have to come in time
+    // An opened provider has the deadline of one client's request, so it is opened again for each question.
+    const open = () => this.mirror.openProvider(provider);
     const pick = (versions: Version[]): Version | undefined => newestOf(versions, constraints);
     const version = await this.choose(
       `${provider}`,
@@ -62,10 +64,10 @@ export class Resolver {
       pick,
     );
     return this.platforms.map((platform) => ({
-      name: `${provider} ${version} ${platform}`,
+      fields: nameItem({ kind: 'provider', address: `${provider}`, version, platform }),
       find: async () => {
         const mirrored = open();
-        await mirrored.release(version, platform); // which clients need as well
+        await mirrored.release(version, platform); // clients ask for the release before its archive
         return mirrored.findArchive(version, platform);
       },
     }));
@@ -89,7 +91,7 @@ export class Resolver {
     return this.platforms.filter(differs).map((platform) => {
       const hint = `larder lock ${shellWord(file)} --fetch --platform ${platform} adds them`;
       const error = conflict ?? new LarderError('INTEGRITY', 'the lock file has none of its hashes', { hint });
-      return unavailable(`${provider} ${version} ${platform} in ${file}`, error);
+      return unavailable({ kind: 'provider', address: `${provider}`, version, platform, lockFile: file }, error);
     });
   }
 
@@ -98,40 +100,40 @@ export class Resolver {
     const open = () => this.mirror.openModule(module);
     const pick = (versions: Version[]): Version | undefined => newestModule(versions, constraints);
     pick([]); // throws when the constraints cannot be read
-    let name = `${module} ${constraints}`.trim();
+    const subject = { kind: 'module', address: `${module}` } as const;
+    let fields: ItemFields = { ...subject, constraints: constraints.trim() ? [constraints.trim()] : [] };
     try {
       const version = await this.choose(`${module}`, constraints, (suffices) => open().versions(suffices), pick);
-      name = `${module} ${version}`;
+      fields = { ...subject, version };
+      const { item: name } = nameItem(fields);
       return await remember(this.packages, `module ${name}`, async () => {
         const found = await open().locate(version);
         if ('elsewhere' in found) throw new LarderError('NOT_ALLOWED', `no mirror can hold ${name}; clients fetch it`);
-        const item = { name, find: () => open().findVersion(version) };
-        return { ...(await this.fetch(item, `${module.hostname}/${found.package}`)), subdir: found.subdir };
+        const find = () => open().findVersion(version);
+        return { ...(await this.fetch(fields, find, `${module.hostname}/${found.package}`)), subdir: found.subdir };
       });
     } catch (error) {
-      return { item: unavailable(name, error), subdir: '' };
+      return { item: unavailable(fields, error), subdir: '' };
     }
   }
 
   /** Fetches a module in a git repository. @throws INVALID_ADDRESS for what clients fetch without the mirror */
   async repository(source: string): Promise<Package> {
     const { url, ref, subdir } = parseGitSource(source);
-    const nameOf = (address: string): string => [address, ref].filter(Boolean).join(' ');
+    const fieldsOf = (address: string): ItemFields => ({ kind: 'repository', address, ref });
     try {
       const repository = this.mirror.openRepository(url);
-      const item = {
-        name: nameOf(repository.address),
-        find: () => repository.find(ref, this.signal, this.checkedRepositories),
-      };
-      const key = `repository ${item.name}`;
-      return { ...(await remember(this.packages, key, () => this.fetch(item, key))), subdir };
+      const fields = fieldsOf(repository.address);
+      const find = () => repository.find(ref, this.signal, this.checkedRepositories);
+      const key = `repository ${nameItem(fields).item}`;
+      return { ...(await remember(this.packages, key, () => this.fetch(fields, find, key))), subdir };
     } catch (error) {
       if (hasCode(error, 'NOT_ALLOWED', 'INVALID_ADDRESS')) throw notMirrored(source, error.hint);
-      return { item: unavailable(nameOf(url.host + url.pathname.replace(/\.git$/, '')), error), subdir };
+      return { item: unavailable(fieldsOf(url.host + url.pathname.replace(/\.git$/, '')), error), subdir };
     }
   }
 
-  /** @throws NOT_FOUND, or why the only versions that fit are withheld */
+  /** Returns the version that `pick` takes from the list of an address. @throws NOT_FOUND, or why the only versions that fit are withheld */
   private choose(
     address: string,
     constraints: string,
@@ -157,13 +159,13 @@ export class Resolver {
     });
   }
 
-  private async fetch(
-    { name, find }: { name: string; find(): Promise<Download | Checkout> },
-    id: string,
-  ): Promise<Package> {
+  /** Stores a package, so that its files can be read. @param id the same for all modules that share the package */
+  private async fetch(fields: ItemFields, find: () => Promise<Download | Checkout>, id: string): Promise<Package> {
+    const named = nameItem(fields);
+    const name = named.item;
     try {
       const download = await find();
-      await download.store(); // so that others with the same package find it stored
+      await download.store(); // other modules with the same package then count as present
       const readFiles = async (): Promise<ConfigFile[]> =>
         'list' in download
           ? readCheckout(download, this.parser, this.signal)
@@ -171,17 +173,17 @@ export class Resolver {
       const readTree = async (): Promise<FileTree> => new FileTree(await remember(this.contents, id, readFiles), name);
       const read = (): Promise<FileTree> => remember(this.trees, `${id} ${name}`, readTree);
       return {
-        item: { name, isPackage: true, isStored: true, isNew: download.size === undefined, find },
+        item: { fields: named, isStored: true, isNew: download.size === undefined, find },
         subdir: '',
         read,
       };
     } catch (error) {
-      return { item: unavailable(name, error), subdir: '' };
+      return { item: unavailable(fields, error), subdir: '' };
     }
   }
 }
 
-/** @throws INVALID_ADDRESS unless it is the address of a git repository */
+/** @throws INVALID_ADDRESS unless the source is the address of a git repository */
 function parseGitSource(source: string): { url: URL; ref: string | undefined; subdir: string } {
   try {
     // In this short form, a directory may follow a single slash.

@@ -8,18 +8,18 @@ import type { Item } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
 
 interface WarmOptions extends PlanOptions {
-  /** Lets so many items be fetched at the same time. */
+  /** Limits how many items are fetched at the same time. */
   readonly limit: IPolicy;
 }
 
 const UNSEAL = '; run larder seal --off first, or import it';
 
-/** When to try again what failed because an upstream was unreachable. */
+/** The pauses before the second and the third attempt, which are made when an upstream was unreachable. */
 const PAUSES_MS = [10_000, 30_000];
 
 /**
  * Fetches what a request needs and is not stored, through the same functions as clients.
- * @param progress is updated for each item; what an earlier run has stored stays `stored`
+ * @param progress is updated for each item; an item that an earlier attempt has stored keeps the state `stored`
  */
 export async function warm(needs: Needs, progress: Progress, options: WarmOptions): Promise<void> {
   const { signal } = options;
@@ -39,30 +39,34 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   const stored = new Set(progress.items.filter(({ state }) => state === 'stored').map(({ item }) => item));
   const items: ItemProgress[] = [];
   progress.items = items;
-  const fetch = async (index: number, { name: item, isNew: isPlanned, isStored, find }: Item) => {
+  const fetch = async (index: number, { fields, isNew: isPlanned, isStored, find }: Item) => {
     if (signal.aborted) return;
     try {
       const download = isStored ? undefined : await find();
       await download?.store();
-      const isNew = isPlanned || (download && download.size === undefined) || stored.has(item);
-      if (!signal.aborted) items[index] = { item, state: isNew ? 'stored' : 'present' };
+      const isNew = isPlanned || (download && download.size === undefined) || stored.has(fields.item);
+      if (!signal.aborted) items[index] = { ...fields, state: isNew ? 'stored' : 'present' };
     } catch (error) {
       isUnreachable ||= hasCode(error, 'UPSTREAM_UNREACHABLE');
       if (!signal.aborted)
-        items[index] = { item, state: 'failed', reason: explain(error) + (hasCode(error, 'SEALED') ? UNSEAL : '') };
+        items[index] = {
+          ...fields,
+          state: 'failed',
+          reason: explain(error) + (hasCode(error, 'SEALED') ? UNSEAL : ''),
+        };
     }
   };
   const planned: Item[] = [];
   const fetches: Promise<void>[] = [];
   const coverage = await plan(needs, options, (item) => {
-    const index = items.push({ item: item.name, state: 'waiting' }) - 1;
+    const index = items.push({ ...item.fields, state: 'waiting' }) - 1;
     planned.push(item);
     fetches.push(limit.execute(() => fetch(index, item)));
   });
   Object.assign(progress, coverage);
   await Promise.all(fetches);
-  // Later items may have taken the room of earlier ones.
-  for (const [index, { name: item, find }] of planned.entries()) {
+  // With limits.disk, storing later items may have evicted earlier ones.
+  for (const [index, { fields, find }] of planned.entries()) {
     if (signal.aborted || items[index]?.state === 'failed') continue;
     const reason = await find().then(
       ({ size }) => (size === undefined ? 'it was removed again; is limits.disk too small?' : undefined),
@@ -71,7 +75,7 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
         return `it could not be checked whether it is still stored: ${explain(error)}`;
       },
     );
-    if (reason && !signal.aborted) items[index] = { item, state: 'failed', reason };
+    if (reason && !signal.aborted) items[index] = { ...fields, state: 'failed', reason };
   }
   return isUnreachable;
 }

@@ -1,5 +1,7 @@
 /** The files that users send, the CLIs that read them, and what could not be checked in them. */
+import * as z from 'zod';
 import { explain } from '../errors.ts';
+import type { Infer } from '../schemas.ts';
 
 /** A file with its path relative to the configuration, with `/`. */
 export interface ConfigFile {
@@ -14,11 +16,8 @@ export interface ConfigFile {
 }
 
 /** Something that may hold a need and was not checked. */
-export interface Problem {
-  readonly file: string;
-  readonly line?: number | undefined;
-  readonly message: string;
-}
+export const problemSchema = z.object({ file: z.string(), line: z.number().optional(), message: z.string() });
+export type Problem = Infer<typeof problemSchema>;
 
 export const CLI_NAMES = ['terraform', 'opentofu'] as const;
 export type CliName = (typeof CLI_NAMES)[number];

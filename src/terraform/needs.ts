@@ -1,27 +1,62 @@
-import type { Platform } from '../address/address.ts';
-import type { CliName, ConfigFile, Problem } from './input.ts';
+/** The request of `warm` and `gaps`, and the parts that their answers share. */
+import * as z from 'zod';
+import { parsePlatform } from '../address/address.ts';
+import { type Infer, kind } from '../schemas.ts';
+import { CLI_NAMES, problemSchema } from './input.ts';
+
+export const platformSchema = z.string().transform(parsePlatform).describe('Such as linux_amd64');
+
+const path = z.string().max(4_096);
+const entries = z.array(z.string().max(2_000)).optional();
+
+const fileSchema = z.strictObject({
+  path,
+  text: z.string(),
+  link: path.optional().describe('Of a link to a directory: the real path of that directory'),
+  error: z.string().optional().describe('Why the sender could not read the file'),
+});
 
 /** What operators want to have: what configurations need, and what they list themselves. */
-export interface Needs {
-  readonly files?: readonly ConfigFile[] | undefined;
-  /** `SOURCE` or `SOURCE CONSTRAINTS`, such as `hashicorp/aws ~> 5.0`. */
-  readonly providers?: readonly string[] | undefined;
-  readonly modules?: readonly string[] | undefined;
-  /** Such as `terraform 1.11.4` or `tofu ~> 1.12.0`. */
-  readonly clis?: readonly string[] | undefined;
-  readonly platforms?: readonly Platform[] | undefined;
-  /** That of the sender, which counts when neither `platforms` nor the settings name one. */
-  readonly ownPlatform?: Platform | undefined;
-  /** Decides what `hashicorp/aws` means. By default the settings or the files tell, or else both are covered. */
-  readonly client?: CliName | undefined;
-}
+export const needsSchema = z.strictObject({
+  files: z.array(fileSchema).max(100_000).optional(),
+  providers: entries.describe('SOURCE or SOURCE CONSTRAINTS, such as "hashicorp/aws ~> 5.0"'),
+  modules: entries.describe('Such as "terraform-aws-modules/vpc/aws 5.1.0"'),
+  clis: entries.describe('Such as "terraform 1.11.4" or "tofu ~> 1.12.0"'),
+  platforms: z.array(platformSchema).max(100).optional(),
+  ownPlatform: platformSchema.optional().describe('Counts when neither platforms nor warm.platforms names one'),
+  client: z
+    .enum(CLI_NAMES)
+    .optional()
+    .describe('Decides what hashicorp/aws means. By default the settings or the files tell, or else both are covered'),
+});
+export type Needs = Infer<typeof needsSchema>;
 
-/** For whom a plan holds, and what it could not see. */
-export interface Coverage {
-  readonly clients: readonly CliName[];
-  readonly platforms: readonly Platform[];
-  /** What may hold a need and was not checked. */
-  readonly problems: readonly Problem[];
-  /** What the reader should know, but is no bad news. */
-  readonly notes: readonly string[];
+/** The clients and platforms for which a plan holds, and what the plan could not check. */
+export const coverageSchema = z.object({
+  clients: z.array(z.enum(CLI_NAMES)),
+  platforms: z.array(z.string()),
+  problems: z.array(problemSchema).describe('What may hold a need and was not checked'),
+  notes: z.array(z.string()).describe('What the reader should know, but is no bad news'),
+});
+export type Coverage = Infer<typeof coverageSchema>;
+
+/** One thing that clients download. Programs read the fields; the name in `item` is for people. */
+export const itemSchema = z.object({
+  item: z.string().describe('The name of the item, such as "registry.terraform.io/hashicorp/aws 5.1.0 linux_amd64"'),
+  kind,
+  address: z.string(),
+  version: z.string().optional().describe('Absent for a git repository, and when no version could be chosen'),
+  constraints: z.array(z.string()).optional().describe('When no version could be chosen: what it has to satisfy'),
+  ref: z.string().optional().describe('Of a git repository: the tag, branch or commit'),
+  platform: z.string().optional(),
+  lockFile: z.string().optional().describe('The lock file whose hashes do not fit the stored archive'),
+});
+export type NamedItem = Infer<typeof itemSchema>;
+export type ItemFields = Omit<NamedItem, 'item'>;
+
+/** Returns the fields of an item together with its name. */
+export function nameItem(fields: ItemFields): NamedItem {
+  const { address, version, constraints = [], ref, platform, lockFile } = fields;
+  const words = [address, version, ...constraints, ref, platform, lockFile && `in ${lockFile}`];
+  return { item: words.filter(Boolean).join(' '), ...fields };
 }

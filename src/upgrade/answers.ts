@@ -1,10 +1,11 @@
 /** The fields that the admin API of 0.1 had, computed from those of today. */
 
 import * as z from 'zod';
-import { jobItem } from '../admin/jobs.ts';
-import { time } from '../http/schemas.ts';
-import type { ItemProgress, Job } from '../jobs/jobs.ts';
-import type { Gaps } from '../needs/gaps.ts';
+import { type ItemProgress, itemProgressSchema, type Job } from '../jobs/jobs.ts';
+import { providerLayout } from '../kinds/providers/layout.ts';
+import type { Gap, Gaps } from '../needs/gaps.ts';
+import { type Infer, time } from '../schemas.ts';
+import { isInLayout } from '../storage/layout.ts';
 import type { Problem } from '../terraform/input.ts';
 
 const optionalText = z.string().optional();
@@ -33,7 +34,7 @@ export const jobSummary = z.object({
 
 export const jobFields = jobSummary.extend({
   diagnostics,
-  items: z.array(jobItem.extend({ name: z.string(), outcome: optionalText })),
+  items: z.array(itemProgressSchema.extend({ name: z.string(), outcome: optionalText })),
   next: z.number().optional().describe('The value of `after` for the next page'),
 });
 
@@ -50,38 +51,42 @@ export const scan = z.object({
   reason: optionalText,
 });
 
-export function toDiagnostic({ file, line, message }: Problem): z.infer<typeof diagnostic> {
+export function toDiagnostic({ file, line, message }: Problem): Infer<typeof diagnostic> {
   return { file, at: line?.toString(), severity: 'error', message };
 }
 
-export function describeGaps({ missing, problems, clients }: Gaps): z.infer<typeof gapFields> {
+export function describeGaps({ missing, problems, clients }: Gaps): Infer<typeof gapFields> {
   const client = clients.length === 1 ? clients[0] : undefined;
   return { gaps: missing.map(describeGap), diagnostics: problems.map(toDiagnostic), client };
 }
 
-function describeGap({ item, reason, code, neededBy }: Gaps['missing'][number]): z.infer<typeof gap> {
-  const [address = '', ...words] = item.split(' ');
-  const platforms = words.at(-1)?.includes('_') ? words.splice(-1) : undefined;
-  const wanted = words.join(' ');
-  const kindOfAddress = address.split('/').length === 3 ? 'provider' : 'module';
-  const kind = platforms ? 'archive' : kindOfAddress;
+function describeGap(missing: Gap): Infer<typeof gap> {
+  const { address, version, constraints = [], ref, platform, reason, neededBy } = missing;
+  const wanted = version ?? ref ?? constraints.join(' ');
   return {
-    kind: code === 'SEALED' ? kind : 'refused',
+    kind: kindOfGap(missing),
     address,
     [/^\d\S*$/.test(wanted) ? 'version' : 'constraint']: wanted || undefined,
-    platforms,
+    platforms: platform === undefined ? undefined : [platform],
     reason,
     wantedBy: neededBy.map((file) => ({ file })),
   };
 }
 
-export function summarizeJob(job: Job): z.infer<typeof jobSummary> {
+/** 0.1 knew only providers and modules. A git repository holds a module, and the files of later kinds are archives. */
+function kindOfGap({ kind, platform, code }: Gap): Infer<typeof gap>['kind'] {
+  if (code !== 'SEALED') return 'refused';
+  if (kind === 'module' || kind === 'repository') return 'module';
+  return kind === 'provider' && platform === undefined ? 'provider' : 'archive';
+}
+
+export function summarizeJob(job: Job): Infer<typeof jobSummary> {
   const totals = { ...countItems(job), unsupported: 0 }; // such items fail today
   return { id: job.id, state: job.state, createdAt: job.startedAt, endedAt: endOf(job), totals };
 }
 
 /** Describes a job with its items from `start` to before `end`. */
-export function describeJob(job: Job, start: number, end: number): z.infer<typeof jobFields> {
+export function describeJob(job: Job, start: number, end: number): Infer<typeof jobFields> {
   return {
     ...summarizeJob(job),
     diagnostics: job.problems.map(toDiagnostic),
@@ -92,14 +97,14 @@ export function describeJob(job: Job, start: number, end: number): z.infer<typeo
   };
 }
 
-export function describeScan(job: Job | undefined): z.infer<typeof scan> {
+export function describeScan(job: Job | undefined): Infer<typeof scan> {
   if (!job) return { state: 'idle' };
   const { items, waiting, stored: healed, failed: quarantined } = countItems(job);
   const [problem] = job.problems;
   const findings = job.items
     .filter(({ state }) => state === 'stored' || state === 'failed')
     .map(({ item, state, reason }) => ({
-      [item.startsWith('providers/') ? 'archive' : 'package']: item,
+      [isInLayout(providerLayout, item) ? 'archive' : 'package']: item,
       state: state === 'stored' ? 'healed' : 'quarantined',
       reason,
     }));

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
-import { Jobs } from '../../src/jobs/jobs.ts';
+import { Jobs, jobSchema } from '../../src/jobs/jobs.ts';
+import { nameItem } from '../../src/terraform/needs.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { useFakeClock } from './clock.ts';
 
@@ -37,4 +38,34 @@ test.for([undefined, '{"provi'])('a job whose needs are %j ends with a problem, 
   const problems = [{ message: expect.stringContaining('missing or damaged') }];
   expect(await jobs.get('1')).toMatchObject({ state: 'done', problems });
   expect(warm).not.toHaveBeenCalled();
+});
+
+test('a job is named by the fields of its items', async () => {
+  const { jobs, warm } = open();
+  const aws = { kind: 'provider', address: 'registry.example.test/acme/aws', version: '5.1.0' } as const;
+  const items = [
+    nameItem({ ...aws, platform: 'linux_amd64' }),
+    nameItem({ ...aws, platform: 'darwin_arm64' }),
+    nameItem({ kind: 'repository', address: 'git.example.test/acme/net', ref: 'release_1' }),
+    nameItem({ kind: 'module', address: 'registry.example.test/acme/dns/aws', constraints: ['~> 1.0'] }),
+  ];
+  warm.mockImplementation(async (_needs, job) => {
+    job.items = items.map((item) => ({ ...item, state: 'stored' }));
+  });
+  const id = await jobs.start('warm', {});
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect((await jobs.get(id)).name).toBe('acme/aws 5.1.0, acme/net release_1, acme/dns/aws ~> 1.0');
+});
+
+test('a job of 0.3, whose items have only names, is shown and can be retried', async () => {
+  const { files, jobs, warm } = open();
+  const items = [{ item: 'registry.example.test/acme/aws 5.1.0 linux_amd64', state: 'failed', reason: 'no answer' }];
+  const times = { startedAt: '2020-01-01T00:00:00.000Z', updatedAt: '2020-01-01T00:00:01.000Z' };
+  const job = { id: '1', operation: 'warm', name: 'acme/aws 5.1.0', state: 'done', ...times, items, problems: [] };
+  files.texts.set('state/jobs/1.json', JSON.stringify(job)).set('state/jobs/needs/1.json', '{}');
+  expect(jobSchema.parse(await jobs.get('1'))).toEqual(job);
+  await jobs.retry('1');
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(warm).toHaveBeenCalledOnce();
+  expect(await jobs.get('1')).toMatchObject({ name: items[0].item, state: 'done' });
 });
