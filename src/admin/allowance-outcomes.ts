@@ -1,19 +1,20 @@
+import * as z from 'zod';
 import type { Module, Provider } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 import { explain, hasCode } from '../errors.ts';
 import type { Browse } from '../inventory/browse.ts';
 import type { Allowances } from '../policy/allowances.ts';
 import { OPERATOR } from '../policy/client.ts';
+import type { Infer } from '../schemas.ts';
 
 /** What clients get of a version after it was let in or taken back. */
-export interface AllowanceOutcome {
-  /** As the operator has written it. */
-  readonly pattern: string;
-  /** The address at one registry, and the version. */
-  readonly release: string;
-  readonly state: 'offered' | 'withheld' | 'absent' | 'unchecked';
-  readonly message: string;
-}
+export const allowanceOutcomeSchema = z.object({
+  pattern: z.string().describe('As the operator has written it'),
+  release: z.string().describe('The address at one registry, and the version'),
+  state: z.enum(['offered', 'withheld', 'absent', 'unchecked']),
+  message: z.string(),
+});
+export type AllowanceOutcome = Infer<typeof allowanceOutcomeSchema>;
 
 /** Returns an outcome for each registry that a pattern fits. Those without the version are left out if another has it. */
 export async function findOutcomes(

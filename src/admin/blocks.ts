@@ -1,28 +1,25 @@
 import * as z from 'zod';
 import { type Access, clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { blockListSchema, passedBlockSchema } from '../policy/block-list.ts';
-import type { Blocks } from '../policy/blocks.ts';
+import { blockListSchema } from '../policy/block-list.ts';
+import { type Blocks, blockSchema } from '../policy/blocks.ts';
+import { importedBlocksSchema } from '../policy/inherited-blocks.ts';
+import type { Infer } from '../schemas.ts';
 import { blockReason } from '../settings/schema.ts';
 import { proposalQuery, proposals } from './proposals.ts';
 
 const patterns = z.array(z.string()).min(1);
-const block = z.object({
-  pattern: z.string(),
-  reason: z.string(),
-  source: z.enum(['settings', 'api']),
-  by: z.string().optional(),
-  at: z.string().optional(),
-  origin: z.string().optional().describe('The mirror at which it was made, if that is another one'),
-});
 const lifted = z
-  .array(block.pick({ pattern: true, reason: true }).extend({ origin: z.string() }))
+  .array(blockSchema.pick({ pattern: true, reason: true }).extend({ origin: z.string() }))
   .optional()
   .describe('The blocks of other mirrors that are lifted here and still hold there; missing when there are none');
-const common = { path: '/blocks', role: 'admin', answer: z.object({ blocks: z.array(block), lifted }) } as const;
+const blocksInForceSchema = z.object({ blocks: z.array(blockSchema), lifted });
+export type BlocksInForce = Infer<typeof blocksInForceSchema>;
+
+const common = { path: '/blocks', role: 'admin', answer: blocksInForceSchema } as const;
 
 export function blockRoutes(blocks: Blocks, access: Access): Route[] {
-  const list = (): z.infer<typeof common.answer> => {
+  const list = (): BlocksInForce => {
     const lifted = blocks.inherited.listLifted().map(({ pattern, reason, origin }) => ({ pattern, reason, origin }));
     return { blocks: blocks.list(), lifted: lifted.length > 0 ? lifted : undefined };
   };
@@ -78,12 +75,7 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
       role: 'admin',
       body: blockListSchema.extend({ dryRun: z.boolean().optional().describe('Change nothing') }),
       isChange: true,
-      answer: z.object({
-        added: z.array(passedBlockSchema),
-        lifted: z.array(passedBlockSchema),
-        ignored: z.enum(['own', 'older']).optional().describe('This mirror wrote the list, or has a later one'),
-        previous: z.string().optional().describe('The time of the latest list of that mirror that came before'),
-      }),
+      answer: importedBlocksSchema,
       handle: ({ body }) => blocks.inherited.takeFromExport(body, body.dryRun),
     }),
   ];

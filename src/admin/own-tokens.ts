@@ -2,13 +2,20 @@ import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/issued-tokens.ts';
 import { checkReadable } from '../policy/rules.ts';
+import type { Infer } from '../schemas.ts';
 import { type Config, duration } from '../settings/schema.ts';
-import { createdToken, issuedToken, tokenAddresses, tokenName } from './token-schemas.ts';
+import { tokenAddresses, tokenName } from './token-schemas.ts';
 
-/** Every replica reads all tokens after each change, and any person can add some. */
+/** Keeps state/tokens.json small: any person can add to it, and every replica reads all of it after each change. */
 const MAX_ADDRESSES_LENGTH = 2_000;
+
+const ownTokenListSchema = z.object({
+  tokens: z.array(issuedTokenSchema),
+  longestLifetime: z.string().describe('Such as 30d'),
+});
+export type OwnTokenList = Infer<typeof ownTokenListSchema>;
 
 /** The routes with which people manage their own tokens. Each needs the token of a sign-in to the web UI or a command. */
 export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
@@ -23,7 +30,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       ...common,
       method: 'get',
       summary: 'List the other tokens of the person who has signed in, the newest first',
-      answer: z.object({ tokens: z.array(issuedToken), longestLifetime: z.string().describe('Such as 30d') }),
+      answer: ownTokenListSchema,
       handle: async ({ res }) => ({
         longestLifetime: formatDuration(longestMs()),
         tokens: await tokens.listOwn(clientOf(res).id),
@@ -42,7 +49,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
         lifetime: duration.optional().describe('By default and at most access.login.lifetime'),
       }),
       status: 201,
-      answer: createdToken,
+      answer: createdTokenSchema,
       handle: ({ body: { label, addresses, lifetime = longestMs() }, res }) => {
         if (lifetime <= 0 || lifetime > longestMs()) {
           const message = `the lifetime must be above 0s and at most ${formatDuration(longestMs())}`;
@@ -59,7 +66,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       summary: 'Revoke tokens of the person who has signed in',
       isChange: true,
       body: z.strictObject({ ids: z.array(z.string()).min(1) }),
-      answer: z.object({ revoked: z.array(issuedToken) }),
+      answer: z.object({ revoked: z.array(issuedTokenSchema) }),
       handle: async ({ body, res }) => ({ revoked: await tokens.revokeOwn(clientOf(res).id, body.ids) }),
     }),
   ];

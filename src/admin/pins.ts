@@ -2,9 +2,14 @@ import * as z from 'zod';
 import { Pattern, parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
 import { patterns } from '../http/schemas.ts';
+import type { Infer } from '../schemas.ts';
 import type { State } from '../storage/state.ts';
 
 const pinList = z.strictObject({ patterns });
+export type PinList = Infer<typeof pinList>;
+
+const unpinned = pinList.extend({ removed: patterns });
+export type Unpinned = Infer<typeof unpinned>;
 
 export function pinRoutes(pins: State<readonly string[]>): Route[] {
   return [
@@ -39,7 +44,7 @@ export function pinRoutes(pins: State<readonly string[]>): Route[] {
       role: 'admin',
       isChange: true,
       body: pinList,
-      answer: pinList.extend({ removed: patterns }),
+      answer: unpinned,
       handle: async ({ body }) => {
         const keys = new Set(body.patterns.map(keyOf));
         let removed: string[] = [];
@@ -59,6 +64,6 @@ function keyOf(text: string): string {
     const { parts, constraints } = new Pattern(text);
     return `${parts.join('/')} ${constraints.replaceAll(' ', '')}`;
   } catch {
-    return text; // so that it can still be removed
+    return text; // a stored pin that is no valid pattern can still be removed by its exact text
   }
 }

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { patterns } from '../http/schemas.ts';
+import { proposalSchema } from '../policy/other-registries.ts';
 
 /** For the routes that list blocks and allowances, and say what further patterns would leave out. */
 export const proposalQuery = z.object({
@@ -11,5 +12,5 @@ export const proposalQuery = z.object({
 });
 
 export const proposals = z
-  .array(z.object({ pattern: z.string(), otherRegistries: z.array(z.string()), proposed: z.string() }))
+  .array(proposalSchema)
   .describe('The patterns of the query that leave the same release at other registries out');

@@ -1,15 +1,7 @@
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { time } from '../http/schemas.ts';
-import type { Seal } from '../policy/seal.ts';
-
-const answer = z.object({
-  sealed: z.boolean(),
-  configured: z.boolean().describe('Whether the settings seal it'),
-  by: z.string().optional(),
-  changedAt: time.optional(),
-});
+import { type Seal, sealStatusSchema } from '../policy/seal.ts';
 
 export function sealRoutes(seal: Seal): Route[] {
   return [
@@ -18,7 +10,7 @@ export function sealRoutes(seal: Seal): Route[] {
       path: '/seal',
       summary: 'Tell whether the mirror is sealed',
       role: 'admin',
-      answer,
+      answer: sealStatusSchema,
       handle: () => seal.describe(),
     }),
     route({
@@ -28,7 +20,7 @@ export function sealRoutes(seal: Seal): Route[] {
       role: 'admin',
       isChange: true,
       body: z.strictObject({ sealed: z.boolean() }),
-      answer,
+      answer: sealStatusSchema,
       handle: async ({ body, res }) => {
         await seal.set(body.sealed, clientOf(res).name);
         return seal.describe();

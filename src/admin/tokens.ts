@@ -3,11 +3,12 @@ import { LarderError } from '../errors.ts';
 import { clientOf, tokenIn } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { beginSession, endSession, sessionKeyIn } from '../http/session.ts';
-import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/issued-tokens.ts';
 import { checkReadable } from '../policy/rules.ts';
+import type { Infer } from '../schemas.ts';
 import { type Config, duration, rights } from '../settings/schema.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
-import { createdToken, issuedToken, tokenAddresses, tokenName } from './token-schemas.ts';
+import { tokenAddresses, tokenName } from './token-schemas.ts';
 
 const LONGEST_LIFETIME_MS = 730 * 86_400_000;
 
@@ -20,6 +21,15 @@ const request = z.strictObject({
     .prefault('90d'),
 });
 
+const tokenListSchema = z.object({ tokens: z.array(issuedTokenSchema) });
+export type TokenList = Infer<typeof tokenListSchema>;
+
+const revokedTokensSchema = z.object({
+  revoked: z.array(issuedTokenSchema),
+  remaining: z.array(issuedTokenSchema).describe('What their owners have created for others, which stays valid'),
+});
+export type RevokedTokens = Infer<typeof revokedTokensSchema>;
+
 export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
   const common = { path: '/tokens', role: 'admin' } as const;
   return [
@@ -27,7 +37,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       ...common,
       method: 'get',
       summary: 'List the tokens that the mirror has issued, the newest first',
-      answer: z.object({ tokens: z.array(issuedToken) }),
+      answer: tokenListSchema,
       handle: async () => ({ tokens: await tokens.list() }),
     }),
     route({
@@ -37,7 +47,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       isChange: true,
       body: request,
       status: 201,
-      answer: createdToken,
+      answer: createdTokenSchema,
       handle: ({ body: { lifetime, ...grant }, res }) => {
         if (grant.name === 'anonymous' || config.access.tokens.some(({ name }) => name === grant.name))
           throw new LarderError('INVALID_REQUEST', `another client has the name ${grant.name}`, {
@@ -56,10 +66,7 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       body: z.strictObject({
         tokens: z.array(z.string()).min(1).describe('IDs, SHA-256 hashes, or names for all of their tokens'),
       }),
-      answer: z.object({
-        revoked: z.array(issuedToken),
-        remaining: z.array(issuedToken).describe('What their owners have created for others, which stays valid'),
-      }),
+      answer: revokedTokensSchema,
       handle: async ({ body }) => {
         const revoked = await tokens.revoke(body.tokens);
         const remaining = (await tokens.list()).filter(({ by }) => revoked.some(({ name }) => name === by));

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
+import type { AllowanceList, OutcomeList } from '../admin/allowances.ts';
 import { LarderError } from '../errors.ts';
-import type { Allowance } from '../policy/allowances.ts';
 import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 import { describeProposals, readProposals } from './proposals.ts';
@@ -24,7 +24,7 @@ export const allowCommand: Command = serverCommand<{ reason?: string; remove?: t
   .option('--remove', 'hold these versions back again, unless they are stored by now');
 
 async function list(server: Server): Promise<Report> {
-  const { allowed } = await server.json<{ allowed: Allowance[] }>(PATH);
+  const { allowed } = await server.json<AllowanceList>(PATH);
   const rows = allowed.map(({ pattern, by, at, reason = '' }) => [
     pattern,
     `let in by ${by} on ${at.slice(0, 10)}`,
@@ -36,7 +36,7 @@ async function list(server: Server): Promise<Report> {
 /** It is bad news when clients get a version at none of its registries, as when it is blocked or misspelled. */
 async function letIn(server: Server, patterns: string[], reason: string | undefined): Promise<Report> {
   const proposals = await readProposals(server, PATH, patterns);
-  const { outcomes } = await server.json<{ outcomes: AllowanceOutcome[] }>(PATH, 'PUT', { patterns, reason });
+  const { outcomes } = await server.json<OutcomeList>(PATH, 'PUT', { patterns, reason });
   const isOffered = (text: string) => outcomes.some(({ pattern, state }) => pattern === text && state === 'offered');
   return {
     value: { outcomes, proposals },
@@ -48,7 +48,7 @@ async function letIn(server: Server, patterns: string[], reason: string | undefi
 }
 
 async function takeBack(server: Server, patterns: string[]): Promise<Report> {
-  const value = await server.json<{ outcomes: AllowanceOutcome[] }>(PATH, 'DELETE', { patterns });
+  const value = await server.json<OutcomeList>(PATH, 'DELETE', { patterns });
   const isOffered = value.outcomes.some(({ state }) => state === 'offered');
   const notes = isOffered ? ['clients still get what is offered; larder block refuses it'] : [];
   return { value, rows: value.outcomes.map(describe), notes, isBad: isOffered, isChanged: true };

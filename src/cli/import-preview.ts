@@ -1,6 +1,7 @@
 /** A dry run of `import` leaves the mirror's blocks as they are. This tells what the blocks of the export would change. */
 
 import { Pattern } from '../address/pattern.ts';
+import type { BlocksInForce } from '../admin/blocks.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import { transferAt } from '../kinds/transfers.ts';
 import type { Block } from '../policy/blocks.ts';
@@ -24,7 +25,7 @@ export interface BlockPreview {
 export async function previewBlocks(server: Server, changes?: BlockChanges): Promise<BlockPreview | undefined> {
   const { added = [], lifted = [] } = changes ?? {};
   if (added.length === 0 && lifted.length === 0) return undefined;
-  const { blocks } = await server.json<{ blocks: Block[] }>('/admin/blocks');
+  const { blocks } = await server.json<BlocksInForce>('/admin/blocks');
   const isStored = selectStored(await server.json<InventoryEntry[]>('/admin/inventory'));
   const keyOf = ({ pattern, origin }: Pick<Block, 'pattern' | 'origin'>): string => JSON.stringify([pattern, origin]);
   const liftedKeys = new Set(lifted.map(keyOf));

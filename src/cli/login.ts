@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { Command, Option } from 'commander';
+import type { User } from '../admin/browse.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
@@ -38,7 +39,7 @@ async function logIn(argument: string | undefined, options: LoginOptions): Promi
   const ca = options.ca ? resolve(options.ca) : earlier?.ca;
   const { token, expiresAt } = options.withToken ? await askForToken(url) : await getToken(url, ca);
   const server = new Server(url, { token, source: 'input' }, ca);
-  const { name, isAdmin } = await server.json<{ name: string; isAdmin: boolean }>('/admin/whoami');
+  const { name, isAdmin } = await server.json<User>('/admin/whoami');
   await saveLogin({ server: url, token, ca });
 
   const until = expiresAt ? ` until ${expiresAt.slice(0, 16).replace('T', ' ')} UTC` : '';

@@ -1,3 +1,4 @@
+import type { PinList, Unpinned } from '../admin/pins.ts';
 import { serverCommand } from './command.ts';
 import { printError } from './print.ts';
 
@@ -7,7 +8,7 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   "larder pin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
   async (server, patterns, { remove, list }) => {
     const method = list || patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
-    const value = await server.json<{ patterns: string[] }>('/admin/pins', method, method && { patterns });
+    const value = await server.json<PinList>('/admin/pins', method, method && { patterns });
     const rows = value.patterns.map((pattern) => [pattern]);
     for (const pattern of method === 'PUT' ? patterns : []) {
       const stored = await server.json<unknown[]>(`/admin/inventory?${new URLSearchParams({ pattern })}`);
@@ -24,7 +25,7 @@ export const unpinCommand = serverCommand(
   'remove pins',
   "larder unpin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
   async (server, patterns) => {
-    const value = await server.json<{ removed: string[] }>('/admin/pins', 'DELETE', { patterns });
+    const value = await server.json<Unpinned>('/admin/pins', 'DELETE', { patterns });
     const rows = value.removed.map((pattern) => [pattern, 'unpinned']);
     const isBad = rows.length < new Set(patterns).size;
     if (isBad) rows.push(['not every pattern was a pin; `larder pin` lists them']);

@@ -1,4 +1,5 @@
 import { Option } from 'commander';
+import type { SealStatus } from '../policy/seal.ts';
 import { serverCommand } from './command.ts';
 
 export const sealCommand = serverCommand<{ off?: true; status?: true }>(
@@ -7,10 +8,10 @@ export const sealCommand = serverCommand<{ off?: true; status?: true }>(
   'larder seal --server https://larder.corp.example',
   async (server, _args, { off, status }) => {
     if (status) {
-      const value = await server.json<{ sealed: boolean }>('/admin/seal');
+      const value = await server.json<SealStatus>('/admin/seal');
       return { value, rows: [[value.sealed ? 'sealed' : 'not sealed']], isBad: !value.sealed };
     }
-    const value = await server.json<{ sealed: boolean }>('/admin/seal', 'PUT', { sealed: !off });
+    const value = await server.json<SealStatus>('/admin/seal', 'PUT', { sealed: !off });
     const outcome = value.sealed ? 'sealed: no registry is asked any more' : 'registries are asked again';
     return { value, rows: [[outcome]], isChanged: true };
   },

@@ -1,5 +1,6 @@
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Purged } from '../inventory/purge.ts';
+import type { DamagedFile } from '../inventory/verify.ts';
 import type { Server } from './admin-client.ts';
 import { bytes, type Report, serverCommand } from './command.ts';
 import { runJob } from './jobs.ts';
@@ -29,7 +30,7 @@ export const listCommand = serverCommand<{ unused?: string; quarantined?: true }
   .option('--quarantined', 'list the damaged files that verify has moved aside instead');
 
 async function listQuarantined(server: Server): Promise<Report> {
-  const { quarantined } = await server.json<{ quarantined: { id: string; size: number }[] }>('/admin/quarantine');
+  const { quarantined } = await server.json<{ quarantined: DamagedFile[] }>('/admin/quarantine');
   return { value: quarantined, rows: quarantined.map(({ id, size }) => [id, bytes(size)]) };
 }
 

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { Command } from 'commander';
-import { type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
+import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
+import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
 
@@ -9,7 +10,7 @@ export const tokensCommand: Command = serverCommand(
   'list the tokens that the mirror has issued',
   'larder tokens',
   async (server) => {
-    const value = await server.json<{ tokens: IssuedToken[] }>('/admin/tokens');
+    const value = await server.json<TokenList>('/admin/tokens');
     return { value, rows: value.tokens.length > 0 ? value.tokens.map(describe) : [['no token is issued']] };
   },
 );
@@ -20,7 +21,7 @@ export const createTokenCommand: Command = serverCommand<{ admin?: true; address
   "larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d",
   async (server, [name], { admin, address: addresses, lifetime }) => {
     const request = { name, roles: admin ? ['read', 'admin'] : ['read'], addresses, lifetime };
-    const value = await server.json<{ token: string }>('/admin/tokens', 'POST', request);
+    const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
     return { value, rows: [[value.token]], isChanged: true };
   },
 )
@@ -36,7 +37,7 @@ export const revokeTokenCommand: Command = serverCommand(
     const tokens = names.map((name) =>
       name.startsWith(TOKEN_PREFIX) && name.length > 40 ? hash('sha256', name) : name,
     );
-    const value = await server.json<Record<'revoked' | 'remaining', IssuedToken[]>>('/admin/tokens', 'DELETE', {
+    const value = await server.json<RevokedTokens>('/admin/tokens', 'DELETE', {
       tokens,
     });
     const rows = [

@@ -1,16 +1,28 @@
-import type { Traffic } from '../activity/traffic.ts';
+import * as z from 'zod';
+import { minuteSchema, type Traffic } from '../activity/traffic.ts';
 import { within } from '../async.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
-import type { Store } from '../inventory/inventory.ts';
-import { countStored, NOTHING_STORED } from '../inventory/inventory.ts';
+import { countStored, NOTHING_STORED, type Store, storedCountsSchema } from '../inventory/inventory.ts';
+import { type Infer, time } from '../schemas.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
 const AUDIT_LOG_MS = 2_000;
 
-type Figures = 'stored' | 'traffic';
-
-export type Status = Awaited<ReturnType<typeof readStatus>>;
+export const statusSchema = z.object({
+  sealed: z.boolean(),
+  warnings: z.array(z.string()).describe('What fails although clients are served, such as Redis'),
+  registries: z.array(
+    z.object({ hostname: z.string(), lastTrouble: z.object({ at: time, message: z.string() }).optional() }),
+  ),
+  stored: storedCountsSchema.extend({ limit: z.number().nullable() }),
+  traffic: z.array(minuteSchema),
+  unknown: z
+    .array(z.enum(['stored', 'traffic']))
+    .describe('The fields whose figures could not be read, and mean nothing'),
+});
+export type Status = Infer<typeof statusSchema>;
+type Figures = Status['unknown'][number];
 
 /**
  * Says what is wrong, what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are
@@ -22,9 +34,9 @@ export async function readStatus(
   traffic: Traffic,
   { config: { upstreams, limits, log }, client, redis, store, isSealed }: Dependencies,
   listWarnings: () => Promise<readonly string[]>,
-) {
+): Promise<Status> {
   const unknown: Figures[] = [];
-  const ofUnknown: string[] = [];
+  const unknownWarnings: string[] = [];
   const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
     let reason = 'the store is unreachable';
     try {
@@ -34,22 +46,24 @@ export async function readStatus(
       reason = explain(error);
     }
     unknown.push(figures);
-    ofUnknown.push(`the figures of ${figures === 'stored' ? 'what is stored' : figures} are not known: ${reason}`);
+    unknownWarnings.push(
+      `the figures of ${figures === 'stored' ? 'what is stored' : figures} are not known: ${reason}`,
+    );
     return none;
   };
   const stored = await fromStore('stored', () => countStored(inventory), NOTHING_STORED);
   const minutes = await fromStore('traffic', () => traffic.list(), []);
-  const ofRedis = redis?.guard.failure ? [redis.guard.failure] : [];
-  const ofAuditLog = log.audit ? await findAuditLogFailures(log.audit) : [];
+  const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
+  const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
   return {
     sealed: isSealed(),
     warnings: [
-      ...ofRedis,
+      ...redisWarnings,
       ...store.warnings(),
-      ...ofAuditLog,
+      ...auditLogWarnings,
       ...(await listWarnings()),
       ...client.health.describe(),
-      ...ofUnknown,
+      ...unknownWarnings,
     ],
     registries: Object.keys(upstreams.hosts).map((hostname) => ({
       hostname,

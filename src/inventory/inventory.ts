@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import type { KindName } from '../address/pattern.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
 import { type Infer, kind, time } from '../schemas.ts';
@@ -55,12 +54,16 @@ export async function listInventory(
     .map((entry) => (isPinned(entry) ? { ...entry, pinned: true } : entry));
 }
 
-/** How many addresses of each kind are stored, and the artifacts and bytes of all. */
-export type StoredCounts = Record<(typeof PLURALS)[KindName] | 'files' | 'bytes', number>;
+const countNames = [...Object.values(PLURALS), 'files', 'bytes'] as const;
+type CountName = (typeof countNames)[number];
 
-export const NOTHING_STORED = Object.fromEntries(
-  [...Object.values(PLURALS), 'files', 'bytes'].map((name) => [name, 0]),
-) as StoredCounts;
+/** How many addresses of each kind are stored, and the number and size of all artifacts. */
+export const storedCountsSchema = z.object(
+  Object.fromEntries(countNames.map((name) => [name, z.number()])) as Record<CountName, z.ZodNumber>,
+);
+export type StoredCounts = Infer<typeof storedCountsSchema>;
+
+export const NOTHING_STORED = Object.fromEntries(countNames.map((name) => [name, 0])) as StoredCounts;
 
 /** @throws STORAGE */
 export async function countStored({ catalog, kinds }: Store): Promise<StoredCounts> {

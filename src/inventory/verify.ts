@@ -39,9 +39,10 @@ export const damagedFileSchema = z.object({
   size: z.number(),
   at: time.describe('When it was written'),
 });
+export type DamagedFile = Infer<typeof damagedFileSchema>;
 
 /** Lists the files that `verify` has moved to `damaged/`. */
-export async function listDamaged(files: Files): Promise<Infer<typeof damagedFileSchema>[]> {
+export async function listDamaged(files: Files): Promise<DamagedFile[]> {
   const damaged = [];
   for await (const { path, size, modifiedAt } of files.walk('damaged')) {
     damaged.push({ id: path, file: path.slice('damaged/'.length), size, at: new Date(modifiedAt).toISOString() });

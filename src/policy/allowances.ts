@@ -5,18 +5,17 @@ import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 
-const allowance = z.object({
+export const allowanceSchema = z.object({
   pattern: textAcceptedBy(parseRelease),
   reason: z.string().optional(),
-  /** The name of the operator. */
-  by: z.string(),
+  by: z.string().describe('The name of the operator'),
   at: z.iso.datetime(),
 });
-export type Allowance = z.infer<typeof allowance>;
+export type Allowance = z.infer<typeof allowanceSchema>;
 
 export const ALLOWANCES_FILE: StateFile<readonly Allowance[]> = {
   path: 'state/allowed.json',
-  schema: z.array(allowance),
+  schema: z.array(allowanceSchema),
   initial: [],
 };
 

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { Pattern, type Subject } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
+import type { Infer } from '../schemas.ts';
 import type { Config } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import { type BlockList, overlap, type PassedBlock, spell } from './block-list.ts';
@@ -8,18 +9,15 @@ import type { InheritedBlocks } from './inherited-blocks.ts';
 import { type Proposal, proposeAllRegistries } from './other-registries.ts';
 import { checkBlock } from './rules.ts';
 
-export interface Block {
-  readonly pattern: string;
-  /** Shown to users. */
-  readonly reason: string;
-  readonly source: 'settings' | 'api';
-  /** The name of the operator. */
-  readonly by?: string | undefined;
-  /** In ISO 8601. */
-  readonly at?: string | undefined;
-  /** The mirror at which it was made, if that is another one. */
-  readonly origin?: string | undefined;
-}
+export const blockSchema = z.object({
+  pattern: z.string(),
+  reason: z.string().describe('Shown to users'),
+  source: z.enum(['settings', 'api']),
+  by: z.string().optional().describe('The name of the operator'),
+  at: z.string().optional().describe('In ISO 8601'),
+  origin: z.string().optional().describe('The mirror at which it was made, if that is another one'),
+});
+export type Block = Infer<typeof blockSchema>;
 
 export const BLOCKS_FILE: StateFile<readonly Block[]> = {
   path: 'state/blocks.json',

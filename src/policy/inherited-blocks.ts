@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
+import type { Infer } from '../schemas.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import { type BlockList, MAX_HOPS, overlap, type PassedBlock, passedBlockSchema, spell } from './block-list.ts';
 
@@ -28,17 +29,14 @@ export const INHERITED_BLOCKS_FILE: StateFile<Sources> = {
   initial: {},
 };
 
-export interface BlockChanges {
-  readonly added: readonly PassedBlock[];
-  readonly lifted: readonly PassedBlock[];
-}
-
-export interface ImportedBlocks extends BlockChanges {
-  /** Why nothing was taken: this mirror wrote the export, or it has imported a later one. */
-  readonly ignored?: 'own' | 'older' | undefined;
-  /** The time of the latest export of that mirror that was imported before. */
-  readonly previous?: string | undefined;
-}
+export const importedBlocksSchema = z.object({
+  added: z.array(passedBlockSchema),
+  lifted: z.array(passedBlockSchema),
+  ignored: z.enum(['own', 'older']).optional().describe('This mirror wrote the list, or has a later one'),
+  previous: z.string().optional().describe('The time of the latest list of that mirror that came before'),
+});
+export type ImportedBlocks = Infer<typeof importedBlocksSchema>;
+export type BlockChanges = Pick<ImportedBlocks, 'added' | 'lifted'>;
 
 /** The blocks of other mirrors. They hold until that mirror, or an operator here, lifts them. */
 export class InheritedBlocks {

@@ -2,6 +2,8 @@ import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
+import { type Infer, time } from '../schemas.ts';
+import { rights } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
@@ -19,16 +21,22 @@ const MAX_SIGN_INS_OF_ONE = 20;
 const MAX_OWN_TOKENS = 20;
 const CODE_LIFETIME_MS = 120_000;
 
-/** What operators see of a token. Times are in ISO 8601. */
-export interface IssuedToken extends Grant {
-  readonly id: string;
-  /** Who has created it; undefined for a sign-in. */
-  readonly by?: string | undefined;
-  /** What a person's own token is used for. */
-  readonly label?: string | undefined;
-  readonly createdAt: string;
-  readonly expiresAt: string;
-}
+/** What operators see of a token. */
+export const issuedTokenSchema = z.object({
+  id: z.string(),
+  name: z.string(),
+  ...rights,
+  by: z.string().optional().describe('Who has created it; missing for a sign-in'),
+  label: z.string().optional().describe("What a person's own token is used for"),
+  createdAt: time,
+  expiresAt: time,
+});
+export type IssuedToken = Infer<typeof issuedTokenSchema>;
+
+export const createdTokenSchema = issuedTokenSchema.extend({
+  token: z.string().describe('The secret, which cannot be had again'),
+});
+export type CreatedToken = Infer<typeof createdTokenSchema>;
 
 /** What a person may do after signing in. */
 export interface PersonalGrant extends Grant {
@@ -126,7 +134,7 @@ export class IssuedTokens {
   }
 
   /** Returns a new token with its secret, which cannot be had again. @throws INVALID_REQUEST, STORAGE */
-  async create(grant: Grant, lifetimeMs: number, by: string): Promise<IssuedToken & { token: string }> {
+  async create(grant: Grant, lifetimeMs: number, by: string): Promise<CreatedToken> {
     const token = createToken();
     const entry = { ...createEntry(token, grant, lifetimeMs), by };
     await this.state.update((entries) => add(entries, entry));
@@ -150,7 +158,7 @@ export class IssuedTokens {
     label: string,
     addresses: readonly string[] | undefined,
     lifetimeMs: number,
-  ): Promise<IssuedToken & { token: string }> {
+  ): Promise<CreatedToken> {
     const signedIn = getSession(await this.state.read(), session); // so that a refusal takes no lock
     const token = createToken();
     const grant = narrowGrant(signedIn, addresses);
@@ -181,7 +189,7 @@ export class IssuedTokens {
   }
 
   /** Replaces an authorization code by a token, once among all replicas. @throws TOKEN_REFUSED, STORAGE */
-  async redeemCode(code: string, proof: string): Promise<IssuedToken & { token: string }> {
+  async redeemCode(code: string, proof: string): Promise<CreatedToken> {
     const sha256 = hash('sha256', code);
     const findCode = (entries: readonly Entry[]): Entry & { code: NonNullable<Entry['code']> } => {
       const found = entries.find((entry) => entry.sha256 === sha256 && isValid(entry));

@@ -1,14 +1,15 @@
+import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
+import type { Infer } from '../schemas.ts';
 import { remember } from '../terraform/parser.ts';
 
 /** A pattern that names one registry, while clients can ask others for the same release. */
-export interface Proposal {
-  readonly pattern: string;
-  /** Those that no pattern covers. */
-  readonly otherRegistries: readonly string[];
-  /** The same pattern for all registries. */
-  readonly proposed: string;
-}
+export const proposalSchema = z.object({
+  pattern: z.string(),
+  otherRegistries: z.array(z.string()).describe('The registries that no pattern covers'),
+  proposed: z.string().describe('The same pattern for all registries'),
+});
+export type Proposal = Infer<typeof proposalSchema>;
 
 /**
  * Finds the patterns that leave the same release at other registries out. Terraform and OpenTofu ask different registries

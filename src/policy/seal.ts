@@ -1,17 +1,23 @@
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
+import type { Infer } from '../schemas.ts';
 import type { State, StateFile } from '../storage/state.ts';
 
-export interface SealState {
-  readonly sealed: boolean;
-  /** The client that changed it last. */
-  readonly by?: string | undefined;
-  readonly changedAt?: string | undefined;
-}
+const sealStateSchema = z.object({
+  sealed: z.boolean(),
+  by: z.string().optional().describe('The client that changed it last'),
+  changedAt: z.string().optional().meta({ format: 'date-time' }), // any text is read, so that a mistyped time cannot make the file unreadable
+});
+export type SealState = Infer<typeof sealStateSchema>;
+
+export const sealStatusSchema = sealStateSchema.extend({
+  configured: z.boolean().describe('Whether the settings seal it'),
+});
+export type SealStatus = Infer<typeof sealStatusSchema>;
 
 export const SEAL_FILE: StateFile<SealState> = {
   path: 'state/seal.json',
-  schema: z.object({ sealed: z.boolean(), by: z.string().optional(), changedAt: z.string().optional() }),
+  schema: sealStateSchema,
   initial: { sealed: false },
   summarize: ({ sealed }) => (sealed ? 'sealed' : 'not sealed'),
 };
@@ -26,7 +32,7 @@ export class Seal {
   /** Also true while the stored seal has never been read. */
   readonly isSealed = (): boolean => this.configured || !this.state.isKnown || this.state.value.sealed;
 
-  describe(): SealState & { configured: boolean } {
+  describe(): SealStatus {
     return { ...this.state.value, sealed: this.isSealed(), configured: this.configured };
   }
 

@@ -5,13 +5,6 @@ import { explain } from '../errors.ts';
 const SESSION = `larder-session ${new URL('.', location.href).pathname}`;
 const REFRESH_MS = 10_000;
 
-/** The answer to `whoami`. */
-export interface User {
-  readonly name: string;
-  readonly isAdmin: boolean;
-  readonly hasOwnTokens?: boolean;
-}
-
 /** Returns the key that belongs to the cookie of the session. All tabs share both; see http/session.ts. */
 export function readSession(): string | null {
   return localStorage.getItem(SESSION);

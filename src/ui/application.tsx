@@ -1,8 +1,9 @@
 import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { User } from '../admin/browse.ts';
 import './application.css';
 import type { Connection } from '../connect/snippets.ts';
-import { readSession, type User, useData } from './api.ts';
+import { readSession, useData } from './api.ts';
 import { Blocks } from './blocks.tsx';
 import { Browse } from './browse.tsx';
 import { Loading } from './components.tsx';

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import type { BlocksInForce } from '../admin/blocks.ts';
 import type { Block } from '../policy/blocks.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';
@@ -10,7 +11,7 @@ import { Usage } from './usage.tsx';
 
 /** Lists the blocks. A new one can be added once its downloads are shown. */
 export function Blocks(): VNode {
-  const { value, error, reload } = useData<{ blocks: Block[] }>('blocks');
+  const { value, error, reload } = useData<BlocksInForce>('blocks');
   const [{ pattern: reviewed }, review] = useParameters({ pattern: '' });
   const [pattern, setPattern] = useState(reviewed);
   const [reason, setReason] = useState('');

@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
+import type { Problem } from '../terraform/input.ts';
 import { linkTo } from './page.ts';
 
 /** @param count in bytes */

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
+import type { AllowanceList, OutcomeList } from '../admin/allowances.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';
@@ -17,13 +18,13 @@ const STATES = {
 
 /** Lets versions in that the cooldown holds back, lists them, and takes them back. */
 export function Cooldown(): VNode {
-  const { value, error, reload } = useData<{ allowed: Allowance[] }>('allowed');
+  const { value, error, reload } = useData<AllowanceList>('allowed');
   const [{ pattern: linked }, setLinked] = useParameters({ pattern: '' });
   const [pattern, setPattern] = useState(linked);
   const [reason, setReason] = useState('');
-  const [last, setLast] = useState<{ outcomes: AllowanceOutcome[]; isRemoval: boolean }>();
+  const [last, setLast] = useState<{ outcomes: readonly AllowanceOutcome[]; isRemoval: boolean }>();
   const change = async (method: 'PUT' | 'DELETE', request: object): Promise<void> => {
-    const { outcomes } = await json<{ outcomes: AllowanceOutcome[] }>(method, 'allowed', request);
+    const { outcomes } = await json<OutcomeList>(method, 'allowed', request);
     setLast({ outcomes, isRemoval: method === 'DELETE' });
     reload();
   };

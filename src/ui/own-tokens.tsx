@@ -1,7 +1,9 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { IssuedToken } from '../policy/issued-tokens.ts';
-import { isSignedIn, json, type User, useData } from './api.ts';
+import type { User } from '../admin/browse.ts';
+import type { OwnTokenList } from '../admin/own-tokens.ts';
+import type { CreatedToken, IssuedToken } from '../policy/issued-tokens.ts';
+import { isSignedIn, json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Loading, Snippet, Time } from './components.tsx';
 import { type Column, Table } from './table.tsx';
 
@@ -31,14 +33,14 @@ export function OwnTokens(props: OwnTokensProps): VNode {
 }
 
 function PersonalTokens({ onChange }: OwnTokensProps): VNode {
-  const { value, error, reload } = useData<{ tokens: IssuedToken[]; longestLifetime: string }>('own-tokens');
+  const { value, error, reload } = useData<OwnTokenList>('own-tokens');
   const [label, setLabel] = useState('');
   const [patterns, setPatterns] = useState('');
   const [lifetime, setLifetime] = useState('');
-  const [created, setCreated] = useState<IssuedToken & { token: string }>();
+  const [created, setCreated] = useState<CreatedToken>();
   const create = async (): Promise<void> => {
     const request = { label, addresses: patterns.match(/[^\s,]+/g) ?? undefined, lifetime: lifetime || undefined };
-    const answer = await json<IssuedToken & { token: string }>('POST', 'own-tokens', request);
+    const answer = await json<CreatedToken>('POST', 'own-tokens', request);
     setCreated(answer);
     setLabel('');
     reload();

@@ -1,8 +1,9 @@
+import type { SealStatus } from '../policy/seal.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Loading } from './components.tsx';
 
 export function Seal() {
-  const { value, error, reload } = useData<{ sealed: boolean }>('seal');
+  const { value, error, reload } = useData<SealStatus>('seal');
   if (!value) return <Loading error={error} />;
   const { sealed } = value;
   const change = () => json('PUT', 'seal', { sealed: !sealed }).then(reload);

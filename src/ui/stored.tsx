@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import type { PinList } from '../admin/pins.ts';
 import type { Found } from '../inventory/search.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, bytes, Failure, Field, Form, Time } from './components.tsx';
@@ -37,7 +38,7 @@ export function Stored({ connection }: PageProps): VNode {
 }
 
 function Pins(): VNode {
-  const { value, error, reload } = useData<{ patterns: string[] }>('pins');
+  const { value, error, reload } = useData<PinList>('pins');
   const [added, setAdded] = useState('');
   const change = (method: string, pattern: string): Promise<void> =>
     json(method, 'pins', { patterns: [pattern] }).then(reload);

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import type { TokenList } from '../admin/tokens.ts';
 import type { IssuedToken } from '../policy/issued-tokens.ts';
 import { json, useData } from './api.ts';
 import { Action, Choice, Failure, Field, Form, Snippet, Time } from './components.tsx';
@@ -7,7 +8,7 @@ import { type Column, FilteredTable } from './table.tsx';
 
 /** Lists, creates and revokes the tokens that the mirror issues. */
 export function Tokens(): VNode {
-  const { value, error, reload } = useData<{ tokens: IssuedToken[] }>('tokens');
+  const { value, error, reload } = useData<TokenList>('tokens');
   const revoke = async ({ id, name }: IssuedToken): Promise<void> => {
     if (confirm(`Revoke this token of ${name}?`)) await json('DELETE', 'tokens', { tokens: [id] }).then(reload);
   };

@@ -1,26 +1,26 @@
+import * as z from 'zod';
 import { explain } from '../errors.ts';
+import type { Infer } from '../schemas.ts';
 
 /** One line of a diagnosis. */
-export interface Check {
-  /** Such as a hostname. */
-  readonly subject: string;
-  readonly name: string;
-  /** A warning is for what works, but loses something. */
-  readonly verdict: 'ok' | 'warning' | 'failed' | 'not checked';
-  /** What was found; after a failure, with the fix. */
-  readonly detail: string;
-}
+export const checkSchema = z.object({
+  subject: z.string().describe('Such as a hostname'),
+  name: z.string(),
+  verdict: z.enum(['ok', 'warning', 'failed', 'not checked']).describe('With a warning it works, but with a drawback'),
+  detail: z.string().describe('What was found; after a failure, with the fix'),
+});
+export type Check = Infer<typeof checkSchema>;
 
-/** What a step has found, or why it could not look. It is rejected with what is wrong. */
+/** What a step has found, or why it could not check. A step that fails rejects with the error. */
 export type Outcome = Promise<string | { warning: string } | { notChecked: string }>;
 export type Step = readonly [name: string, run: () => Outcome];
 
 /** The checks of one host or part. */
 export interface Examination {
   readonly subject: string;
-  /** Each needs those before it. */
+  /** They run in order. After one has failed, the rest are reported as not checked. */
   readonly steps: readonly Step[];
-  /** These need all of `steps`, but not each other. */
+  /** They run once all of `steps` have passed. A failure of one does not stop the others. */
   readonly targets?: readonly Step[];
 }
 
