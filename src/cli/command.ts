@@ -2,6 +2,8 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import type { ItemProgress } from '../jobs/jobs.ts';
+import { moduleLayout } from '../kinds/modules/layout.ts';
+import { providerLayout } from '../kinds/providers/layout.ts';
 import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, type Target, withServer } from './admin-client.ts';
@@ -82,7 +84,7 @@ export function serverCommand<Options>(
 async function findDefaultServer(): Promise<string | undefined> {
   if (process.env['LARDER_DATA']) return undefined;
   const login = await findLogin();
-  const hasStore = ['state', 'providers', 'modules'].some((name) => existsSync(resolve('data', name)));
+  const hasStore = ['state', providerLayout.root, moduleLayout.root].some((name) => existsSync(resolve('data', name)));
   if (!login || !hasStore) return login?.server;
   printError([`larder: this works on the store in ${resolve('data')}; for your login, add --server ${login.server}`]);
   return undefined;

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
+import { platformOf } from '../address/format.ts';
 import { parsePatterns } from '../address/pattern.ts';
 import { patterns } from '../http/schemas.ts';
 import type { Infer } from '../schemas.ts';
@@ -45,7 +46,7 @@ export async function purge(
   const isMeant = ({ contents, platform: built, usedAt }: StoredFile): boolean =>
     contents.length > 0 &&
     contents.every(isNamed) &&
-    (platform === undefined || built?.replace('.tar.gz', '') === platform.replace('.tar.gz', '')) &&
+    (platform === undefined || platformOf(built ?? '') === platformOf(platform)) &&
     (unused === undefined || usedAt <= Date.now() - unused);
 
   catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas

@@ -49,6 +49,11 @@ export function archivePath(archive: Archive): string {
   return `${providerLayout.directoryOf(`${archive.program}`)}/${archiveName(archive)}`;
 }
 
+/** Returns the path that a stored file has in an export. */
+export function exportedPath(path: string): string {
+  return path.slice(ROOT.length + 1);
+}
+
 /** The inverse of `archivePath`; undefined for any other path. */
 export function parseArchivePath(path: string): Archive | undefined {
   const [root, hostname = '', namespace = '', type = '', name, ...rest] = path.split('/');

@@ -13,7 +13,9 @@ import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
 
-const REPOSITORY = '/providers/:hostname/:namespace/:type';
+/** The first part of the name of every OCI repository here. */
+const PREFIX = 'providers';
+const REPOSITORY = `/${PREFIX}/:hostname/:namespace/:type`;
 const ARTIFACT = 'application/vnd.opentofu.provider';
 /** The empty descriptor of the OCI specification, which an artifact has where an image has its configuration. */
 const EMPTY = { mediaType: 'application/vnd.oci.empty.v1+json', digest: digestOf('{}'), size: 2, data: 'e30=' };
@@ -80,7 +82,7 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
     const provider = await open(res, programIn(req.params));
     const { value, stale } = await provider.offer();
     const tags = value.versions.map(({ version }) => version.replace('+', '_')).sort();
-    sendJson(req, res, { name: `providers/${provider.address}`, tags }, stale);
+    sendJson(req, res, { name: `${PREFIX}/${provider.address}`, tags }, stale);
   });
 
   router.get<ProviderParams & { reference: string }>(`${REPOSITORY}/manifests/:reference`, async (req, res) => {

@@ -1,11 +1,12 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, join, posix } from 'node:path';
 import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
-import type { Build } from '../../address/format.ts';
+import { type Build, findFormat } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import { isVersion } from '../../address/version.ts';
 import { explain, hasCode, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
+import { isInLayout } from '../../storage/layout.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
 import { type ExportReader, refuseRecord } from '../../transfer/export-reader.ts';
 import type { ExportWriter } from '../../transfer/export-writer.ts';
@@ -13,13 +14,13 @@ import { upgradeExportedPath } from '../../transfer/format-1.ts';
 import type { Importer } from '../../transfer/importer.ts';
 import { writeWhole } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
+import { moduleLayout } from '../modules/layout.ts';
+import { repositoryLayout } from '../repositories/layout.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
-import { parseRecordName, recordName } from './layout.ts';
+import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
 import type { Release } from './release.ts';
 import { releaseSchema } from './release.ts';
 
-/** Any file that looks like an artifact is an item, so that one at a wrong path is reported and not ignored. */
-const ARTIFACT = /\.(?:zip|tar\.gz|bundle)$/;
 /** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
 const UNPACKED = /^(?:[^/]+\/){3}\d+\.\d[^/]*\/[a-z\d]+_[a-z\d]+$|^(?:[^/]+\/)?terraform-provider-[^/]+_v\d[^/]*$/;
 const ROUTES = '/admin/files/providers';
@@ -28,13 +29,16 @@ const ROUTES = '/admin/files/providers';
 export const providerTransfer: Transfer = {
   owns: () => true,
   isUnlisted: () => false,
-  isItem: (path) => ARTIFACT.test(path) && !path.startsWith('modules/'),
+  isItem: (path) => looksLikeArtifact(path) && !isInLayout(moduleLayout, path),
   normalize: (item) => pathOf(archiveAt(item)),
   export: exportVersion,
 
   pathsOf({ address, version, platforms }) {
     const program = parseProgram(address);
-    return [`${address}/${recordName(version)}`, ...platforms.map((build) => pathOf({ program, version, build }))];
+    return [
+      exportedPath(recordPath(program, version)),
+      ...platforms.map((build) => pathOf({ program, version, build })),
+    ];
   },
 
   subjectAt(item) {
@@ -44,7 +48,7 @@ export const providerTransfer: Transfer = {
 
   async importAll(paths, importer) {
     for (const path of paths) {
-      if (ARTIFACT.test(path)) await importer.take(path, () => importArchive(path, importer));
+      if (looksLikeArtifact(path)) await importer.take(path, () => importArchive(path, importer));
       else if (UNPACKED.test(path)) await importer.take(path, refuseUnpacked);
     }
   },
@@ -55,15 +59,26 @@ export const providerTransfer: Transfer = {
 /** Lists the archives that the `VERSION.json` files of a network mirror name, for a directory without a manifest. */
 export async function listPromised(root: string, paths: readonly string[]): Promise<string[]> {
   const promised: string[] = [];
-  for (const path of paths.filter((path) => /^(?!modules\/).*\/\d[^/]*(?<!\.release)\.json$/.test(path))) {
+  for (const path of paths) {
+    if (isInLayout(moduleLayout, path) || !path.includes('/') || !parseDocumentName(posix.basename(path))) continue;
     for (const { url = '' } of parseClaims(await readFile(join(root, path), 'utf8')).values())
       if (/^[\w.+-]+$/.test(url)) promised.push(`${posix.dirname(path)}/${url}`);
   }
   return promised;
 }
 
+/** Any file that looks like an artifact is an item, so that one at a wrong path is reported and not ignored. */
+function looksLikeArtifact(path: string): boolean {
+  return findFormat(path) !== undefined || repositoryLayout.isArtifact(path);
+}
+
+/** Returns the version in the name of a network mirror's `VERSION.json`; undefined for any other name. */
+function parseDocumentName(name: string): string | undefined {
+  return parseRecordName(name) ? undefined : /^(\d.*)\.json$/.exec(name)?.[1];
+}
+
 function pathOf(archive: Archive): string {
-  return `${archive.program}/${archiveName(archive)}`;
+  return exportedPath(archivePath(archive));
 }
 
 /** @throws INVALID_ADDRESS unless the path is that of an archive */
@@ -79,7 +94,7 @@ async function exportVersion(
   writer: ExportWriter,
 ): Promise<TransferState> {
   const program = parseProgram(address);
-  const record = `${address}/${recordName(version)}`;
+  const record = exportedPath(recordPath(program, version));
   const release = await writer.server.json<Release>(`${ROUTES}/${record}`);
   const isCarried = (build: Build): boolean =>
     writer.isCarried(pathOf({ program, version, build }), release.packages[build]?.sha256 ?? '');
@@ -87,8 +102,8 @@ async function exportVersion(
   await writer.writeRecord(record, release);
   const outcomes: unknown[] = [];
   for (const build of platforms) {
-    const path = pathOf({ program, version, build });
-    outcomes.push(await writer.download(path, `providers/${path}`).catch((error) => error));
+    const path = archivePath({ program, version, build });
+    outcomes.push(await writer.download(exportedPath(path), path).catch((error) => error));
   }
   const errors = outcomes.filter((outcome) => outcome instanceof Error);
   if (!writer.isDryRun && errors.length < platforms.length) await writeMirrorFiles(program, version, release, writer);
@@ -117,7 +132,7 @@ async function writeMirrorFiles(
   await writeWhole(join(directory, `${version}.json`), JSON.stringify({ archives: Object.fromEntries(archives) }));
   const versions = [
     version,
-    ...present.map((name) => /^(.*)(?<!\.release)\.json$/.exec(name)?.[1] ?? '').filter(isVersion),
+    ...present.map((name) => parseDocumentName(name) ?? '').filter(isVersion),
     ...earlierNames.flatMap((name) => parseRecordName(name) ?? []),
   ];
   const index = { versions: Object.fromEntries(versions.map((name) => [name, {}])) };

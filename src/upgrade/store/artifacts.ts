@@ -14,10 +14,13 @@ import { isVersion, type Version } from '../../address/version.ts';
 import { hasCode } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
 import { packageRecordSchema } from '../../kinds/modules/format-1.ts';
+import { moduleLayout, packagePath, recordBeside } from '../../kinds/modules/layout.ts';
 import { addPackage, parseClaims, readRelease } from '../../kinds/providers/format-1.ts';
 import { hashZip } from '../../kinds/providers/hash-zip.ts';
+import { providerLayout, recordName, recordPath } from '../../kinds/providers/layout.ts';
 import { releaseSchema } from '../../kinds/providers/release.ts';
 import { computeSha256, type FileInfo, type Files, type OpenFile, storing } from '../../storage/files.ts';
+import type { Layout } from '../../storage/layout.ts';
 import { parseProviderAddress } from '../../terraform/sources.ts';
 import type { Claim } from '../../transfer/format-1.ts';
 import { claimSchema, currentPath } from '../../transfer/format-1.ts';
@@ -57,12 +60,11 @@ function upgradeProvider(directory: Directory, provider: Provider): Promise<void
   const { listing, limit } = directory;
   const versions = new Map<Version, Archive[]>();
   for (const name of listing.keys()) {
-    const archive = listing.has(`${name}.h1`) ? undefined : parseArchiveName(provider, name);
+    const archive = listing.has(providerLayout.hashPathOf(name)) ? undefined : parseArchiveName(provider, name);
     if (archive) versions.set(archive.version, [...(versions.get(archive.version) ?? []), archive]);
     // A release without archives still shows when its version is published again with other bytes.
     const [, version = ''] = /_([^_]+)_SHA256SUMS$/.exec(name) ?? [];
-    if (isVersion(version) && !versions.has(version) && !listing.has(`${version}.release.json`))
-      versions.set(version, []);
+    if (isVersion(version) && !versions.has(version) && !listing.has(recordName(version))) versions.set(version, []);
   }
   return Array.from(versions, ([version, archives]) =>
     limit.execute(() => upgradeRelease(directory, provider, version, archives)),
@@ -72,7 +74,7 @@ function upgradeProvider(directory: Directory, provider: Provider): Promise<void
 function upgradeModule(directory: Directory): Promise<void>[] {
   return [...directory.listing].flatMap(([name, file]) => {
     const [, version = ''] = /^(.+)\.tar\.gz$/.exec(name) ?? [];
-    const isOld = isVersion(version) && !directory.listing.has(`${name}.sha256`);
+    const isOld = isVersion(version) && !directory.listing.has(moduleLayout.hashPathOf(name));
     return isOld ? [directory.limit.execute(() => upgradePackage(directory, version, file))] : [];
   });
 }
@@ -84,7 +86,7 @@ async function upgradeRelease(
   archives: readonly Archive[],
 ): Promise<void> {
   const { files, path, listing } = directory;
-  const record = `providers/${provider}/${version}.release.json`;
+  const record = recordPath(provider, version);
   const current = parseDisposable(releaseSchema, await files.readText(record));
   const old = await readRelease((path) => withOpenFile(files, { path }, readAll), path, provider, version);
   // 0.2 may have fetched the release again, also at a time when its SHA256SUMS was gone.
@@ -109,7 +111,7 @@ async function upgradeRelease(
   }
   if (Object.keys(release.packages).length > 0)
     await files.writeText(record, JSON.stringify(releaseSchema.parse(release)));
-  for (const [file, h1] of hashes) await publish(directory, file, 'h1', h1);
+  for (const [file, h1] of hashes) await publish(directory, file, providerLayout, h1);
 }
 
 /** Returns the hashes of an archive; undefined unless they are those of its release, or else of its claim. */
@@ -128,26 +130,27 @@ async function verifyArchive(
 
 async function upgradePackage(directory: Directory, version: Version, file: FileInfo): Promise<void> {
   const { files, path, report } = directory;
-  const [, hostname, ...parts] = currentPath(path).split('/');
+  const [, hostname = '', ...parts] = currentPath(path).split('/');
   const text = await files.readText(`${path}/${version}.json`);
   const old = parseDisposable(packageRecordSchema, text);
   // 0.2 overwrote the record, and with it the digest, when a client asked for the version.
   const current = old ? undefined : parseDisposable(currentRecordSchema, text);
-  if (current && (await files.size(`modules/${hostname}/${current.package}.tar.gz.sha256`))) return report(file.path);
+  if (current && (await files.size(moduleLayout.hashPathOf(packagePath(hostname, current.package)))))
+    return report(file.path);
   const sha256 = await findSha256(directory, file, old ?? {});
   const isIntact = current ? await withLocalFile(directory, file, isWholeGzip) : sha256 === old?.sha256;
   if (sha256 === undefined || !isIntact) return report(file.path, MISMATCH);
   // With its old fields, 0.1 can still read the record.
   const location = current?.location ?? { subdir: old?.subdir };
   const record = { ...old, location, package: [...parts, version].join('/'), anyCase: true };
-  await files.writeText(`${currentPath(path)}/${version}.json`, JSON.stringify(record));
-  await publish(directory, file, 'sha256', sha256);
+  await files.writeText(recordBeside(currentPath(file.path)), JSON.stringify(record));
+  await publish(directory, file, moduleLayout, sha256);
 }
 
 /** Writes the hash file, and then moves a file whose hostname is in Unicode. Another replica may do the same. */
-async function publish({ files, report }: Upgrade, { path }: FileInfo, extension: string, hash: string): Promise<void> {
+async function publish({ files, report }: Upgrade, { path }: FileInfo, layout: Layout, hash: string): Promise<void> {
   const target = currentPath(path);
-  const hashPath = `${target}.${extension}`;
+  const hashPath = layout.hashPathOf(target);
   const known = await files.readText(hashPath);
   if (known === undefined) await files.writeText(hashPath, hash);
   if (target !== path && (known ?? hash) === hash) {

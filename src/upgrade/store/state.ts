@@ -4,6 +4,8 @@ import * as z from 'zod';
 import { parsePatterns } from '../../address/pattern.ts';
 import { explain, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
+import { moduleLayout } from '../../kinds/modules/layout.ts';
+import { providerLayout } from '../../kinds/providers/layout.ts';
 import type { Logger } from '../../logger.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Metadata } from './metadata.ts';
@@ -51,8 +53,8 @@ export async function upgradeFirstSeen(files: Files, metadata: Metadata): Promis
   for (const [key, json] of metadata) {
     const [, address] = /^first-seen:([^/.][^/]*(?:\/[^/.]+){2,3})$/.exec(key) ?? [];
     if (address === undefined) continue;
-    const root = address.split('/').length === 3 ? 'providers' : 'modules';
-    await mergeFirstSeen(files, `${root}/${address}/first-seen.json`, json);
+    const layout = address.split('/').length === 3 ? providerLayout : moduleLayout;
+    await mergeFirstSeen(files, `${layout.directoryOf(address)}/first-seen.json`, json);
   }
 }
 
