@@ -210,14 +210,14 @@ export class Registry {
   }
 
   /**
-   * Publishes `terraform` or `tofu`, the newest version last. Returns all files by name.
+   * Publishes `tofu`, or a product of HashiCorp such as `terraform`, the newest version last. Returns all files by name.
    * @param host stands in for those of the publisher
    */
-  async cli(name: 'terraform' | 'tofu', versions: string[], host?: string): Promise<Map<string, Buffer>> {
+  async cli(name: string, versions: string[], host?: string): Promise<Map<string, Buffer>> {
     const serve = (url: string, content: object) =>
       this.serve(`https://${host ? url.replace(/[^/]+/, host) : url}`, content);
     const isTofu = name === 'tofu';
-    const base = isTofu ? 'github.com/opentofu/opentofu/releases/download/v' : 'releases.hashicorp.com/terraform/';
+    const base = isTofu ? 'github.com/opentofu/opentofu/releases/download/v' : `releases.hashicorp.com/${name}/`;
     const published = new Map<string, Buffer>();
     const list: { id: string; files: string[] }[] = [];
     for (const id of versions) {
@@ -242,7 +242,7 @@ export class Registry {
     }
     const builds = list.map(({ id, files }) => [id, { version: id, builds: files.map((filename) => ({ filename })) }]);
     if (isTofu) serve('get.opentofu.org/tofu/api.json', { versions: list });
-    else serve('releases.hashicorp.com/terraform/index.json', { versions: Object.fromEntries(builds) });
+    else serve(`releases.hashicorp.com/${name}/index.json`, { versions: Object.fromEntries(builds) });
     return published;
   }
 
