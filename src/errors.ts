@@ -24,11 +24,33 @@ export type ErrorCode =
   | 'FORBIDDEN'
   | 'STORAGE'; // the disk, the bucket or Redis failed
 
+/** The answer with which an upstream has failed a request. */
+export interface FailedAnswer {
+  readonly status: number;
+  /** Set when the upstream is another Larder, and its error is one that callers treat specially. */
+  readonly meaning?: 'sealed' | 'registry not mirrored' | 'no such API' | undefined;
+}
+
+/** Why a host has given no answer. */
+export interface FailedConnection {
+  /** The code of Node.js, such as `ECONNREFUSED`; for an error without one, its message. */
+  readonly reason: string;
+  readonly isTimeout: boolean;
+  /** Whether the connection ended at the egress proxy, before it reached the host. */
+  readonly isAtProxy: boolean;
+}
+
+/**
+ * What an error has beside its code and its message. Code decides by these fields and never reads a message, so messages
+ * can be reworded. To wrap an error and keep its fields, pass it as the details of the new one.
+ */
 export interface ErrorDetails {
   /** What the reader can do about it. */
   readonly hint?: string | undefined;
   /** Seconds that an upstream asked to wait. */
   readonly retryAfter?: number | undefined;
+  readonly answer?: FailedAnswer | undefined;
+  readonly connection?: FailedConnection | undefined;
   readonly cause?: unknown;
 }
 
@@ -36,15 +58,19 @@ export class LarderError extends Error {
   override readonly name = 'LarderError';
   readonly hint: string | undefined;
   readonly retryAfter: number | undefined;
+  readonly answer: FailedAnswer | undefined;
+  readonly connection: FailedConnection | undefined;
 
   constructor(
     readonly code: ErrorCode,
     message: string,
-    { hint, retryAfter, cause }: ErrorDetails = {},
+    { hint, retryAfter, answer, connection, cause }: ErrorDetails = {},
   ) {
     super(message, cause === undefined ? undefined : { cause });
     this.hint = hint;
     this.retryAfter = retryAfter;
+    this.answer = answer;
+    this.connection = connection;
   }
 }
 

@@ -56,7 +56,8 @@ export class Server {
       body,
       dispatcher: this.connections.dispatcher,
     }).catch((error) => {
-      if (/ through the proxy |_PROXY /.test(error.message)) throw error;
+      // The errors about the egress proxy, and about the variable that names it, have the right hint already.
+      if (error instanceof LarderError && (!error.connection || error.connection.isAtProxy)) throw error;
       const { code, message } = (error instanceof LarderError && error.cause) || error;
       const hint = /^UNABLE_TO|SELF_SIGNED/.test(code)
         ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE"

@@ -142,14 +142,13 @@ async function sendProbe(options: Options, publicUrl: string): Promise<ProbeAnsw
     const fix = path === '/' ? 'pass all paths on' : `pass all paths on, without ${path} at their start`;
     throw wrongAnswer(url, answer, `correct publicUrl, or have your proxy ${fix}; a Larder before 0.4 answers so, too`);
   } catch (error) {
-    const { message } = error as Error;
+    const { message, connection } = error as LarderError;
     if (!arrival && !(await isListening(config.listen)))
       return { notChecked: `no server runs here on port ${config.listen.port}; start it, and run doctor again` };
-    if (UNKNOWN_AUTHORITY.test(message))
+    if (!connection) throw error;
+    if (UNKNOWN_AUTHORITY.test(connection.reason))
       return { notChecked: `${message}; name the CA of its certificate in SSL_CERT_FILE to have it checked` };
-    if (message.includes(' through the proxy '))
-      return { notChecked: `${message}; add ${url.hostname} to NO_PROXY to have it checked` };
-    if (!message.includes(' cannot be reached')) throw error;
+    if (connection.isAtProxy) return { notChecked: `${message}; add ${url.hostname} to NO_PROXY to have it checked` };
     const hint = 'check publicUrl, its DNS name and certificate, listen.host, and that this machine may connect to it';
     throw new LarderError('UPSTREAM_UNREACHABLE', message, { hint });
   } finally {

@@ -7,10 +7,7 @@ import type { Examination, Outcome, Step } from '../upstream/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** How the answer of another Larder begins. */
-const SEALED_THERE = '"the mirror is sealed';
-
-/** Checks a registry. @param addresses private ones, with which it shows whether it accepts the credentials */
+/** Checks a registry. @param addresses private providers and modules, which show whether it accepts the credentials */
 export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses: (Provider | Module)[]): Examination {
   const { hostname } = upstream;
   let services: Services = {};
@@ -51,16 +48,16 @@ async function checkCredentials(client: UpstreamClient, upstream: Upstream, url:
     client.getJson(asked, url).then(
       () => undefined,
       (error) =>
-        hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED') || error.message.includes(SEALED_THERE)
+        hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED') || error.answer?.meaning === 'sealed'
           ? error
           : Promise.reject(error),
     );
   const unknown = { notChecked: `name a private address, as in larder doctor ${upstream.hostname}/acme/widget` };
   const error = await ask(upstream);
-  if (error?.message.includes(SEALED_THERE)) return { notChecked: `${url.host} is a sealed mirror` };
-  // A good token may be limited to other addresses than the made-up one.
-  const isForAll = [' answered 401 ', `"${upstream.hostname} is not mirrored here"`];
-  if (error && (exists || isForAll.some((text) => error.message.includes(text)))) throw error;
+  if (error?.answer?.meaning === 'sealed') return { notChecked: `${url.host} is a sealed mirror` };
+  // A valid token may be limited to other addresses than the made-up one, so only an error about all addresses is a failure.
+  const concernsAll = error?.answer?.status === 401 || error?.answer?.meaning === 'registry not mirrored';
+  if (error && (exists || concernsAll)) throw error;
   if (!(await upstream.token())) return hasCode(error, 'UPSTREAM_REFUSED') ? unknown : 'none are set or asked for';
   const without = await ask({ ...upstream, token: async () => undefined });
   const isAccepted = exists ? without : error?.code !== 'UPSTREAM_REFUSED' && without?.code === 'UPSTREAM_REFUSED';

@@ -22,8 +22,20 @@ export type Problem = Infer<typeof problemSchema>;
 export const CLI_NAMES = ['terraform', 'opentofu'] as const;
 export type CliName = (typeof CLI_NAMES)[number];
 
+/**
+ * Returns the error for a fault in one line of a file. The line is kept in `cause`, because that is the only field of an
+ * error that a worker thread passes on.
+ */
+export function syntaxErrorAt(line: number, message: string): SyntaxError {
+  return new SyntaxError(message, { cause: { line } });
+}
+
+/** Returns the line of an error from `syntaxErrorAt`; undefined for any other error. */
+export function lineOf(error: unknown): number | undefined {
+  return (error as { cause?: { line?: number } }).cause?.line;
+}
+
 /** Describes why a file could not be read. */
 export function problemOf(file: string, error: unknown): Problem {
-  const [, line, message = ''] = /^(?:(\d+): )?(.*)$/s.exec(explain(error)) ?? [];
-  return { file, line: line === undefined ? undefined : Number(line), message };
+  return { file, line: lineOf(error), message: explain(error) };
 }

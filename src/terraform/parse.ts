@@ -1,7 +1,7 @@
 /** What runs in a worker thread, because it may take seconds. Only what can matter to `init` is sent back. */
 import { type Block, type Body, blocksIn, blocksOf } from './blocks.ts';
 import { kindOf } from './file-kinds.ts';
-import type { ConfigFile } from './input.ts';
+import { type ConfigFile, syntaxErrorAt } from './input.ts';
 import { hclToJson } from './to-json.ts';
 
 export interface ParsedFile {
@@ -11,11 +11,11 @@ export interface ParsedFile {
   readonly body: Body;
 }
 
-/** @throws SyntaxError with a message like `LINE: what is wrong` */
+/** @throws SyntaxError, whose line `lineOf` tells */
 export async function parseFile(file: ConfigFile): Promise<ParsedFile> {
   const json = await hclToJson(file);
   const bodies = Array.from(blocksIn(json, 0), ([body]) => body);
-  if (bodies.length === 0 && !Array.isArray(json)) throw new SyntaxError('1: the file must hold a JSON object');
+  if (bodies.length === 0 && !Array.isArray(json)) throw syntaxErrorAt(1, 'the file must hold a JSON object');
   const kind = kindOf(file.path);
   if (kind !== 'module' && kind !== 'test') return { blocks: new Map(), body: Object.assign({}, ...bodies) };
   return { blocks: new Map(bodies.flatMap((body) => [...blocksOf(file.path, body)])), body: {} };

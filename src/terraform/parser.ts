@@ -34,7 +34,7 @@ export class Parser {
     private readonly signal?: AbortSignal,
   ) {}
 
-  /** @throws SyntaxError with a message like `LINE: what is wrong`; INVALID_REQUEST past a limit */
+  /** @throws SyntaxError, whose line `lineOf` tells; INVALID_REQUEST past a limit */
   parseFile(file: ConfigFile): Promise<ParsedFile> {
     const { path, text, error } = file;
     if (error !== undefined) return Promise.reject(new LarderError('INVALID_REQUEST', error));

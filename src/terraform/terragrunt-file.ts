@@ -47,7 +47,7 @@ export async function openFile(file: ConfigFile, context: Context, isIncluded = 
   const { tree, parser, unit, directory, opened } = context;
   if (opened.push(file) > MAX_OPENED) throw cannotEvaluate(`a unit over the limit of ${MAX_OPENED} files`);
   const { body } = await parser.parseFile(file).catch((error) => {
-    throw blame(new LarderError('INVALID_REQUEST', explain(error)), file.path);
+    throw blame(new LarderError('INVALID_REQUEST', explain(error), { cause: error.cause }), file.path);
   });
   const includes: Include[] = [];
   const findParent = async (label: unknown): Promise<string> => {

@@ -1,4 +1,4 @@
-import type { ConfigFile } from './input.ts';
+import { type ConfigFile, syntaxErrorAt } from './input.ts';
 
 /** The name under which Terragrunt's argument `generate` is found in a file that also has such blocks. */
 export const GENERATE_ARGUMENT = 'generate_argument';
@@ -11,18 +11,18 @@ const MAX_JSON_LENGTH = 16 * 2 ** 20;
 /**
  * Converts a file in native syntax into the shape of the JSON syntax, and reads one in JSON syntax. The converter
  * may break: then the worker thread ends.
- * @throws SyntaxError with a message like `LINE: what is wrong`
+ * @throws SyntaxError, whose line `lineOf` tells
  */
 export async function hclToJson({ path, text }: ConfigFile): Promise<unknown> {
   if (/^\uFFFD{2}|^.?\0/s.test(text)) throw new SyntaxError('the file is in UTF-16; save it as UTF-8');
   if (!path.endsWith('.json')) return parseNative(path, text);
   if (text.length > MAX_JSON_LENGTH) throw new SyntaxError('the file is over the limit of 16 MiB; split it');
-  if (text.startsWith('\uFEFF')) throw new SyntaxError('1: the CLIs refuse JSON with a byte order mark; remove it');
+  if (text.startsWith('\uFEFF')) throw syntaxErrorAt(1, 'the CLIs refuse JSON with a byte order mark; remove it');
   try {
     return parseJson(text);
   } catch (error) {
     const comment = text.split('\n').findIndex((line) => /^\s*(?:\/[/*]|#)/.test(line));
-    if (comment >= 0) throw new SyntaxError(`${comment + 1}: JSON has no comments; use a property named "//"`);
+    if (comment >= 0) throw syntaxErrorAt(comment + 1, 'JSON has no comments; use a property named "//"');
     // JSON is also an expression of the native syntax, whose errors have a line.
     if (error instanceof SyntaxError && !findExcess(text)) await parseNative(path, `json = ${text}`);
     throw error;
@@ -44,8 +44,8 @@ async function parseNative(path: string, text: string): Promise<unknown> {
   } catch (error) {
     if (error instanceof RangeError) process.exit(); // the stack was too small, and later answers may be wrong
     const [first = ''] = `${error}`.split(`. ${path}:`);
-    const [, line, message] = /:(\d+),\d+-[\d,]+: (.*?)\.?\]?$/s.exec(first) ?? [];
-    throw new SyntaxError(line === undefined ? first.replace(/^.*: /s, '') : `${line}: ${message}`);
+    const [, line, message = ''] = /:(\d+),\d+-[\d,]+: (.*?)\.?\]?$/s.exec(first) ?? [];
+    throw line === undefined ? new SyntaxError(first.replace(/^.*: /s, '')) : syntaxErrorAt(Number(line), message);
   }
 }
 

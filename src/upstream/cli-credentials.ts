@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import type { ConfigFile } from '../terraform/input.ts';
+import { type ConfigFile, lineOf } from '../terraform/input.ts';
 import { decodeText } from '../text.ts';
 
 const HELPER_TIMEOUT_MS = 10_000;
@@ -87,7 +87,7 @@ export class CliCredentials {
       );
       return { tokens: new Map(tokens), helper: Object.entries(parsed.credentials_helper)[0] };
     } catch (error) {
-      const [line] = /^\d+/.exec((error as Error).message) ?? []; // the rest may quote a token
+      const line = lineOf(error); // the message is left out, because it may quote a token
       throw new LarderError(
         'INVALID_REQUEST',
         `${this.file}${line ? `:${line}` : ''}: this is no valid CLI configuration`,

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { hasCode, LarderError } from '../errors.ts';
+import { type ErrorCode, type ErrorDetails, type FailedAnswer, hasCode, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
 import { proxyFor } from './proxy.ts';
 import { hideSecrets } from './secret-paths.ts';
@@ -10,6 +10,16 @@ const LOOP_DETECTED = 508;
 const MAX_QUOTE_CHARACTERS = 300;
 /** The errors of another Larder that mean the same here. Their statuses alone say "gone" or "try again". */
 const PASSED_ON = { BLOCKED: 410, INTEGRITY: 502, UPSTREAM_INVALID: 502 };
+
+/**
+ * The messages of another Larder that callers treat specially. Its `code` does not tell them from other errors, and released
+ * versions cannot be changed, so these messages must stay as they are.
+ */
+const SAID_BY_LARDER = [
+  [/^the mirror is sealed/, 'sealed'],
+  [/^[^\s/]+ is not mirrored here$/, 'registry not mirrored'],
+  [/ has no registry API at this path/, 'no such API'], // what 0.3 and older answer for the path of the dates
+] as const;
 
 const NEEDS_PROXY = 'if this machine needs an egress proxy, set HTTPS_PROXY';
 const HOST_HINTS = [
@@ -35,13 +45,13 @@ interface WrongAnswer {
   readonly headers: IncomingHttpHeaders;
   /** Its body, or the start of it. */
   readonly text: string;
-  /** Of the request. */
+  /** The Authorization header of the request, so that it can be hidden when the answer repeats it. */
   readonly authorization: string | undefined;
 }
 
 /**
  * Says why a host gave no answer.
- * @param proxy when the connection ended there
+ * @param proxy the egress proxy, if the connection ended there
  */
 export function unreachable(url: URL, error: unknown, proxy?: URL): LarderError {
   if (error instanceof LarderError) return error;
@@ -51,7 +61,8 @@ export function unreachable(url: URL, error: unknown, proxy?: URL): LarderError 
   const [, hint] = (proxy ? PROXY_HINTS : HOST_HINTS).find(([pattern]) => pattern.test(reason)) ?? [];
   const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
   const hasProxy = hint === NEEDS_PROXY && proxyFor(url) !== undefined;
-  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, hint: hasProxy ? undefined : hint });
+  const connection = { reason, isTimeout: /timed?out/i.test(reason), isAtProxy: proxy !== undefined };
+  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, connection, hint: hasProxy ? undefined : hint });
 }
 
 /** Whether a host gave no answer or asked for a pause. An answer such as 500 may concern a single provider. */
@@ -61,39 +72,46 @@ export function isHostDown(error: unknown): boolean {
 
 /**
  * Returns what the status of a failed request means.
- * @param setting would give the host credentials
+ * @param setting the setting that would give the host credentials, for the hint
  */
 export function errorOf(answer: WrongAnswer, setting: string): LarderError {
   const { statusCode: status, url, headers, text, authorization } = answer;
+  const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
+    new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });
   const { code, hint: advice } = parseObject(text) ?? {};
   const passedOn = code as keyof typeof PASSED_ON;
   if (typeof code === 'string' && PASSED_ON[passedOn] === status) {
     const there = typeof advice === 'string' ? `at ${url.host}: ${withoutSecrets(answer, advice)}` : undefined;
-    return new LarderError(passedOn, `the mirror ${url.host} says${quote(answer)}`, { hint: there });
+    return fail(passedOn, `the mirror ${url.host} says${quote(answer)}`, { hint: there });
   }
   const said = `${url.host} answered ${status} for ${safePath(url)}${quote(answer)}`;
   if (status === 404 || status === 410) {
     // Registries on static hosts answer with pages, too, but theirs say that something is missing.
     const isMissing = /\b(?:404|410|not (?:be )?found|no such|not exist|gone|cannot get)\b/i.test(text);
-    if (isMissing || !titleOf(text)) return new LarderError('NOT_FOUND', said);
-    return new LarderError('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
+    if (isMissing || !titleOf(text)) return fail('NOT_FOUND', said);
+    return fail('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
   }
   if (status === 401 || status === 403) {
     const hint = authorization
       ? `check the credentials configured for ${url.host}`
       : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
-    return new LarderError('UPSTREAM_REFUSED', said, { hint });
+    return fail('UPSTREAM_REFUSED', said, { hint });
   }
   if (status === LOOP_DETECTED) {
     const hint = `check the url of the upstream, or ${LOOP_HINT}`;
-    return new LarderError('UPSTREAM_INVALID', `${url.host} leads to this mirror instead of the registry`, { hint });
+    return fail('UPSTREAM_INVALID', `${url.host} leads to this mirror instead of the registry`, { hint });
   }
   if (status === 429 || status >= 500) {
     const asked = `${headers['retry-after']}`; // seconds or a date
     const retryAfter = Number(asked) || (Date.parse(asked) - Date.now()) / 1_000;
-    return new LarderError('UPSTREAM_UNREACHABLE', said, { retryAfter: retryAfter > 0 ? retryAfter : undefined });
+    return fail('UPSTREAM_UNREACHABLE', said, { retryAfter: retryAfter > 0 ? retryAfter : undefined });
   }
-  return new LarderError('UPSTREAM_INVALID', said);
+  return fail('UPSTREAM_INVALID', said);
+}
+
+function meaningOf(text: string): FailedAnswer['meaning'] {
+  const reason = reasonIn(text) ?? '';
+  return SAID_BY_LARDER.find(([pattern]) => pattern.test(reason))?.[1];
 }
 
 /** Returns the path of a URL for messages. Leaves out configured secrets, and long parts such as tickets of links. */

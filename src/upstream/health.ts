@@ -157,9 +157,9 @@ class Host {
     this.latest = request;
     const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
     if (request.isDownload || !this.trouble || unanswered.length < DOWN_AFTER_PATHS) return;
-    const { message, hint, retryAfter } = this.trouble.error;
+    const { message, hint, retryAfter, answer, connection } = this.trouble.error;
     const said = `${message}; it is asked again in a few seconds`;
-    throw new LarderError('UPSTREAM_UNREACHABLE', said, { hint, retryAfter });
+    throw new LarderError('UPSTREAM_UNREACHABLE', said, { hint, retryAfter, answer, connection });
   }
 
   async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {

@@ -44,7 +44,6 @@ function reasonOf(error: unknown): string | undefined {
   if (hasCode(error, 'UPSTREAM_REFUSED')) return 'refused';
   if (hasCode(error, 'UPSTREAM_INVALID')) return 'invalid';
   if (!hasCode(error, 'UPSTREAM_UNREACHABLE')) return undefined;
-  const [, status] = /^\S+ answered (\d+)/.exec(error.message) ?? [];
-  if (status) return status === '429' ? 'busy' : 'failing';
-  return /timed?out/i.test(error.message) ? 'timeout' : 'connection';
+  if (error.answer) return error.answer.status === 429 ? 'busy' : 'failing';
+  return error.connection?.isTimeout ? 'timeout' : 'connection';
 }

@@ -13,8 +13,6 @@ export type Dates = Record<Version, number>;
 
 const TERRAFORM = 'registry.terraform.io';
 const OPENTOFU = 'registry.opentofu.org';
-/** What Larder 0.3 and older answer for the path of the dates. */
-const OLDER_LARDER = 'has no registry API at this path';
 
 /** Returns whether the registry is asked for dates. A mirror that stands in for it may still have none. */
 export function hasDates({ hostname, dates }: Upstream): boolean {
@@ -53,7 +51,8 @@ export async function fetchDates(
     const base = serviceUrl(services, `${kind}s.v1`, upstream.hostname);
     if (!base.endsWith(`/registry/${upstream.hostname}/v1/${kind}s/`)) return undefined; // it is no Larder
     const answer = await read(larderDocument, new URL(`../../dates/${address.path}`, base)).catch((error) => {
-      if (!hasCode(error, 'NOT_FOUND') || !error.message.includes(OLDER_LARDER)) throw error;
+      // Larder 0.3 and older serve no dates.
+      if (!hasCode(error, 'NOT_FOUND') || error.answer?.meaning !== 'no such API') throw error;
     });
     return answer?.hasDates ? toDates(answer.releases.map((each) => [each.version, each.releasetimestamp])) : undefined;
   }
