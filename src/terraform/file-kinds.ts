@@ -3,6 +3,9 @@ const KINDS = [
   ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
   ['cliVersion', /^\.(?:terraform|opentofu)-version$/],
+  ['toolVersion', /^\.(?:terragrunt|tflint|packer)-version$/],
+  ['toolVersions', /^\.tool-versions$/],
+  ['tflint', /^\.tflint(?:[._-].*)?\.(?:hcl|json)$/], // other names than `.tflint.hcl` are given to `--config`
   ['repository', /^\.git$/], // an empty entry that marks the top of a repository
   ['module', /\.(?:tf|tofu)(?:\.json)?$/],
   ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
@@ -15,6 +18,9 @@ const KINDS = [
 ] as const;
 
 export type FileKind = (typeof KINDS)[number][0];
+
+/** The files that name programs: those of version managers, and tflint's configuration. */
+export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion', 'toolVersions', 'tflint'];
 
 export const LOCK_FILE = '.terraform.lock.hcl';
 

@@ -3,6 +3,7 @@
 import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
 import type { ConfigFile } from './input.ts';
 import { providersInState } from './state.ts';
+import { withoutTflintSecrets } from './tools/tflint-secrets.ts';
 
 export interface ChosenFile extends ConfigFile {
   /** Whether the user has chosen this very file, and not its directory. */
@@ -29,6 +30,8 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
         return [{ ...file, text: '', error: 'init does not read a file of this name' }];
       case 'state':
         return [withoutResources(file)];
+      case 'tflint':
+        return [withoutTflintSecrets(file)];
       case 'variables':
         return [isNamed ? file : withoutValues(file, variables)];
       case 'shared':
