@@ -52,6 +52,7 @@ import { verify } from './inventory/verify.ts';
 import { Jobs } from './jobs/jobs.ts';
 import { Schedules } from './jobs/schedules.ts';
 import { Mirrors } from './kinds/mirrors.ts';
+import { createModulePages } from './kinds/modules/page/module-pages.ts';
 import { createLogger, type Logger } from './logger.ts';
 import { info, storedLimit } from './metrics.ts';
 import { discoverCached } from './mirror/cached-discovery.ts';
@@ -94,6 +95,7 @@ const DISK_LISTING_MS = 5_000;
 const BUCKET_LISTING_MS = 600_000;
 
 const CLEAN_EVERY_MS = 3_600_000;
+const DESCRIBE_EVERY_MS = 300_000;
 
 export interface App {
   readonly server: Server;
@@ -175,10 +177,6 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   upstreamClient.health.start(background, logger);
   const unstored = new MetadataCache(inMemory(), timing);
-  catalog.onPurge = () => {
-    metadata.forgetAbsent();
-    unstored.forgetAbsent();
-  };
   const discoverServices = async (upstream: Upstream) => {
     const services = await discoverCached(upstreamClient, upstream, { metadata, unstored, freshMs: discovery });
     outerBlocks.noteServices(upstream.hostname, services);
@@ -264,13 +262,25 @@ export async function createApp(config: Config, version: string, logger: Logger)
     usedLists.start(background);
     refresher.start(background);
     outerBlocks.start(background);
+    background.every('reading the descriptions of modules', DESCRIBE_EVERY_MS, () => browse.updateDescriptions());
   };
 
   const traffic = new Traffic(files, logger);
   const usage = new Usage(files, logger);
   const failures = new Failures(files, logger);
   for (const counts of [traffic, usage, failures]) counts.start(background);
-  const browse = new Browse(mirrors, policy, (only) => listInventory(inventory, pins.value, only));
+  const pages = createModulePages({
+    ...parts,
+    modules: kinds.module,
+    parse: (file, options) => workers.run('readDeclarations', file, { ...options, background: true }),
+    summarize: (readme) => workers.run('summarize', readme, { background: true }),
+  });
+  const browse = new Browse(mirrors, policy, (only) => listInventory(inventory, pins.value, only), pages);
+  catalog.onPurge = () => {
+    metadata.forgetAbsent();
+    unstored.forgetAbsent();
+    browse.updateDescriptions({ readsPackages: false }).catch(() => {}); // the next update forgets them too
+  };
 
   const app = express().disable('x-powered-by').disable('etag');
   const addresses = new ClientAddresses(config.trustedProxies);
@@ -321,7 +331,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     jobs.close();
     await closeServer();
     await app.locals.audit.close();
-    await artifacts.close();
+    await Promise.all([artifacts.close(), pages.descriptions.close()]);
     await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
     await Promise.all([catalog.close(), ...allKinds.map((kind) => kind.close())]);
     await usedLists.share();

@@ -14,3 +14,6 @@ export const parseTemplate = async (text: string) => (await import('./terraform/
 export const repack = async (job: RepackJob) => (await import('./upstream/repack.ts')).repack(job);
 export const hclToJson = async (file: ConfigFile) => (await import('./terraform/to-json.ts')).hclToJson(file);
 export const readWarmList = async (file: ConfigFile) => (await import('./terraform/warm-list.ts')).readWarmList(file);
+export const readDeclarations = async (file: ConfigFile) =>
+  (await import('./terraform/declarations.ts')).readDeclarations(file);
+export const summarize = async (readme: string) => (await import('./kinds/modules/page/summary.ts')).summarize(readme);

@@ -3,10 +3,16 @@ import { parseVersion } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { type Browse, releaseQuerySchema, versionsQuerySchema, versionsSchema } from '../inventory/browse.ts';
-import { foundSchema, searchQuerySchema } from '../inventory/search.ts';
+import {
+  type Browse,
+  datesSchema,
+  releaseQuerySchema,
+  versionsQuerySchema,
+  versionsSchema,
+} from '../inventory/browse.ts';
+import { searchQuerySchema, searchResultSchema } from '../inventory/search.ts';
 import { detailsSchema } from '../kinds/index.ts';
-import { pagedSchema } from '../paging.ts';
+import { contentsQuerySchema, contentsSchema } from '../kinds/modules/page/contents.ts';
 import type { Infer } from '../schemas.ts';
 
 const userSchema = z.object({
@@ -34,10 +40,10 @@ export function browseRoutes(browse: Browse): Route[] {
     route({
       method: 'get',
       path: '/search',
-      summary: 'Search the addresses of what is stored',
+      summary: 'Search the addresses of what is stored, and the descriptions of modules',
       role: 'read',
       query: searchQuerySchema,
-      answer: pagedSchema(foundSchema),
+      answer: searchResultSchema,
       handle: ({ query, res }) => browse.search(clientOf(res), query),
     }),
     route({
@@ -57,6 +63,37 @@ export function browseRoutes(browse: Browse): Route[] {
       query: releaseQuerySchema,
       answer: detailsSchema,
       handle: ({ query, res }) => browse.release(clientOf(res), query.address, parseVersion(query.version)),
+    }),
+    route({
+      method: 'get',
+      path: '/dates',
+      summary: 'Get when the versions of an address were published',
+      role: 'read',
+      query: versionsQuerySchema.pick({ address: true }),
+      answer: datesSchema,
+      handle: ({ query, res }) => browse.dates(clientOf(res), query.address),
+    }),
+    route({
+      method: 'get',
+      path: '/contents',
+      summary: 'Get the inputs, outputs, providers, submodules and examples of a stored version of a module',
+      role: 'read',
+      query: contentsQuerySchema,
+      answer: contentsSchema,
+      handle: ({ query, res }) => browse.contents(clientOf(res), query),
+    }),
+    route({
+      method: 'post',
+      path: '/contents',
+      summary: 'Store a version of a module, as a download by this client would',
+      role: 'read',
+      isChange: true,
+      body: releaseQuerySchema,
+      answer: releaseQuerySchema,
+      handle: async ({ body, res }) => {
+        await browse.fetch(clientOf(res), body.address, parseVersion(body.version));
+        return body;
+      },
     }),
   ];
 }

@@ -1,7 +1,8 @@
 import * as z from 'zod';
-import type { Subject } from '../address/pattern.ts';
-import { type Paged, pageOf, pagingSchema } from '../paging.ts';
+import { compareVersions } from '../address/version.ts';
+import { pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
+import { DEFAULT_HOSTS } from '../terraform/sources.ts';
 import type { InventoryEntry } from './inventory.ts';
 
 /** A result of a search: the sum of what is stored of one address. */
@@ -12,8 +13,20 @@ export const foundSchema = z.object({
   versions: z.number(),
   bytes: z.number(),
   usedAt: time,
+  description: z.string().optional().describe("With descriptions=true: the first paragraph of a module's README"),
+  alsoAt: z.array(z.string()).optional().describe('With merge=true: the addresses of this name at other registries'),
 });
 export type Found = Infer<typeof foundSchema>;
+
+export const searchResultSchema = pagedSchema(foundSchema).extend({
+  undescribed: z
+    .number()
+    .optional()
+    .describe(
+      'With descriptions=true: how many modules were searched by name only, because their README is not read yet',
+    ),
+});
+export type SearchResult = Infer<typeof searchResultSchema>;
 
 export const searchQuerySchema = pagingSchema.extend({
   query: z.string().max(300).default('').describe('Words that an address has to contain'),
@@ -21,25 +34,21 @@ export const searchQuerySchema = pagingSchema.extend({
   sort: z
     .enum(['name', 'kind', 'versions', 'bytes', 'usedAt'])
     .optional()
-    .describe('By default, names that equal one of the words come first'),
+    .describe('By default, names that equal one of the words come first, and matches in descriptions last'),
   order: z.enum(['ascending', 'descending']).default('ascending'),
+  descriptions: z.stringbool().optional().describe('Whether the words may also be in the description of a module'),
+  merge: z.stringbool().optional().describe('Whether a name that several registries have is one result'),
 });
 export type SearchQuery = Infer<typeof searchQuerySchema>;
 
-/** Searches the addresses of what is stored. @param inventory with the oldest version first */
-export function search(
-  inventory: readonly InventoryEntry[],
-  isVisible: (subject: Subject) => boolean,
-  query: SearchQuery,
-): Paged<Found> {
+/** Searches the addresses and the descriptions of what a client may see. */
+export function search(visible: readonly Found[], query: SearchQuery): SearchResult {
   const words = query.query.toLowerCase().match(/\S+/g) ?? [];
-  const matches = ({ kind, address }: Subject): boolean => {
-    // Only words with a dot or a colon are looked for in the hostname, or "terraform" would match all of registry.terraform.io.
-    const contains = (word: string): boolean =>
-      (/[.:]/.test(word) ? address.toLowerCase() : nameOf(address)).includes(word);
-    return (query.kind ?? kind) === kind && words.every(contains);
-  };
-  const found = sumUp(inventory).filter((subject) => matches(subject) && isVisible(subject));
+  const matches = ({ kind, address, description = '' }: Found): boolean =>
+    (query.kind ?? kind) === kind &&
+    words.every((word) => isInAddress(word, address) || description.toLowerCase().includes(word));
+  const matching = visible.filter(matches);
+  const found = query.merge ? mergeNames(matching) : matching;
 
   const ranked = found.map((item) => ({ item, name: nameOf(item.address), rank: rankOf(item, query.sort, words) }));
   const sign = query.order === 'descending' ? -1 : 1;
@@ -52,7 +61,39 @@ export function search(
   );
 }
 
-function sumUp(entries: readonly InventoryEntry[]): Found[] {
+/** Only words with a dot or a colon are looked for in the hostname, or "terraform" would match all of registry.terraform.io. */
+function isInAddress(word: string, address: string): boolean {
+  return (/[.:]/.test(word) ? address.toLowerCase() : nameOf(address)).includes(word);
+}
+
+/** Keeps one result for each name of a provider or a module. */
+function mergeNames(all: readonly Found[]): Found[] {
+  const byName = new Map<string, Found[]>();
+  for (const item of all) {
+    const { kind, address } = item;
+    const key = `${kind} ${kind === 'provider' || kind === 'module' ? nameOf(address) : address}`;
+    byName.set(key, [...(byName.get(key) ?? []), item]);
+  }
+  return [...byName.values()].flatMap((items) => {
+    const [first, ...others] = items.sort(byPreference);
+    return first && others.length > 0 ? [{ ...first, alsoAt: others.map(({ address }) => address) }] : items;
+  });
+}
+
+/** A private registry comes first, so that a public namesake never stands for it. Then the newest version counts. */
+function byPreference(a: Found, b: Found): number {
+  const publicity = ({ address }: Found): number =>
+    Number(Object.values(DEFAULT_HOSTS).some((hostname) => address.startsWith(`${hostname}/`)));
+  return (
+    publicity(a) - publicity(b) ||
+    compareVersions(b.newest ?? '0.0.0', a.newest ?? '0.0.0') ||
+    b.versions - a.versions ||
+    compare(a.address, b.address)
+  );
+}
+
+/** Adds up the versions of each address. @param entries with the oldest version first */
+export function sumUp(entries: readonly InventoryEntry[]): Found[] {
   const found = new Map<string, Found>();
   for (const { kind, address, version, bytes, usedAt } of entries) {
     const key = `${kind} ${address}`;
@@ -72,7 +113,8 @@ function sumUp(entries: readonly InventoryEntry[]): Found[] {
 function rankOf(item: Found, sort: SearchQuery['sort'], words: readonly string[]): string | number {
   const name = nameOf(item.address);
   if (sort) return sort === 'name' ? name : item[sort];
-  return words.includes(name) || words.includes(name.split('/')[1] ?? '') ? 0 : 1;
+  if (words.includes(name) || words.includes(name.split('/')[1] ?? '')) return 0;
+  return words.every((word) => isInAddress(word, item.address)) ? 1 : 2;
 }
 
 /** Returns an address without its hostname, in lower case. */

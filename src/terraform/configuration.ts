@@ -107,7 +107,7 @@ async function mergeBlocks(
 }
 
 /** Returns the files that the CLI reads, in the order in which they apply: override files come last. */
-function selectFiles(files: Directory, cli: CliName, tests: boolean): ConfigFile[] {
+export function selectFiles(files: Directory, cli: CliName, tests: boolean): ConfigFile[] {
   const selected = [...files].filter(([name]) => {
     const kind = kindOf(name);
     if (kind !== 'module' && !(kind === 'test' && tests)) return false;
