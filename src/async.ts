@@ -12,3 +12,46 @@ export function unlessLate<T>(ms: number, promise: Promise<T>): Promise<T | unde
   const late = new Error('too late');
   return within(ms, promise, () => late).catch((error) => (error === late ? undefined : Promise.reject(error)));
 }
+
+/** Lets callers share work: whoever asks for a key while its work is under way gets the result of that run. */
+export class SingleFlight<T> {
+  private readonly running = new Map<string, Promise<T>>();
+
+  run(key: string, work: () => Promise<T>): Promise<T> {
+    const result = this.running.get(key) ?? work().finally(() => this.running.delete(key));
+    this.running.set(key, result);
+    return result;
+  }
+}
+
+/** Runs the work for each key one after the other, in the order of the calls. A failure does not stop later work. */
+export class Turns {
+  private readonly last = new Map<string, Promise<unknown>>();
+
+  run<T>(key: string, work: () => Promise<T>): Promise<T> {
+    const result = (this.last.get(key) ?? Promise.resolve()).then(work, work).finally(() => {
+      if (this.last.get(key) === result) this.last.delete(key);
+    });
+    this.last.set(key, result);
+    return result;
+  }
+}
+
+/**
+ * Returns a function whose result always comes from a run of `work` that began after the call, because a run that is
+ * under way may miss what has just changed. Runs never overlap, and all who call during one run share the next.
+ */
+export function nextRunOf<T>(work: () => Promise<T>): () => Promise<T> {
+  let current: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | undefined;
+  const begin = (): Promise<T> => {
+    next = undefined;
+    const result = work();
+    current = result;
+    return result;
+  };
+  return () => {
+    next ??= current.then(begin, begin);
+    return next;
+  };
+}

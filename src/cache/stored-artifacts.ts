@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
+import { SingleFlight } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Catalog } from '../storage/catalog.ts';
@@ -32,7 +33,7 @@ export class StoredArtifacts {
   readonly justVerified = new Map<string, string>();
   /** By `keyOf`. */
   private readonly verdicts = new LRUCache<string, { sha256: string; isIntact: boolean }>({ max: 20_000 });
-  private readonly comparing = new Map<string, Promise<boolean>>();
+  private readonly comparing = new SingleFlight<boolean>();
   private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
   /** When each was last marked as used, by path. */
   private readonly marked = new LRUCache<string, number>({ max: 10_000 });
@@ -113,9 +114,7 @@ export class StoredArtifacts {
       if (!file) return false;
       return this.judge(stored, (await computeSha256(file).finally(() => file.close())) === stored.sha256);
     };
-    const comparing = this.comparing.get(key) ?? this.few.execute(compare).finally(() => this.comparing.delete(key));
-    this.comparing.set(key, comparing);
-    return comparing;
+    return this.comparing.run(key, () => this.few.execute(compare));
   }
 
   private verdictOn(stored: Stored): boolean | undefined {

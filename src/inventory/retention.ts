@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
+import { Turns } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { evictions } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
@@ -19,7 +20,7 @@ export const PINS_FILE: StateFile<readonly string[]> = {
 
 /** Keeps the store below its limit. */
 export class Retention {
-  private last: Promise<void> = Promise.resolve();
+  private readonly turns = new Turns();
 
   constructor(
     private readonly catalog: Catalog,
@@ -37,12 +38,10 @@ export class Retention {
   readonly add = (localFile: string, path: string, bytes: number): Promise<void> => {
     if (this.limitBytes === null) return this.catalog.add(localFile, path, bytes);
     const limit = this.limitBytes;
-    const turn = this.last.then(async () => {
+    return this.turns.run('store', async () => {
       await this.makeRoom(path, bytes, limit);
       await this.catalog.add(localFile, path, bytes);
     });
-    this.last = turn.catch(() => {});
-    return turn;
   };
 
   private async makeRoom(path: string, bytes: number, limit: number): Promise<void> {

@@ -1,6 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
+import { nextRunOf } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { type Infer, time } from '../schemas.ts';
 import { rights } from '../settings/schema.ts';
@@ -88,8 +89,8 @@ export class IssuedTokens {
   private readonly state: State<readonly Entry[]>;
   private indexed: readonly Entry[] | undefined;
   private clients = new Map<string, Client>();
-  private reading: Promise<unknown> = Promise.resolve();
-  private nextReading: Promise<unknown> | undefined;
+  /** A read that is under way may miss a token that another replica has just issued. */
+  private readonly readAgain = nextRunOf(() => this.state.read());
 
   constructor(store: StateStore) {
     this.state = store.follow(TOKENS_FILE);
@@ -115,13 +116,7 @@ export class IssuedTokens {
 
   /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
   async confirm(sha256: string): Promise<Client | undefined> {
-    const read = (): Promise<unknown> => {
-      this.nextReading = undefined;
-      this.reading = this.state.read();
-      return this.reading;
-    };
-    this.nextReading ??= this.reading.then(read, read); // one that is under way may miss the token
-    await this.nextReading;
+    await this.readAgain();
     return this.find(sha256);
   }
 

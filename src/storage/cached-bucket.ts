@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { copyFile, link, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LRUCache } from 'lru-cache';
+import { SingleFlight } from '../async.ts';
 import { hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { BucketFiles } from './bucket.ts';
@@ -18,7 +19,7 @@ export class CachedBucket extends BucketFiles {
   /** By SHA-256. Those of an earlier process are verified at their first use. */
   private readonly copies: LRUCache<string, { readonly size: number; isIntact?: Promise<boolean> }>;
   /** By SHA-256. */
-  private readonly fetching = new Map<string, Promise<boolean>>();
+  private readonly fetching = new SingleFlight<boolean>();
   private readonly loaded: Promise<void>;
 
   /** @param scratch in the same file system as `directory` */
@@ -45,18 +46,13 @@ export class CachedBucket extends BucketFiles {
     const copy = await this.openLocal(sha256);
     if (copy) return copy;
     let direct: OpenFile | undefined;
-    let fetching = this.fetching.get(sha256);
-    if (!fetching) {
-      const fetch = async (): Promise<boolean> => {
-        const file = await super.open(path);
-        if (file && (file.size ?? 0) <= this.copies.maxSize) return this.copy(file, path, sha256);
-        direct = file;
-        return file !== undefined;
-      };
-      fetching = fetch().finally(() => this.fetching.delete(sha256));
-      this.fetching.set(sha256, fetching);
-    }
-    if (!(await fetching)) return undefined;
+    const exists = await this.fetching.run(sha256, async () => {
+      const file = await super.open(path);
+      if (file && (file.size ?? 0) <= this.copies.maxSize) return this.copy(file, path, sha256);
+      direct = file;
+      return file !== undefined;
+    });
+    if (!exists) return undefined;
     return direct ?? (await this.openLocal(sha256)) ?? super.open(path);
   }
 

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { nextRunOf } from '../async.ts';
 import type { Background } from '../background.ts';
 import { parseDisposable } from '../json.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
@@ -29,8 +30,6 @@ export class Changes {
   private seen: Record<string, number> | undefined;
   private readAt = Date.now();
   private writtenAt = 0;
-  private running: Promise<void> = Promise.resolve();
-  private next: Promise<void> | undefined;
   private file: TaggedText | undefined;
   private exchangedAt = Number.NEGATIVE_INFINITY;
   /** Why the last exchange has failed. */
@@ -60,23 +59,15 @@ export class Changes {
   }
 
   /** Reads and sends notices now. Never rejects: the next exchange does what this one could not. */
-  exchange(): Promise<void> {
-    this.next ??= this.running.then(() => {
-      this.next = undefined;
-      this.running = this.receive()
-        .then((notices) => this.send(notices))
-        .then(
-          () => undefined,
-          (error) => error,
-        )
-        .then((failure) => {
-          this.failure = failure;
-          this.exchangedAt = performance.now();
-        });
-      return this.running;
-    });
-    return this.next;
-  }
+  readonly exchange = nextRunOf(async (): Promise<void> => {
+    try {
+      await this.send(await this.receive());
+      this.failure = undefined;
+    } catch (error) {
+      this.failure = error;
+    }
+    this.exchangedAt = performance.now();
+  });
 
   /** Resolves when the other processes had time to learn of this one's changes. */
   async close(): Promise<void> {

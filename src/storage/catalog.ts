@@ -1,7 +1,7 @@
 import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
-import { unlessLate } from '../async.ts';
+import { SingleFlight, unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { storedBytes } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
@@ -24,7 +24,7 @@ const SCAN_EVERY_MS = 300_000;
 /** A store with fewer files costs as little to scan as one directory does. */
 const FEW_FILES = 1_000;
 /** How long the store may take when an old listing can stand in. */
-const PATIENCE_MS = 1_500;
+const LISTING_WAIT_MS = 1_500;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /** A directory in memory. Times are by `performance.now()`. */
@@ -76,7 +76,7 @@ export class Catalog {
   private expiredAt = NEVER;
   private scanExpiredAt = NEVER;
   private scannedAt = NEVER;
-  private scanning: Promise<void> | undefined;
+  private readonly scanning = new SingleFlight<void>();
 
   /**
    * @param maxAgeMs how long a listing is used
@@ -156,7 +156,7 @@ export class Catalog {
     if (listing && this.isFresh(path, directory)) return listing;
     const { since, done } = this.load(path);
     if (!listing) return done;
-    return (await unlessLate(since + PATIENCE_MS - performance.now(), done).catch(() => undefined)) ?? listing;
+    return (await unlessLate(since + LISTING_WAIT_MS - performance.now(), done).catch(() => undefined)) ?? listing;
   }
 
   /** Lists a directory as `survey` has counted it, which may lack what was changed by hand since the last scan. */
@@ -302,10 +302,7 @@ export class Catalog {
       this.scannedAt = startedAt;
       storedBytes.set(this.total.bytes);
     };
-    this.scanning ??= scan().finally(() => {
-      this.scanning = undefined;
-    });
-    return this.scanning;
+    return this.scanning.run('store', scan);
   }
 
   /**

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { Turns } from '../async.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
@@ -51,7 +52,7 @@ export class State<T> {
   /** Numbers reads and writes, so that a slow read does not bring an older value back. */
   private begun = 0;
   private accepted = 0;
-  private lastUpdate: Promise<unknown> = Promise.resolve();
+  private readonly writes = new Turns();
 
   constructor(
     private readonly store: StateHome,
@@ -149,7 +150,7 @@ export class State<T> {
 
   /** Runs one write after the other. @param write returns the text that is stored afterwards */
   private write(write: () => Promise<string>): Promise<T> {
-    const writing = this.lastUpdate.then(async () => {
+    return this.writes.run(this.file.path, async () => {
       await this.store.prove();
       const text = await write();
       const number = ++this.begun;
@@ -158,8 +159,6 @@ export class State<T> {
       await this.store.leaveWitness();
       return value;
     });
-    this.lastUpdate = writing.catch(() => {});
-    return writing;
   }
 
   /** Reads the file. Believes a change, and above all that the file is gone, only if the store proves itself. */

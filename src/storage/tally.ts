@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { unlessLate } from '../async.ts';
+import { nextRunOf, unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
@@ -7,7 +7,7 @@ import type { Files } from './files.ts';
 
 const WRITE_EVERY_MS = 30_000;
 /** How long a reader, or a process that stops, waits for its counts to be written. */
-const PATIENCE_MS = 2_000;
+const FLUSH_WAIT_MS = 2_000;
 
 /** Times are in milliseconds since the epoch. */
 export interface Counts<Key> {
@@ -38,7 +38,7 @@ export class Tally<Key extends readonly (string | number)[]> {
   private overflow: Counts<Key> = NONE;
   /** What is being written, or could not be. */
   private batch: Counts<Key> = NONE;
-  private writing: Promise<void> | undefined;
+  private readonly writeAgain = nextRunOf(() => this.write());
   /** Where the counts begin if the file is missing or damaged. */
   private emptySince = Date.now();
 
@@ -68,7 +68,7 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   /** Writes what was counted. What cannot be written is kept for the next time. */
   async flush(): Promise<void> {
-    await unlessLate(PATIENCE_MS, this.writeInTurn()).catch((error) => {
+    await unlessLate(FLUSH_WAIT_MS, this.writeInTurn()).catch((error) => {
       this.logger.warn('counts could not be written', { path: this.path, error });
     });
   }
@@ -76,11 +76,7 @@ export class Tally<Key extends readonly (string | number)[]> {
   /** @throws STORAGE */
   private async writeInTurn(): Promise<void> {
     this.options.collect?.();
-    await this.writing?.catch(() => {});
-    this.writing ??= this.write().finally(() => {
-      this.writing = undefined;
-    });
-    return this.writing;
+    await this.writeAgain();
   }
 
   private async write(): Promise<void> {

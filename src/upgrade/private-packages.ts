@@ -14,7 +14,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 const STATE = 'state/private-packages.json';
 const AGAIN_AFTER_MS = 3_600_000;
 /** How long a download waits for the check of its package. */
-const PATIENCE_MS = 20_000;
+const CHECK_WAIT_MS = 20_000;
 const SAVE_EVERY = 50;
 
 const recordSchema = z.object({ location: z.object({ source: z.looseObject({}).optional() }).optional() });
@@ -62,7 +62,7 @@ export class PrivatePackages {
   /** Checks a package that a client is about to get, unless that has been done. */
   async confirm(path: string): Promise<void> {
     await this.listing?.catch(() => {});
-    if (this.pending.has(path)) await Promise.race([this.check(path), delay(PATIENCE_MS, undefined, { ref: false })]);
+    if (this.pending.has(path)) await Promise.race([this.check(path), delay(CHECK_WAIT_MS, undefined, { ref: false })]);
   }
 
   private async checkAll(): Promise<void> {

@@ -2,6 +2,7 @@ import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
+import type { SingleFlight } from '../../async.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
@@ -37,7 +38,7 @@ export interface ModuleParts extends VersionParts {
   readonly unsupported: Config['modules']['unsupported'];
   readonly readmes: Readmes;
   /** The searches for a twin that are under way, by the path of the package, so that clients share them. */
-  readonly twinSearches: Map<string, Promise<string>>;
+  readonly twinSearches: SingleFlight<string>;
   /** Opens another spelling of an address, for the operator. */
   readonly openTwin: (module: Module, view: View) => MirroredModule;
   /** Is awaited before a stored package is served, and may remove it. */
@@ -115,10 +116,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       return path;
     };
     const key = `${this.address.hostname}/${own}`;
-    const { twinSearches } = this.parts;
-    const search = twinSearches.get(key) ?? choose().finally(() => twinSearches.delete(key));
-    twinSearches.set(key, search);
-    return search;
+    return this.parts.twinSearches.run(key, choose);
   }
 
   /** Stores the version of the spelling that was fetched first, and returns it; undefined if that is this spelling. */

@@ -3,6 +3,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Router } from 'express';
 import { Module } from '../../address/address.ts';
+import { SingleFlight } from '../../async.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import { urlsOfService } from '../../http/door.ts';
@@ -53,7 +54,7 @@ export class Modules implements Kind {
       gitHosts: parts.config.git,
       unsupported: parts.config.modules.unsupported,
       readmes: new Readmes(),
-      twinSearches: new Map(),
+      twinSearches: new SingleFlight(),
       openTwin: (module, view) => this.open(module, { ...view, client: OPERATOR }, view.client?.token),
       confirmPackage: (path) => this.confirmPackage(path),
     };

@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
+import { SingleFlight } from '../../async.ts';
 import { parseDisposable } from '../../json.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Entry } from '../../storage/listing.ts';
@@ -22,7 +23,7 @@ export class PackageIndex {
     maxSize: 100_000,
     sizeCalculation: () => 1,
   });
-  private loading: Promise<void> | undefined;
+  private readonly loading = new SingleFlight<void>();
   private loadedAt: number | undefined;
   private saving: NodeJS.Timeout | undefined;
 
@@ -71,9 +72,6 @@ export class PackageIndex {
       }
       this.loadedAt = performance.now();
     };
-    this.loading ??= read().finally(() => {
-      this.loading = undefined;
-    });
-    await this.loading;
+    await this.loading.run(FILE, read);
   }
 }

@@ -4,6 +4,7 @@ import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { Turns } from '../../async.ts';
 import type { ArtifactCache } from '../../cache/artifact-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
@@ -47,7 +48,7 @@ interface Store {
  */
 export class Clones {
   /** The end of the work on each clone, by address. */
-  private readonly queues = new Map<string, Promise<unknown>>();
+  private readonly turns = new Turns();
 
   /** @param root the directory of the clones */
   constructor(
@@ -298,14 +299,10 @@ export class Clones {
   }
 
   private async inTurn(address: string, work: () => Promise<void>): Promise<void> {
-    const done = (this.queues.get(address) ?? Promise.resolve()).then(work, work);
-    this.queues.set(address, done);
     try {
-      await done;
+      await this.turns.run(address, work);
     } catch (error) {
       throw error instanceof LarderError ? error : storageError(error);
-    } finally {
-      if (this.queues.get(address) === done) this.queues.delete(address);
     }
   }
 
