@@ -6,8 +6,6 @@ export const OPENTOFU = 'get.opentofu.org';
 
 const HASHICORP_PREFIX = `${HASHICORP}/hashicorp/`;
 const PRODUCT = /^[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?$/;
-/** The build metadata of a version, such as `+ent` or `+ent.hsm`. */
-const EDITION = /\+[\w.-]+/;
 
 /**
  * A command-line program that its publisher releases as archives with a signed SHA256SUMS: `tofu`, `terraform`, or another
@@ -66,8 +64,8 @@ export class Cli {
    * @throws INVALID_ADDRESS
    */
   newestOf(versions: readonly Version[], constraints: readonly string[]): Version | undefined {
-    const wanted = EDITION.exec(constraints.join(','))?.[0];
-    const ofEdition = versions.filter((version) => EDITION.exec(version)?.[0] === wanted);
+    const wanted = editionOf(constraints.join(','));
+    const ofEdition = versions.filter((version) => editionOf(version) === wanted);
     return newestOf(ofEdition, constraints);
   }
 
@@ -78,3 +76,11 @@ export class Cli {
 
 /** The two CLIs that run `init`. */
 export const CLIS = { terraform: Cli.TERRAFORM, tofu: Cli.TOFU };
+
+/** The names that stand for a CLI where a name could also be that of a provider, as in a list without sections. */
+export const WELL_KNOWN_CLIS: readonly string[] = ['terraform', 'tofu', 'packer', 'sentinel', 'tfpolicy'];
+
+/** Returns the edition in a version or in constraints, such as `+ent` or `+ent.hsm`; empty for the usual one. */
+export function editionOf(text: string): string {
+  return /\+[\w.-]+/.exec(text)?.[0] ?? '';
+}

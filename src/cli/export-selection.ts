@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { platformOf } from '../address/format.ts';
 import { parsePatterns } from '../address/pattern.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Gaps } from '../needs/gaps.ts';
@@ -26,7 +27,7 @@ export async function select(
   const patterns = args.length > 0 ? args.filter((arg) => !paths.includes(arg)) : ['*'];
   const { platform: named } = options;
   const stored = inventory.flatMap((entry) => {
-    const platforms = entry.platforms.filter((one) => named?.includes(plain(one)) ?? true);
+    const platforms = entry.platforms.filter((one) => named?.includes(platformOf(one)) ?? true);
     return platforms.length > 0 || entry.platforms.length === 0 ? [{ ...entry, platforms }] : [];
   });
   const fitting = new Set<InventoryEntry>(stored.filter(parsePatterns(patterns)));
@@ -50,7 +51,7 @@ async function selectNeeded(
   paths: string[],
   options: NeedOptions,
 ): Promise<Selection> {
-  const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(plain)))];
+  const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(platformOf)))];
   const needs = await readNeeds(paths, { ...options, platform });
   const { presentItems, there, missing, problems } = await askForGaps(server, needs);
   const hasFields = presentItems !== undefined; // false for a server of 0.3
@@ -77,8 +78,4 @@ function fitsAny(text: string, entries: readonly InventoryEntry[]): boolean {
   } catch {
     return false;
   }
-}
-
-function plain(platform: string): string {
-  return platform.replace(/\.tar\.gz$/, '');
 }

@@ -30,7 +30,7 @@ export function withNeeds(command: Command): Command {
   return withPlatforms(command, "warm.platforms, or else this machine's")
     .option('--provider <source>', 'such as "hashicorp/aws ~> 5.0"; may be repeated', collect)
     .option('--module <source>', 'such as terraform-aws-modules/vpc/aws; may be repeated', collect)
-    .option('--cli <version>', 'such as "terraform 1.11.4" or "tofu 1.12.6"; may be repeated', collect)
+    .option('--cli <version>', 'such as "terraform 1.11.4", "tofu 1.12.6" or "packer 1.11.2"; may be repeated', collect)
     .option('--client <name>', 'terraform or opentofu; by default warm.client, what the files tell, or else both')
     .option('--exclude <path>', 'leave out a file or a directory; may be repeated', collect)
     .option('--stdin-name <name>', 'the file name of standard input, which the path - reads');

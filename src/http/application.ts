@@ -5,6 +5,7 @@ import express, { type Request, Router } from 'express';
 import { unlessLate } from '../async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
+import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
@@ -61,9 +62,10 @@ export function application(
       res.type('application/x-pem-file').send(Buffer.from(await readAuthority())),
     );
   }
-  const { 'releases.hashicorp.com': terraform, 'get.opentofu.org': tofu } = config.clis;
-  if (terraform) router.use('/terraform/key.asc', express.static(terraform.key));
-  if (tofu) router.use('/tofu/key.asc', express.static(tofu.key));
+  for (const { hostname, name } of listClis(config.clis)) {
+    const key = config.clis[hostname]?.key;
+    if (key) router.use(`/${name}/key.asc`, express.static(key));
+  }
   router.use(express.static(join(import.meta.dirname, 'ui'), { setHeaders: (res) => void res.set(HEADERS) }));
   return router;
 }

@@ -1,3 +1,4 @@
+import { Cli, editionOf } from '../address/cli.ts';
 import { Pattern } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { ignoreNotFound } from '../errors.ts';
@@ -77,7 +78,7 @@ export class Follower {
       if (next !== attempt) await note(version, next);
     }
     const newcomers = value.newcomers.filter((version) => this.covers(use.address, version));
-    for (const version of selectSuccessors({ stored: value.stored, newcomers })) {
+    for (const version of selectWanted(use.address, { stored: value.stored, newcomers })) {
       const needs = !attempts[version] && needsOf(use, version, value);
       if (!needs) continue;
       const attempt = await this.start(needs);
@@ -105,6 +106,18 @@ export class Follower {
     await jobs.retry(job.id);
     return { ...attempt, at: Date.now() };
   }
+}
+
+/** Returns the new versions to fetch. Each edition of a CLI, such as `+ent`, is followed by itself. */
+function selectWanted(address: string, news: News): Version[] {
+  if (!Cli.at(address)) return selectSuccessors(news);
+  const editions = new Set(news.stored.map(({ version }) => editionOf(version)));
+  return [...editions].flatMap((edition) =>
+    selectSuccessors({
+      stored: news.stored.filter(({ version }) => editionOf(version) === edition),
+      newcomers: news.newcomers.filter((version) => editionOf(version) === edition),
+    }),
+  );
 }
 
 /** Returns undefined for a provider's release that has none of the platforms that are stored of other versions. */

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { Module, type Provider } from '../address/address.ts';
+import { Module } from '../address/address.ts';
+import type { Program } from '../address/archive.ts';
 import { newestOf } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { type Inputs, readModule } from '../terraform/configuration.ts';
@@ -67,7 +68,7 @@ export class Init {
   }
 
   /** Adds a provider that no configuration requires, such as one of a warm list. */
-  async addProvider(provider: Provider, constraints: string): Promise<void> {
+  async addProvider(provider: Program, constraints: string): Promise<void> {
     this.providers.add(provider, constraints);
     await this.addProviders();
   }
@@ -116,7 +117,7 @@ export class Init {
     }
   }
 
-  private async addArchives(provider: Provider, constraints: string[]): Promise<void> {
+  private async addArchives(provider: Program, constraints: string[]): Promise<void> {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
     const { version } = this.providers.locked.get(`${provider}`) ?? {};

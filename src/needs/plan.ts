@@ -1,7 +1,9 @@
 import { posix } from 'node:path';
-import { CLIS, type Platform, type Provider } from '../address/address.ts';
+import type { Platform } from '../address/address.ts';
+import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
+import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { LOCK_FILE } from '../terraform/file-kinds.ts';
 import { FileTree } from '../terraform/file-tree.ts';
@@ -21,7 +23,7 @@ import { Resolver } from './resolver.ts';
 /** The parts of the server that every plan needs. */
 export interface Planning {
   readonly workers: Workers;
-  readonly config: Pick<Config, 'warm' | 'upstreams' | 'publicUrl'>;
+  readonly config: Pick<Config, 'warm' | 'upstreams' | 'clis' | 'publicUrl'>;
 }
 
 export interface PlanOptions extends Planning {
@@ -133,8 +135,8 @@ class Planner {
       }
       for (const file of filesOf(files, 'cliVersion')) {
         try {
-          const { provider, constraints } = readCliVersion(file);
-          await this.addCli(provider, constraints, file.path);
+          const { cli, constraints } = readCliVersion(file);
+          await this.addCli(cli, constraints, file.path);
         } catch (error) {
           this.findings.report([problemOf(file.path, error)]);
         }
@@ -148,7 +150,7 @@ class Planner {
       await this.context.parser.pause();
       const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
       try {
-        if (kind === 'clis') await this.addCli(parseCli(source), constraints);
+        if (kind === 'clis') await this.addCli(parseCli(source, this.options.config), constraints);
         else await this.addListed(kind, source, constraints);
       } catch (error) {
         this.findings.report([{ file, line, message: explain(error) }]);
@@ -176,11 +178,11 @@ class Planner {
     }
   }
 
-  private async addCli(provider: Provider, constraints: string, file?: string): Promise<void> {
-    const cli = provider === CLIS.tofu ? 'opentofu' : 'terraform';
+  private async addCli(cli: Cli, constraints: string, file?: string): Promise<void> {
+    const client = cli === Cli.TOFU ? 'opentofu' : 'terraform';
     // The answer names this CLI as a client only if it has no other: the configurations were not checked for it.
-    if (this.clients.size === 0) this.clients.add(cli);
-    await new Init(this.context, cli, file).addProvider(provider, constraints);
+    if (this.clients.size === 0 && Object.values(CLIS).includes(cli)) this.clients.add(client);
+    await new Init(this.context, client, file).addProvider(cli, constraints);
   }
 
   /** Returns the clients to cover, and records them for the answer. @param told the clients that the files point to */
@@ -201,7 +203,14 @@ function registriesByName({ warm, upstreams, publicUrl }: Planning['config']): M
 }
 
 /** @throws INVALID_ADDRESS */
-function parseCli(name: string): Provider {
-  if (name === 'terraform' || name === 'tofu') return CLIS[name];
-  throw new LarderError('INVALID_ADDRESS', `${name} is neither terraform nor tofu`);
+function parseCli(name: string, { clis }: Planning['config']): Cli {
+  const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === name);
+  if (cli) return cli;
+  throw new LarderError(
+    'INVALID_ADDRESS',
+    `${name} is neither terraform nor tofu, nor a product that is mirrored here`,
+    {
+      hint: `an operator can add a product of HashiCorp to clis.${HASHICORP}.products`,
+    },
+  );
 }

@@ -1,5 +1,6 @@
-import type { Module, Platform, Provider } from '../address/address.ts';
-import { newestOf, type Version } from '../address/version.ts';
+import type { Module, Platform } from '../address/address.ts';
+import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
+import type { Version } from '../address/version.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
@@ -10,7 +11,7 @@ import type { ConfigFile } from '../terraform/input.ts';
 import type { LockEntry } from '../terraform/lock-file.ts';
 import { type ItemFields, nameItem } from '../terraform/needs.ts';
 import { type Parser, remember } from '../terraform/parser.ts';
-import { newestModule } from '../terraform/sources.ts';
+import { newestModule, parseProviderAddress } from '../terraform/sources.ts';
 import { shellWord } from '../text.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
 import { parseLocation } from '../upstream/module-source.ts';
@@ -52,11 +53,12 @@ export class Resolver {
     private readonly signal: AbortSignal,
   ) {}
 
-  /** Returns a provider's archive for each platform. @throws why no version can be chosen */
-  async archives(provider: Provider, constraints: readonly string[]): Promise<Item[]> {
+  /** Returns the archive of a provider or a CLI for each platform. @throws why no version can be chosen */
+  async archives(provider: Program, constraints: readonly string[]): Promise<Item[]> {
     // An opened provider has the deadline of one client's request, so it is opened again for each question.
-    const open = () => this.mirror.openProvider(provider);
-    const pick = (versions: Version[]): Version | undefined => newestOf(versions, constraints);
+    const open = () => this.mirror.openProvider(parseProviderAddress(`${provider}`));
+    const pick = (versions: Version[]): Version | undefined =>
+      newestVersion(identifyProgram(provider), versions, constraints);
     const version = await this.choose(
       `${provider}`,
       constraints.join(', '),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import { CLIS, type Module, type Provider, parseAddress } from '../address/address.ts';
+import { type Module, type Provider, parseAddress } from '../address/address.ts';
+import { CLIS, type Cli } from '../address/cli.ts';
 import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
@@ -24,10 +25,14 @@ export class Allowances {
   private stored: readonly Allowance[] | undefined;
   private isAllowed: (subject: Subject) => boolean = () => false;
 
-  /** @param registries the hostnames of all that is mirrored and has versions */
+  /**
+   * @param registries the hostnames of all that is mirrored and has versions
+   * @param clis those that are mirrored
+   */
   constructor(
     private readonly registries: readonly string[],
     private readonly state: State<readonly Allowance[]>,
+    private readonly clis: readonly Cli[] = Object.values(CLIS),
   ) {}
 
   /** @throws STORAGE */
@@ -77,9 +82,10 @@ export class Allowances {
   expand(text: string): { address: Provider | Module; version: Version }[] {
     const { path, version } = parseRelease(text);
     const pattern = new Pattern(text);
-    // The publisher of a CLI has nothing else.
-    const canHave = (host: string): boolean =>
-      Object.values(CLIS).every((cli) => cli.hostname !== host || cli.path === path.toLowerCase());
+    const canHave = (host: string): boolean => {
+      const published = this.clis.filter(({ hostname }) => hostname === host); // a publisher has nothing but its CLIs
+      return published.length === 0 || published.some((cli) => cli.path === path.toLowerCase());
+    };
     const hosts = this.registries.filter((host) => pattern.matchesHost(host) && canHave(host));
     return hosts.map((host) => ({ address: parseAddress(`${host}/${path}`), version }));
   }

@@ -1,5 +1,7 @@
 /** What counts only where `init` runs: files of variables, the state, the lock file, and the version of the CLI. */
-import { CLIS, Provider } from '../address/address.ts';
+import { Provider } from '../address/address.ts';
+import type { Program } from '../address/archive.ts';
+import { CLIS, type Cli } from '../address/cli.ts';
 import { satisfies } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { Inputs } from './configuration.ts';
@@ -22,14 +24,14 @@ const MAX_LOCK_LENGTH = 2 ** 20;
 
 /** The providers of a root module and of all that it calls, for each of which `init` chooses one version. */
 export class RequiredProviders {
-  readonly byAddress = new Map<string, { readonly provider: Provider; readonly constraints: Set<string> }>();
+  readonly byAddress = new Map<string, { readonly provider: Program; readonly constraints: Set<string> }>();
 
   /** The entries of the lock file that `init` keeps, by address. */
   readonly locked = new Map<string, LockEntry>();
 
   constructor(private readonly cli: CliName) {}
 
-  add(provider: Provider, constraints = ''): void {
+  add(provider: Program, constraints = ''): void {
     const entry = remember(this.byAddress, `${provider}`, () => ({ provider, constraints: new Set<string>() }));
     if (constraints) entry.constraints.add(constraints);
   }
@@ -97,17 +99,17 @@ export function rootInputs(files: Directory, parser: Parser, unit: Unit | undefi
 }
 
 /** Reads `.terraform-version` or `.opentofu-version`. @throws INVALID_ADDRESS */
-export function readCliVersion({ path, text }: ConfigFile): { provider: Provider; constraints: string } {
+export function readCliVersion({ path, text }: ConfigFile): { cli: Cli; constraints: string } {
   const name = path.endsWith('.terraform-version') ? 'terraform' : 'tofu';
   const wanted = text.replace(/#.*/g, '').trim().replace(/^v/, '');
-  if (/^latest(?:-stable)?$/.test(wanted)) return { provider: CLIS[name], constraints: '' };
+  if (/^latest(?:-stable)?$/.test(wanted)) return { cli: CLIS[name], constraints: '' };
   if (!isConstraint(wanted)) {
     throw new LarderError('INVALID_ADDRESS', 'it does not hold a version, a constraint or "latest" in UTF-8', {
       hint: `name the version with --cli '${name} VERSION', and leave this file out with --exclude`,
     });
   }
   // Version managers take `1.11` for its newest patch.
-  return { provider: CLIS[name], constraints: /^\d+(?:\.\d+)?$/.test(wanted) ? `~> ${wanted}.0` : wanted };
+  return { cli: CLIS[name], constraints: /^\d+(?:\.\d+)?$/.test(wanted) ? `~> ${wanted}.0` : wanted };
 }
 
 function isConstraint(text: string): boolean {

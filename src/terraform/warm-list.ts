@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
+import { WELL_KNOWN_CLIS } from '../address/cli.ts';
 import { explain } from '../errors.ts';
 import { kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
@@ -102,5 +103,5 @@ function guessKind(text: string): ListEntry['kind'] | undefined {
   const parts = /[.:]/.test(first) ? rest.length : rest.length + 1; // without the hostname
   if (parts === 2) return 'providers';
   if (parts === 3) return 'modules';
-  return address === 'terraform' || address === 'tofu' ? 'clis' : undefined;
+  return WELL_KNOWN_CLIS.includes(address) ? 'clis' : undefined;
 }

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { archiveName, parseArchiveName } from '../../address/archive.ts';
-import { type Cli, HASHICORP, OPENTOFU } from '../../address/cli.ts';
+import { CLIS, type Cli, HASHICORP, OPENTOFU } from '../../address/cli.ts';
 import type { Build } from '../../address/format.ts';
 import { canonicalVersion, type Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
@@ -86,7 +86,9 @@ export class CliPublisher implements ProviderOrigin {
         `${upstream.hostname} did not answer with versions of ${this.cli.name}`,
       );
     };
-    return this.ask(() => this.client.getList(upstream, this.listUrl, earlier, parse));
+    const hint = `check that ${this.cli.name} in clis.${HASHICORP}.products is the name of a product`;
+    const isProduct = !Object.values(CLIS).includes(this.cli);
+    return this.ask(() => this.client.getList(upstream, this.listUrl, earlier, parse), isProduct ? hint : undefined);
   }
 
   release(listed: ListedVersion): Promise<Release> {
@@ -136,12 +138,14 @@ export class CliPublisher implements ProviderOrigin {
   }
 
   /** Asks the publisher. The list and the files that it names must exist, so a 404 becomes UPSTREAM_INVALID. */
-  private ask<T>(question: () => Promise<T>): Promise<T> {
+  private ask<T>(question: () => Promise<T>, hintFor404?: string): Promise<T> {
     const { health } = this.client;
     health.relate(apiOf(this.upstream.hostname, 'providers'), this.listUrl);
     health.relate(filesOf(this.cli), this.locate(this.site.files(this.cli.name)));
     return question().catch((error) => {
-      throw hasCode(error, 'NOT_FOUND') ? new LarderError('UPSTREAM_INVALID', error.message) : error;
+      throw hasCode(error, 'NOT_FOUND')
+        ? new LarderError('UPSTREAM_INVALID', error.message, { hint: hintFor404 })
+        : error;
     });
   }
 

@@ -14,6 +14,7 @@ import { withCooldown } from '../../mirror/cooldown-check.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
 import type { Client } from '../../policy/client.ts';
+import { listClis } from '../../settings/clis.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';
@@ -41,35 +42,45 @@ const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 /** Providers, and the CLIs, whose releases have the same form. */
 export class Providers implements Kind {
   static readonly layout = providerLayout;
+
+  /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
+  static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
+    const mirrored = listClis(config.clis);
+    return Object.values(CLIS)
+      .filter((main) => mirrored.includes(main))
+      .map((main) => {
+        const upstream = upstreams.get(main.hostname);
+        const list = async (cli: Cli): Outcome => {
+          const { versions } = await new CliPublisher(client, upstream, cli).versions();
+          return `${versions.length} of ${cli.name} are listed`;
+        };
+        const { filesUrl } = new CliPublisher(client, upstream, main);
+        const steps: Step[] = [...connectionSteps(client, upstream, filesUrl), ['releases', () => list(main)]];
+        const products = mirrored.filter((cli) => cli.hostname === main.hostname && cli !== main);
+        const targets = products.map((cli): Step => [`releases of ${cli.name}`, () => list(cli)]);
+        return withCooldown({ subject: main.hostname, steps, targets }, config, client, upstream);
+      });
+  }
+
   static readonly doors: readonly Door[] = [
     { label: 'clis', urls: /^\/(?:terraform|tofu|opentofu)\// },
     { label: 'oci', urls: /^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/, sendError: sendToOci },
     { label: 'mirror', urls: /^(?:\/get\/[^/]+)?\/providers\// },
     { label: 'registry', urls: urlsOfService('providers') },
   ];
-
-  /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
-  static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
-    const mirrored = Object.values(CLIS).filter(({ hostname }) => upstreams.has(hostname));
-    return mirrored.map((cli) => {
-      const upstream = upstreams.get(cli.hostname);
-      const publisher = new CliPublisher(client, upstream, cli);
-      const list = async (): Outcome => `${(await publisher.versions()).versions.length} of ${cli.name} are listed`;
-      const steps: Step[] = [...connectionSteps(client, upstream, publisher.filesUrl), ['releases', list]];
-      return withCooldown({ subject: cli.hostname, steps }, config, client, upstream);
-    });
-  }
-
   readonly stored: StoredFiles;
   readonly versioned: Versioned<MirroredProvider> = {
     identify: (text) => (text.split('/').length === 3 ? `${parseProgram(text)}` : undefined),
     open: (address, view) => this.open(parseProgram(address), view),
   };
   private readonly parts: SharedParts & ProviderParts;
+  /** Those with a protocol. `terraform` and `tofu` always have one, which says so when they are not mirrored. */
+  private readonly clis: readonly Cli[];
 
   constructor(parts: SharedParts) {
     this.parts = { ...parts, nextReleases: new HeadStarts(NEXT_RELEASES) };
     this.stored = new StoredFiles(providerLayout, parts.catalog);
+    this.clis = [...new Set([...Object.values(CLIS), ...listClis(parts.config.clis)])];
   }
 
   /** @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy */
@@ -93,8 +104,7 @@ export class Providers implements Kind {
       '/providers/:hostname/:namespace/:type': networkMirror(open, access),
       '/registry/:hostname/v1/providers/-/:type': legacyNames(open, suggest),
       '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(open, access),
-      '/terraform': cliReleases(CLIS.terraform, open, access),
-      '/tofu': cliReleases(CLIS.tofu, open, access),
+      ...Object.fromEntries(this.clis.map((cli) => [`/${cli.name}`, cliReleases(cli, open, access)])),
       '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, open, access),
       '/v2': ociRegistry(open, files, policy),
     };
