@@ -69,6 +69,19 @@ clis:                              # the publishers of terraform and tofu themse
     # url: https://artifactory.corp.example/opentofu   # to be asked instead. What a registry can have works here, too
     # key: opentofu.asc            # verifies releases instead of the publisher's key that comes with Larder
 
+tools:                             # release files of GitHub repositories; only what is listed is mirrored
+  releases: []                     # terragrunt, tflint (with its official rulesets), terraform-docs, trivy, or OWNER/REPOSITORY.
+                                   # * stands for any text in REPOSITORY, and versions may follow: "terragrunt >= 1.0". Or:
+  # - repository: acme/deployer
+  #   checksums: "*_SHA256SUMS"    # refuse what this file does not list; else the usual names are looked for
+  #   key: acme.asc                # refuse what is not in checksums that this OpenPGP key has signed
+  #   private: true                # fetched with the token below, and served only to clients with a token
+  exclude: []                      # such as "trivy 0.69.4"
+  github: {}
+    # token: ${GITHUB_TOKEN}       # or tokenFile; for api.github.com alone, which answers 60 requests an hour without one
+    # url: https://larder.dmz.example   # another Larder, to be asked instead; token and ca are then for it
+    # ca: corp-ca.pem
+
 access:
   anonymous: read                  # none: every client needs a token; /healthz, /readyz and /metrics do not
   tokens: []                       # { name, token or tokenFile or sha256, roles: [read], addresses: [HOST/NAMESPACE/*] }

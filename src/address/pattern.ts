@@ -4,7 +4,7 @@ import { parseRange, satisfies, type Version } from './version.ts';
 import { wildcardSource } from './wildcards.ts';
 
 /** What the mirror holds. Each has a folder in `kinds/`. */
-export const KIND_NAMES = ['provider', 'module', 'repository'] as const;
+export const KIND_NAMES = ['provider', 'module', 'repository', 'tool'] as const;
 export type KindName = (typeof KIND_NAMES)[number];
 
 /** What each kind is called in the plural. The API counts what is stored under these names. */
@@ -12,6 +12,7 @@ export const PLURALS = {
   provider: 'providers',
   module: 'modules',
   repository: 'repositories',
+  tool: 'tools',
 } as const satisfies Record<KindName, string>;
 
 /** An address of any kind, or one version of it. */

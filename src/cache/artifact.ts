@@ -6,6 +6,8 @@ export interface Artifact extends Place {
   expectedSha256(): Promise<string | undefined>;
   /** Fetches the bytes from `offset` on. An upstream that cannot resume answers from offset 0. */
   fetch(offset: number, signal: AbortSignal): Promise<Incoming>;
+  /** Is called before any client has the end of the file. Rejects to refuse it. @param size in bytes */
+  accept?(sha256: string, size: number): Promise<void>;
   /** Returns the text of its hash file. A function computes that from the open file, which takes long. */
   hash(sha256: string): string | ((descriptor: number) => Promise<string>);
 }

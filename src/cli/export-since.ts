@@ -46,5 +46,5 @@ function parse(file: string, bytes: Buffer, hint: string): Manifest {
 /** Returns whether a path still belongs to something stored. What has been purged is no longer expected on the other side. */
 export function selectStored(inventory: readonly InventoryEntry[]): (path: string) => boolean {
   const paths = new Set(inventory.flatMap((entry) => TRANSFERS[entry.kind].pathsOf(entry)));
-  return (path) => paths.has(path) || transferAt(path).isUnlisted(path);
+  return (path) => paths.has(path) || transferAt(path).isUnlisted(path, inventory);
 }

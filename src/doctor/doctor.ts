@@ -4,6 +4,7 @@ import { access, constants } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { parseAddress } from '../address/address.ts';
+import { isToolAddress } from '../address/tool.ts';
 import { compareVersions } from '../address/version.ts';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
@@ -52,7 +53,7 @@ export interface Dependencies {
 
 /**
  * Checks all that the mirror depends on. Changes nothing.
- * @param targets private providers, modules and URLs of repositories, with which credentials are checked
+ * @param targets private providers, modules, tools and URLs of repositories, with which credentials are checked
  * @param arrival undefined without a server
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
@@ -109,7 +110,7 @@ async function explainSeal({ config, sealState }: Dependencies): Promise<string 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
 function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
-  const addresses = targets.filter((target) => !target.includes('://')).map(parseAddress);
+  const addresses = targets.filter((target) => !target.includes('://') && !isToolAddress(target)).map(parseAddress);
   const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
   const remote: Examination[] = [];
   for (const host of registries) {

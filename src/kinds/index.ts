@@ -6,12 +6,15 @@ import { Modules } from './modules/modules.ts';
 import { providerDetailsSchema } from './providers/details.ts';
 import { Providers } from './providers/providers.ts';
 import { Repositories } from './repositories/repositories.ts';
+import { toolDetailsSchema } from './tools/details.ts';
+import { Tools } from './tools/tools.ts';
 
 /** In the order in which they are listed for people. */
 export const KIND_CLASSES: readonly KindClass[] = Object.values({
   provider: Providers,
   module: Modules,
   repository: Repositories,
+  tool: Tools,
 } satisfies Record<KindName, KindClass>);
 
 export type Kinds = ReturnType<typeof createKinds>;
@@ -21,9 +24,10 @@ export function createKinds(parts: SharedParts) {
     provider: new Providers(parts),
     module: new Modules(parts),
     repository: new Repositories(parts),
+    tool: new Tools(parts),
   } satisfies Record<KindName, Kind>;
 }
 
 /** What the page of a version shows. */
-export const detailsSchema = z.union([providerDetailsSchema, moduleDetailsSchema]);
+export const detailsSchema = z.union([providerDetailsSchema, moduleDetailsSchema, toolDetailsSchema]);
 export type Details = z.infer<typeof detailsSchema>;

@@ -1,6 +1,7 @@
 import type { Module, Provider } from '../address/address.ts';
 import { noAddress } from '../address/address.ts';
 import { KIND_NAMES, type Subject } from '../address/pattern.ts';
+import type { Tool } from '../address/tool.ts';
 import { LarderError } from '../errors.ts';
 import type { View, Views } from '../mirror/view.ts';
 import type { Client } from '../policy/client.ts';
@@ -8,6 +9,7 @@ import type { Kinds } from './index.ts';
 import type { MirroredModule } from './modules/mirrored-module.ts';
 import type { MirroredProvider } from './providers/mirrored-provider.ts';
 import type { MirroredRepository } from './repositories/mirrored-repository.ts';
+import type { MirroredTool } from './tools/mirrored-tool.ts';
 
 /** An opened address of any kind that has versions. */
 export type AnyMirrored = ReturnType<NonNullable<Kinds[keyof Kinds]['versioned']>['open']>;
@@ -17,6 +19,7 @@ export interface Mirror {
   openProvider(provider: Provider): MirroredProvider;
   openModule(module: Module): MirroredModule;
   openRepository(url: URL): MirroredRepository;
+  openTool(tool: Tool): MirroredTool;
   /** Opens what `Mirrors.identify` has returned. */
   open(subject: Subject): AnyMirrored;
 }
@@ -56,6 +59,7 @@ export class Mirrors {
       openProvider: (provider) => kinds.provider.open(provider, view),
       openModule: (module) => kinds.module.open(module, view),
       openRepository: (url) => kinds.repository.open(url, view),
+      openTool: (tool) => kinds.tool.open(tool, view),
       open: ({ kind, address }) => {
         const { versioned } = kinds[kind];
         if (!versioned) throw new LarderError('INVALID_ADDRESS', `${address} has no versions`);

@@ -4,11 +4,13 @@ import type { Transfer } from '../transfer/transfer.ts';
 import { moduleTransfer } from './modules/transfer.ts';
 import { providerTransfer } from './providers/transfer.ts';
 import { repositoryTransfer } from './repositories/transfer.ts';
+import { toolTransfer } from './tools/transfer.ts';
 
 export const TRANSFERS: Readonly<Record<KindName, Transfer>> = {
   provider: providerTransfer,
   module: moduleTransfer,
   repository: repositoryTransfer,
+  tool: toolTransfer,
 };
 
 /** Returns the kind of a file in an export. Providers are at its top, so they get every file that no other kind owns. */

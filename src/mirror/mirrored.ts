@@ -16,7 +16,7 @@ import { type Publication, readDates } from './dates.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
 import { leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
-import type { Origin } from './origin.ts';
+import type { DateSource, Origin } from './origin.ts';
 import { RequestStore, type StoreParts } from './request-store.ts';
 import type { UsedLists } from './used-lists.ts';
 import { refuseIfSealed, type View } from './view.ts';
@@ -187,6 +187,10 @@ export abstract class Mirrored<
     return this.directory;
   }
 
+  protected get dateSource(): DateSource | undefined {
+    return this.origin.dates;
+  }
+
   /** Notes which host has the files, if the store tells. Returns the name under which `HostHealth` knows that host. */
   protected async relateFileHost(_stored: readonly ListedVersion[]): Promise<string> {
     return filesOf(`${this.address}`);
@@ -260,7 +264,7 @@ export abstract class Mirrored<
    * Returns the origin's list from the cache; an empty and stale one when the origin is in trouble and something is stored.
    * @param suffices as for `versions`
    */
-  private readList(
+  protected readList(
     suffices?: (versions: Version[]) => boolean,
     fetchList = (earlier: VersionList | undefined) => this.fetchList(earlier),
   ): Promise<Answer<VersionList>> {
@@ -288,7 +292,7 @@ export abstract class Mirrored<
   private get datedAddress(): DatedAddress {
     return {
       address: `${this.address}`,
-      source: this.origin.dates,
+      source: this.dateSource,
       metadata: this.view.metadata,
       validity: this.validity,
     };

@@ -1,3 +1,4 @@
+import { TOOL_HOST } from '../address/tool.ts';
 import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { blockListSchema } from '../policy/block-list.ts';
@@ -5,6 +6,7 @@ import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.t
 import { type Config, readToken } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import { gitUpstream } from '../upstream/git/remote.ts';
+import { githubUpstream } from '../upstream/github.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Upstreams } from './upstreams.ts';
@@ -24,6 +26,12 @@ interface Options {
   readonly onChange: (host: string, changes: BlockChanges) => void;
 }
 
+interface Outer {
+  /** Its URL, without a slash at the end. */
+  readonly root: string;
+  readonly upstream: Upstream;
+}
+
 /**
  * Follows the blocks of the Larders that this one asks in place of a host. They are kept in the store, so they hold while
  * the outer mirror is away: only a list without a block lifts it.
@@ -37,9 +45,14 @@ export class OuterBlocks {
   constructor(private readonly options: Options) {}
 
   start(background: Background): void {
-    const { freshness, upstreams, clis, git } = this.options.config;
+    const { freshness, upstreams, clis, git, tools } = this.options.config;
     const pauseMs = Math.max(SHORTEST_PAUSE_MS, Math.min(LONGEST_PAUSE_MS, freshness.versions));
-    for (const host of Object.keys({ ...clis, ...upstreams.hosts, ...git }))
+    for (const host of Object.keys({
+      ...clis,
+      ...upstreams.hosts,
+      ...git,
+      ...(tools.github.url && { [TOOL_HOST]: {} }),
+    }))
       background.every(`reading the blocks of ${host} at the outer mirror`, pauseMs, () => this.follow(host), 0);
   }
 
@@ -52,9 +65,13 @@ export class OuterBlocks {
 
   /** Asks for the blocks of a host, if a Larder may be its upstream. @throws what the client throws, STORAGE */
   async follow(host: string): Promise<void> {
+    for (const outer of [this.findOuter(host), this.findOuterOfTools(host)])
+      if (outer) await this.followAt(host, outer);
+  }
+
+  private async followAt(host: string, outer: Outer): Promise<void> {
     const { client, inherited, isSealed, onChange } = this.options;
-    const outer = this.findOuter(host);
-    if (!outer || isSealed() || performance.now() < (this.quietUntil.get(host) ?? 0)) return;
+    if (isSealed() || performance.now() < (this.quietUntil.get(host) ?? 0)) return;
     const known = inherited.listOfUpstream(host);
     const url = new URL(`${outer.root}/registry/${host}/blocks`);
     const ask = async () => {
@@ -74,7 +91,7 @@ export class OuterBlocks {
     if (changes.added.length + changes.lifted.length > 0) onChange(host, changes);
   }
 
-  private findOuter(host: string): { root: string; upstream: Upstream } | undefined {
+  private findOuter(host: string): Outer | undefined {
     const { upstreams, config } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
     const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|\/+$/, '');
@@ -87,5 +104,11 @@ export class OuterBlocks {
       root: git.url.slice(0, -`/git/${host}`.length),
       upstream: { ...asGit, token: () => readToken(git, host) },
     };
+  }
+
+  /** Tools and git repositories share a host, but may have different tokens, each of which is told other blocks. */
+  private findOuterOfTools(host: string): Outer | undefined {
+    const { github } = this.options.config.tools;
+    return host === TOOL_HOST && github.url ? { root: github.url, upstream: githubUpstream(github) } : undefined;
   }
 }

@@ -154,7 +154,7 @@ function keyOf({ pattern, reason, at, host }: PassedBlock): string {
 }
 
 function isSame(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): boolean {
-  return before.map(keyOf).join() === after.map(keyOf).join();
+  return before.map(keyOf).sort().join() === after.map(keyOf).sort().join();
 }
 
 function compare(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): BlockChanges {

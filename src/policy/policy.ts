@@ -73,17 +73,41 @@ export class Policy {
     return token !== undefined && [...this.rules.registries.values()].some(({ forwardsToken }) => forwardsToken);
   }
 
+  /** A new kind does not compile until it has a branch here. A tool and a git repository can have the same address. */
   private notMirrored(subject: Subject): LarderError | undefined {
-    const { kind, address, version } = subject;
-    const host = hostOf(address);
-    const refuse = (name: string, hint: string) =>
-      new LarderError('NOT_ALLOWED', `${name} is not mirrored here`, { hint });
-    if (kind === 'repository') {
-      const served = this.rules.served.get(host);
-      if (served?.some((pattern) => pattern.matches(address))) return undefined;
-      const remedy = served ? `add it to git.${host}.serve` : `add ${host} to git`;
-      return refuse(address, `an operator can ${remedy}`);
+    switch (subject.kind) {
+      case 'provider':
+      case 'module':
+        return this.notIncluded(subject);
+      case 'repository':
+        return this.notServed(subject);
+      case 'tool':
+        return this.notListed(subject);
+      default:
+        return subject.kind satisfies never;
     }
+  }
+
+  private notServed({ address }: Subject): LarderError | undefined {
+    const host = hostOf(address);
+    const served = this.rules.served.get(host);
+    if (served?.some((pattern) => pattern.matches(address))) return undefined;
+    const remedy = served ? `add it to git.${host}.serve` : `add ${host} to git`;
+    return refuse(address, `an operator can ${remedy}`);
+  }
+
+  private notListed(subject: Subject): LarderError | undefined {
+    const { address, version } = subject;
+    const { tools } = this.rules;
+    if (tools.includes(address, version)) return undefined;
+    const isNamed = tools.patterns.some((pattern) => pattern.matches(address));
+    if (isNamed) return refuse(nameOf(subject), 'see tools.releases and tools.exclude');
+    return refuse(address, 'an operator can add it to tools.releases');
+  }
+
+  private notIncluded(subject: Subject): LarderError | undefined {
+    const { address, version } = subject;
+    const host = hostOf(address);
     const registry = this.rules.registries.get(host);
     if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
     if (address === host) return undefined; // the registry itself, as for a search
@@ -97,7 +121,8 @@ export class Policy {
     { name, addresses, token, isAnonymous, refusal }: Client,
     { kind, address }: Subject,
   ): LarderError | undefined {
-    if (addresses.some((pattern) => pattern.matches(address))) return undefined;
+    const needsToken = isAnonymous && kind === 'tool' && this.rules.tools.isPrivate(address);
+    if (!needsToken && addresses.some((pattern) => pattern.matches(address))) return undefined;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
     if (token && this.forwardsToken({ kind, address })) return undefined;
     if (refusal) return refusal;
@@ -118,6 +143,10 @@ export class Policy {
     const day = new Date(until).toISOString().slice(0, 10);
     return new LarderError('NOT_ALLOWED', `${nameOf(subject)} is new and held back until ${day}`);
   }
+}
+
+function refuse(name: string, hint: string): LarderError {
+  return new LarderError('NOT_ALLOWED', `${name} is not mirrored here`, { hint });
 }
 
 function hostOf(address: string): string {

@@ -1,4 +1,5 @@
 import { hostnameHint, isHostname, Pattern } from '../address/pattern.ts';
+import { TOOL_HOST, ToolList } from '../address/tool.ts';
 import { isPossible } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
@@ -12,6 +13,7 @@ export interface Rules {
   readonly registries: ReadonlyMap<string, { include: Pattern[]; exclude: Pattern[]; forwardsToken: boolean }>;
   /** The repositories that clients may clone, by hostname. */
   readonly served: ReadonlyMap<string, Pattern[]>;
+  readonly tools: ToolList;
   /** In milliseconds. The first that covers a version counts. */
   readonly ages: readonly { pattern: Pattern; age: number | null }[];
   /** Whether the first list of a registry without dates of publication counts as new. */
@@ -32,6 +34,7 @@ export function readRules(config: Config): Rules {
   return {
     registries: new Map(registries),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
+    tools: new ToolList(config.tools),
     ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),
     holdsUndated: config.cooldown.undated === 'hold',
   };
@@ -69,6 +72,11 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
       const message = findLoophole(issuer, rule);
       if (message) problems.push({ path: ['access', 'issuers', index, 'rules', number], message });
     }
+  }
+  const [forTools, forGit] = [config.tools.github.url, config.git[TOOL_HOST]?.url];
+  if (forTools && forGit?.endsWith(`/git/${TOOL_HOST}`) && forGit !== `${forTools}/git/${TOOL_HOST}`) {
+    const message = `name the same Larder as git.${TOOL_HOST}.url does, because the blocks of a host come from one mirror`;
+    problems.push({ path: ['tools', 'github', 'url'], message });
   }
   const { patterns, allow } = config.cooldown;
   each(
@@ -139,8 +147,10 @@ function withHost(text: string, config: Config): Pattern {
   throw pattern.invalid(hostnameHint(pattern));
 }
 
-function registriesOf({ clis, upstreams }: Config): string[] {
-  return Object.keys({ ...clis, ...upstreams.hosts });
+/** Lists the hosts whose addresses have versions. */
+function registriesOf({ clis, upstreams, tools }: Config): string[] {
+  const registries = Object.keys({ ...clis, ...upstreams.hosts });
+  return tools.releases.length > 0 ? [...registries, TOOL_HOST] : registries;
 }
 
 function checkRegistryPath(pattern: Pattern): void {
@@ -149,7 +159,8 @@ function checkRegistryPath(pattern: Pattern): void {
     throw pattern.invalid('no version fits all of its constraints; write a pattern for each version');
   if (path[0] === 'providers' && path.length === 3 && Object.values<unknown>(DEFAULT_HOSTS).includes(host))
     throw pattern.invalid(`this is the address of a web page; write ${host}/${path.slice(1).join('/')}`);
-  const wrong = path.find((part, index) => /[^\p{L}\p{N}_*-]/u.test(part) || (index > 2 && part !== '*'));
+  const foreign = host === TOOL_HOST ? /[^\w.*-]/ : /[^\p{L}\p{N}_*-]/u;
+  const wrong = path.find((part, index) => foreign.test(part) || (index > 2 && part !== '*'));
   if (wrong === undefined) return;
   throw pattern.invalid(`no address of ${host} can have the part ${wrong}; write it like ${host}/acme/widget >= 1.2`);
 }

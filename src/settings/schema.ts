@@ -6,7 +6,8 @@ import * as z from 'zod';
 import { parseHostname, parsePlatform } from '../address/address.ts';
 import { parseAddressRange } from '../address/ip.ts';
 import { parseRedisUrl } from '../address/redis-url.ts';
-import { LarderError } from '../errors.ts';
+import { parseToolPatterns } from '../address/tool.ts';
+import { explain, LarderError } from '../errors.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
 import { decodeText } from '../text.ts';
 
@@ -133,6 +134,35 @@ const registry = upstream.extend({
   services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
 });
 
+const toolPattern = z.string().check(({ value, issues }) => {
+  try {
+    parseToolPatterns(value);
+  } catch (error) {
+    issues.push({ code: 'custom', input: value, message: explain(error) });
+  }
+});
+
+const tools = z.strictObject({
+  releases: z.array(
+    z.preprocess(
+      (value) => (typeof value === 'string' ? { repository: value } : value),
+      z.strictObject({
+        repository: toolPattern,
+        key: file.optional(),
+        checksums: z
+          .string()
+          .regex(/^[\w.+*-]+$/, 'write the name of a file, such as SHA256SUMS or "*_checksums.txt"')
+          .optional(),
+        private: z.boolean().default(false),
+      }),
+    ),
+  ),
+  exclude: z.array(toolPattern),
+  github: z
+    .strictObject({ ...secret, ca: file.optional(), url: standIn.optional() })
+    .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),
+});
+
 /** What a client may do. Without addresses it may read all of them. */
 export const rights = {
   roles: z.array(z.enum(['read', 'admin'])).default(['read']),
@@ -222,6 +252,7 @@ export const schema = z.strictObject({
     'releases.hashicorp.com': publisher('hashicorp.asc').optional(),
     'get.opentofu.org': publisher('opentofu.asc').optional(),
   }),
+  tools,
   access: z.strictObject({
     anonymous: z.enum(['read', 'none']),
     tokens: z.array(

@@ -20,7 +20,7 @@ export interface Transfer {
   /** Lists the files that an export has for a stored version, as far as the inventory tells. */
   pathsOf(stored: StoredVersion): string[];
   /** Whether `pathsOf` cannot tell if a file still belongs to something stored, so that later exports keep naming it. */
-  isUnlisted(path: string): boolean;
+  isUnlisted(path: string, stored: readonly StoredVersion[]): boolean;
   /** Returns the path that `pathsOf` would give for an item, which may have an older or another spelling. */
   normalize(item: string): string;
   /** Returns what an item belongs to. @throws INVALID_ADDRESS */

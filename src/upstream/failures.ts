@@ -91,7 +91,10 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     if (isMissing || !titleOf(text)) return fail('NOT_FOUND', said);
     return fail('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
   }
-  if (status === 401 || status === 403) {
+  // GitHub also answers 403 when its rate limit is used up, and says when that ends in seconds since the epoch.
+  const resetAt = headers['x-ratelimit-remaining'] === '0' ? Number(headers['x-ratelimit-reset']) : undefined;
+  const isRationed = status === 403 && Boolean(headers['x-ratelimit-limit'] && (resetAt || headers['retry-after']));
+  if (status === 401 || (status === 403 && !isRationed)) {
     const hint = authorization
       ? `check the credentials configured for ${url.host}`
       : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
@@ -101,9 +104,9 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     const hint = `check the url of the upstream, or ${LOOP_HINT}`;
     return fail('UPSTREAM_INVALID', `${url.host} leads to this mirror instead of the registry`, { hint });
   }
-  if (status === 429 || status >= 500) {
+  if (status === 429 || isRationed || status >= 500) {
     const asked = `${headers['retry-after']}`; // seconds or a date
-    const retryAfter = Number(asked) || (Date.parse(asked) - Date.now()) / 1_000;
+    const retryAfter = Number(asked) || ((Date.parse(asked) || (resetAt ?? 0) * 1_000) - Date.now()) / 1_000;
     return fail('UPSTREAM_UNREACHABLE', said, { retryAfter: retryAfter > 0 ? retryAfter : undefined });
   }
   return fail('UPSTREAM_INVALID', said);

@@ -24,10 +24,10 @@ let rules: readonly Rule[] = [];
 let hosts: ReadonlySet<string> = new Set();
 
 /** Tells `hideSecrets` the URLs of the configuration. */
-export function learnSecretPaths({ upstreams, clis, git, access }: Config): void {
+export function learnSecretPaths({ upstreams, clis, git, tools, access }: Config): void {
   const standIns = { ...upstreams.hosts, ...clis };
   const urls = [
-    ...[...Object.values(standIns), ...Object.values(git)].map((host) => host?.url),
+    ...[...Object.values(standIns), ...Object.values(git), tools.github].map((host) => host?.url),
     ...Object.values(upstreams.hosts).flatMap(({ services = {} }) => Object.values(services)),
     ...access.issuers.map(({ keysUrl }) => keysUrl),
   ].flatMap((text) => (text ? [new URL(text)] : []));

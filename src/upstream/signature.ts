@@ -48,7 +48,8 @@ export async function verifySignature(
         }),
       ),
     );
-    if (attempts.length === 0) throw new Error('it was made with none of the keys that the registry gives');
+    if (attempts.length === 0)
+      throw new Error('it was made with none of the keys that the registry or the settings give');
     return await Promise.any(attempts);
   } catch (error) {
     const [cause] = error instanceof AggregateError ? error.errors : [error];

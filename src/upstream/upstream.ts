@@ -8,8 +8,10 @@ export interface Upstream {
   readonly archiveLogin?: (host: string) => Promise<string | undefined>;
   /** Of a host that is no registry: the setting that gives it credentials, for errors. */
   readonly loginSetting?: string;
-  /** Of a host that is no registry: the Accept header for its JSON. */
+  /** Of a host that is no registry: the Accept header. */
   readonly accept?: string;
+  /** Is asked in place of a document to find out whether the host is back, because other requests are rationed. */
+  readonly probeUrl?: URL | undefined;
   /** Whether the token is the client's own, so that the registry decides what the client may have. */
   readonly forwardsToken: boolean;
   /** @throws UPSTREAM_UNREACHABLE */

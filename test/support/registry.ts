@@ -379,11 +379,12 @@ function matches(match: Match, line: string): boolean {
 }
 
 /** Packs one program. */
-function tarball(path: string, text: string): Buffer {
-  const header = new Header({ path, mode: 0o755, size: text.length, type: 'File', mtime: new Date(0) });
+export function tarball(path: string, program: string | Buffer): Buffer {
+  const content = Buffer.from(program);
+  const header = new Header({ path, mode: 0o755, size: content.length, type: 'File', mtime: new Date(0) });
   const block = Buffer.alloc(512);
   header.encode(block);
-  return gzipSync(Buffer.concat([block, Buffer.from(text.padEnd(512, '\0')), Buffer.alloc(1024)]));
+  return gzipSync(Buffer.concat([block, content, Buffer.alloc(1024 + (-content.length & 511))]));
 }
 
 /** The same bytes for the same size, which cannot be compressed. */
@@ -394,7 +395,7 @@ function noise(size: number): Buffer {
 const signatures = new Map<string, Promise<Buffer>>();
 
 /** Signs a text once. */
-function sign(text: string): Promise<Buffer> {
+export function sign(text: string): Promise<Buffer> {
   const known = signatures.get(text);
   if (known) return known;
   const args = ['--homedir', join(inject('identity'), 'gnupg'), '--batch', '--quiet', '--detach-sign'];

@@ -1,0 +1,90 @@
+import { type Request, type Response, Router } from 'express';
+import type { Tool } from '../../address/tool.ts';
+import type { Access } from '../../http/access.ts';
+import { sendJson } from '../../http/send.ts';
+import { API_HOST } from './github.ts';
+import { downloadPath, type OpenTool, type ToolParams, toolIn, versionIn } from './params.ts';
+import type { Release, ReleaseFile } from './release.ts';
+
+const DEFAULT_PAGE_SIZE = 30;
+const MAX_PAGE_SIZE = 100;
+
+type WithTag = ToolParams & { tag: string };
+/** A list of releases knows only the names of their files. */
+type Described = Pick<Release, 'tag' | 'publishedAt' | 'isPrerelease'> & {
+  readonly files: readonly (Partial<ReleaseFile> & { name: string })[];
+};
+
+/**
+ * The part of GitHub's API that version managers and other Larders read. All of its URLs lead to the mirror.
+ * @see https://docs.github.com/en/rest/releases/releases
+ */
+export function releaseApi(open: OpenTool, access: Access): Router {
+  const router = Router({ mergeParams: true });
+  const baseOf = (req: Request, tool: Tool): string => `${access.origin(req)}/tools/${API_HOST}/repos/${tool.path}`;
+
+  const describe = (req: Request, tool: Tool, { tag, publishedAt, isPrerelease, files }: Described) => {
+    const url = `${baseOf(req, tool)}/releases/tags/${tag}`;
+    const assets = files.map(({ name, size, sha256 }) => {
+      const download = access.origin(req) + downloadPath(tool, tag, name);
+      const digest = sha256 ? `sha256:${sha256}` : null;
+      return { name, state: 'uploaded', size, digest, url: download, browser_download_url: download };
+    });
+    const dates = { created_at: publishedAt, published_at: publishedAt };
+    const flags = { draft: false, prerelease: isPrerelease };
+    return { url, assets_url: `${url}/assets`, tag_name: tag, name: tag, ...flags, ...dates, assets };
+  };
+
+  router.get<ToolParams>('/', async (req, res) => {
+    const tool = toolIn(req.params);
+    const { isPrivate } = await open(res, tool);
+    sendJson(req, res, { name: tool.name, full_name: tool.path, private: isPrivate });
+  });
+
+  router.get<ToolParams>('/releases', async (req, res) => {
+    const tool = toolIn(req.params);
+    const { value, stale } = await (await open(res, tool)).listReleases();
+    const page = selectPage(req, res, `${baseOf(req, tool)}/releases`, value).map((listed) => {
+      const files = listed.fileNames.map((name) => ({ name }));
+      return describe(req, tool, { ...listed, tag: listed.published, files });
+    });
+    sendJson(req, res, page, stale);
+  });
+
+  router.get<ToolParams>('/releases/latest', async (req, res) => {
+    const tool = toolIn(req.params);
+    const mirrored = await open(res, tool);
+    const { value, stale } = await mirrored.release((await mirrored.findLatest()).version);
+    sendJson(req, res, describe(req, tool, value), stale);
+  });
+
+  const readTagged = async (req: Request<WithTag>, res: Response) => {
+    const tool = toolIn(req.params);
+    const { value, stale } = await (await open(res, tool)).release(versionIn(tool, req.params.tag));
+    return { release: describe(req, tool, value), stale };
+  };
+
+  router.get<WithTag>('/releases/tags/:tag', async (req, res) => {
+    const { release, stale } = await readTagged(req, res);
+    sendJson(req, res, release, stale);
+  });
+
+  router.get<WithTag>('/releases/tags/:tag/assets', async (req, res) => {
+    const { release, stale } = await readTagged(req, res);
+    sendJson(req, res, selectPage(req, res, release.assets_url, release.assets), stale);
+  });
+
+  return router;
+}
+
+/** Returns the page that a request asks for, and links the next and the last one. tenv reads until a page is empty. */
+function selectPage<T>({ query }: Request, res: Response, url: string, items: readonly T[]): T[] {
+  const numberOf = (value: unknown): number | undefined =>
+    /^[1-9]\d{0,5}$/.test(`${value}`) ? Number(value) : undefined;
+  const size = Math.min(numberOf(query['per_page']) ?? DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE);
+  const page = numberOf(query['page']) ?? 1;
+  const last = Math.ceil(items.length / size);
+  const urlOf = (number: number): string => `${url}?per_page=${size}&page=${number}`;
+  if (page < last) res.links({ next: urlOf(page + 1), last: urlOf(last) });
+  return items.slice((page - 1) * size, page * size);
+}

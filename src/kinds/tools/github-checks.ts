@@ -1,0 +1,71 @@
+import * as z from 'zod';
+import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
+import { LarderError } from '../../errors.ts';
+import { connectionSteps } from '../../upstream/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
+import type { DoctorParts } from '../kind.ts';
+import { Checksums, type Proof } from './checksums.ts';
+import { GitHub } from './github.ts';
+import { ToolAtGitHub } from './origin.ts';
+
+const rateLimitSchema = z.object({
+  resources: z.object({ core: z.object({ limit: z.number(), remaining: z.number(), reset: z.number() }) }),
+});
+
+/**
+ * Checks GitHub, and the latest release of each tool that the settings or the targets name.
+ * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
+ */
+export function examineGitHub({ config, client }: DoctorParts, targets: readonly string[]): Examination[] {
+  const list = new ToolList(config.tools);
+  const named = targets.filter(isToolAddress).map(Tool.parse);
+  const unlisted = named.find((tool) => !list.includes(`${tool}`));
+  if (unlisted)
+    throw new LarderError('NOT_ALLOWED', `${unlisted} is not mirrored here`, { hint: 'see tools.releases' });
+  if (list.patterns.length === 0) return [];
+
+  const github = new GitHub(client, config.tools.github);
+  const steps: Step[] = connectionSteps(client, github.api, new URL(github.apiUrl));
+  if (!github.isLarder) steps.push(['rate limit', () => checkRateLimit(github)]);
+  const tools = named.length > 0 ? named : list.listNamed();
+  const checks = tools.map((tool): Step => [tool.path, () => checkTool(github, list, tool)]);
+  const notChecked = `name a tool, as in larder doctor ${TOOL_HOST}/acme/deployer`;
+  return [
+    {
+      subject: 'tools at GitHub',
+      steps,
+      targets: checks.length > 0 ? checks : [['releases', async () => ({ notChecked })]],
+    },
+  ];
+}
+
+/** This request does not count, and GitHub refuses it with a bad token. */
+async function checkRateLimit(github: GitHub): Outcome {
+  const url = new URL(`${github.apiUrl}/rate_limit`);
+  const { data } = rateLimitSchema.safeParse((await github.call(url)).json);
+  if (!data) throw new LarderError('UPSTREAM_INVALID', `${url.host} does not answer with its rate limit`);
+  const { limit, remaining, reset } = data.resources.core;
+  const found = `${remaining} of ${limit} requests are left until ${new Date(reset * 1_000).toISOString()}`;
+  if (!github.hasToken) return { warning: `${found}, for all who share this IP address; set tools.github.token` };
+  return remaining > 0 ? `the token is accepted, and ${found}` : { warning: found };
+}
+
+/** Reads the checksums of the latest release, which also shows that the hosts with the files can be reached. */
+async function checkTool(github: GitHub, list: ToolList, tool: Tool): Outcome {
+  const origin = new ToolAtGitHub(github, tool, list.isPrivate(`${tool}`));
+  const tag = await origin.findLatestTag();
+  const version = tool.versionOf(tag);
+  if (!version)
+    return { warning: `its latest tag, ${JSON.stringify(tag.slice(0, 100))}, is no version and is not mirrored` };
+  if (!list.includes(`${tool}`, version)) return { notChecked: `its latest version, ${version}, is not mirrored here` };
+  const checks = list.checksOf(`${tool}`, version);
+  const release = await origin.release(tag, checks);
+  const checksums = await Checksums.read(`${tool} ${version}`, release, checks);
+  const has = (proof: Proof): boolean =>
+    release.files.some((file) => file.content === undefined && checksums.proofOf(file, undefined) === proof);
+  if (has('signature')) return `the checksums of ${version} are signed with ${checksums.signer?.fingerprint}`;
+  if (has('checksums')) return `${version} has checksums; no signature is checked without a key`;
+  if (has('digest'))
+    return { warning: `${version} has no checksums, so its files are compared only with GitHub's digests` };
+  return { warning: `${version} has no checksums, so its files cannot be verified; their first bytes stay` };
+}

@@ -1,0 +1,51 @@
+import { isVersion, type Version } from '../../address/version.ts';
+import type { Layout, ParsedPath } from '../../storage/layout.ts';
+import { splitPath } from '../../storage/listing.ts';
+import { FILE_NAME, platformOf } from './file-names.ts';
+
+const ROOT = 'tools';
+const RECORD = 'release.json';
+/** Replicas before 0.4 take any name that ends in `.zip` or `.tar.gz` for a provider or a module. */
+const ARTIFACT = '.asset';
+const FIRST_HASH = '.first';
+
+/**
+ * `tools/github.com/OWNER/NAME/` has `VERSION@release.json`, and for each file `VERSION@FILE.asset` with its `.sha256`.
+ * A file without a published checksum also has `VERSION@FILE.first`, which outlasts an eviction.
+ */
+export const toolLayout: Layout = {
+  kind: 'tool',
+  root: ROOT,
+  directoryOf: (address) => `${ROOT}/${address}`,
+  isArtifact: (name) => name.endsWith(ARTIFACT),
+  hashPathOf: (artifact) => `${artifact}.sha256`,
+  parse(path): ParsedPath | undefined {
+    const [directory, name] = splitPath(path);
+    const address = directory.slice(ROOT.length + 1);
+    const asset = parseAssetName(name);
+    if (asset)
+      return { role: 'artifact', kind: 'tool', address, version: asset.version, platform: platformOf(asset.file) };
+    const [version = '', rest = ''] = name.split('@');
+    const isRecord = isVersion(version) && (rest === RECORD || rest.endsWith(FIRST_HASH));
+    return isRecord ? { role: 'record', kind: 'tool', address, version } : undefined;
+  },
+};
+
+export function recordName(version: Version): string {
+  return `${version}@${RECORD}`;
+}
+
+export function assetName(version: Version, file: string): string {
+  return `${version}@${file}${ARTIFACT}`;
+}
+
+export function firstHashName(version: Version, file: string): string {
+  return `${version}@${file}${FIRST_HASH}`;
+}
+
+/** The inverse of `assetName`; undefined for any other name. */
+export function parseAssetName(name: string): { version: Version; file: string } | undefined {
+  if (!name.endsWith(ARTIFACT)) return undefined;
+  const [version = '', file = '', ...rest] = name.slice(0, -ARTIFACT.length).split('@');
+  return isVersion(version) && FILE_NAME.test(file) && rest.length === 0 ? { version, file } : undefined;
+}

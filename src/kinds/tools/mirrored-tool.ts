@@ -1,0 +1,381 @@
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { Platform } from '../../address/address.ts';
+import type { Tool, ToolList } from '../../address/tool.ts';
+import { compareVersions, isPrerelease, type Version } from '../../address/version.ts';
+import type { Artifact, Incoming } from '../../cache/artifact.ts';
+import type { Answer } from '../../cache/metadata-cache.ts';
+import { hasCode, LarderError } from '../../errors.ts';
+import { changedReleases } from '../../metrics.ts';
+import type { Download } from '../../mirror/download.ts';
+import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
+import type { DateSource } from '../../mirror/origin.ts';
+import { refuseIfSealed } from '../../mirror/view.ts';
+import type { Files } from '../../storage/files.ts';
+import { Checksums, contentOf, type Proof } from './checksums.ts';
+import type { ToolDetails } from './details.ts';
+import { platformOf, selectPrograms } from './file-names.ts';
+import { assetName, firstHashName, parseAssetName, recordName, toolLayout } from './layout.ts';
+import type { ToolAtGitHub } from './origin.ts';
+import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
+
+/** For so long after its publication, a release that lacks a file may still get it. */
+const UPLOADS_MS = 86_400_000;
+
+export interface ToolParts extends VersionParts {
+  readonly tools: ToolList;
+  readonly files: Files;
+  /** How old a list has to be before it is refreshed ahead, in milliseconds. */
+  readonly refreshAfterMs: number;
+}
+
+export interface ToolFile extends Download {
+  readonly proof: Proof;
+  /** Of a checksum file or a signature. */
+  readonly content?: Buffer;
+}
+
+/** A tool: the releases of a GitHub repository, with their files as they were first. */
+export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
+  protected readonly listsBlocked = false;
+
+  get isPrivate(): boolean {
+    return this.origin.isPrivate;
+  }
+
+  /** Does what `offer` does, with the newest version first. While the mirror is sealed, names only stored files. */
+  async listReleases(): Promise<Answer<ListedRelease[]>> {
+    const answer = await this.offer();
+    const releases = answer.value.versions as readonly ListedRelease[]; // as the origin and `listStored` make them
+    return { ...answer, value: releases.toSorted((a, b) => compareVersions(b.version, a.version)) };
+  }
+
+  /**
+   * Returns the newest version that is no prerelease, by its number or by its mark at GitHub.
+   * @param prefix such as `1.2`
+   * @param platform that it has to have a program for
+   * @throws NOT_FOUND
+   */
+  async findLatest(prefix?: string, platform?: Platform): Promise<ListedRelease> {
+    const { value, stale } = await this.listReleases();
+    const found = value.find(
+      (release) =>
+        !release.isPrerelease &&
+        !isPrerelease(release.version) &&
+        (!prefix || release.version.startsWith(`${prefix}.`)) &&
+        (!platform || selectPrograms(this.address.name, release.fileNames, platform).length > 0),
+    );
+    if (found) return found;
+    const wanted = `release of ${this.address}${prefix ? ` ${prefix}` : ''}${platform ? ` for ${platform}` : ''}`;
+    refuseIfSealed(this.view, wanted);
+    throw stale ?? new LarderError('NOT_FOUND', `the mirror offers no ${wanted}`);
+  }
+
+  /**
+   * Returns what GitHub says about a version, with each file as it was first.
+   * @param suffices tells whether the release has what the caller wants; a new one that has not is soon asked for again
+   * @throws NOT_FOUND, INTEGRITY, a refusal of the policy
+   */
+  async release(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
+    await this.checkWithCooldown(version); // its record may be older than the cooldown
+    return this.releaseAtAnyAge(version, suffices);
+  }
+
+  /**
+   * Lists all files that clients need on a platform: the one to install from, others of the program, and the checksums.
+   * @throws NOT_FOUND when the version has no program for the platform; as `release`
+   */
+  async filesFor(version: Version, platform: Platform): Promise<string[]> {
+    const select = ({ files }: Release): string[] =>
+      selectPrograms(
+        this.address.name,
+        files.map(({ name }) => name),
+        platform,
+      );
+    const { value: release, stale } = await this.release(version, (each) => select(each).length > 0);
+    const programs = select(release);
+    if (programs.length === 0)
+      throw (
+        unlessSealed(stale) ?? new LarderError('NOT_FOUND', `${this.address} ${version} does not exist for ${platform}`)
+      );
+    const isForAll = (name: string): boolean => (platformOf(name) ?? platform) === platform;
+    const documents = release.files.filter(({ name, content }) => content !== undefined && isForAll(name));
+    return [...programs, ...documents.map(({ name }) => name)];
+  }
+
+  /**
+   * Returns the name of the file to install from. Prefers one that is stored, so that it can be had without GitHub.
+   * @throws as `filesFor`; SEALED
+   */
+  async findProgram(version: Version, platform: Platform): Promise<string> {
+    const [best = ''] = await this.filesFor(version, platform);
+    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
+    const [atHand] = selectPrograms(this.address.name, stored?.fileNames ?? [], platform);
+    if (!atHand) refuseIfSealed(this.view, `${this.address} ${version} for ${platform}`);
+    return atHand ?? best;
+  }
+
+  /**
+   * Returns a file of a release, which is fetched when it is first opened. Does not ask GitHub about a stored one.
+   * @param upload its bytes, so that GitHub need not be asked for them
+   * @throws NOT_FOUND, INTEGRITY, a refusal of the policy
+   */
+  async findFile(version: Version, name: string, upload?: Incoming): Promise<ToolFile> {
+    this.rules.select(version);
+    const { release, file } = await this.findInRelease(version, name, upload !== undefined);
+    const checksums = await this.readChecksums(version, release);
+    if (file.content !== undefined) return inMemory(contentOf(file), checksums.proofOf(file, file.sha256));
+    const sha256 = (await this.findSha256(version, file)) ?? checksums.find(name);
+    const proof = checksums.proofOf(file, sha256);
+    const refusal = checksums.refusal(file, proof);
+    if (refusal) throw refusal;
+
+    const path = `${this.directory}/${assetName(version, name)}`;
+    const artifact: Artifact = {
+      path,
+      hashPath: toolLayout.hashPathOf(path),
+      recordedSha256: () => this.findSha256(version, file),
+      expectedSha256: async () => sha256,
+      fetch: async (offset, signal) => {
+        if (upload) return upload;
+        refuseIfSealed(this.view, `${name} of ${this.address} ${version}`);
+        return this.ask((origin) => origin.openFile(release.tag, file, offset, signal));
+      },
+      accept: (actual, bytes) => this.keepFirstHash(version, file, { sha256: actual, bytes, proof }),
+      hash: (actual) => actual,
+    };
+    return { ...(await this.store.downloadOf(artifact)), sha256, proof };
+  }
+
+  /** Returns the SHA-256 that the store has recorded for a file. Asks no upstream. @throws STORAGE */
+  async findRecordedSha256(version: Version, name: string): Promise<string | undefined> {
+    const file = (await this.readRecord(version))?.files.find((each) => each.name === name);
+    return file && this.findSha256(version, file);
+  }
+
+  async describe(version: Version): Promise<ToolDetails> {
+    const { value: release } = await this.release(version);
+    const checksums = await this.readChecksums(version, release);
+    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
+    const describeFile = async (file: ReleaseFile): Promise<ToolDetails['files'][number]> => {
+      const { name, size: bytes } = file;
+      const sha256 = (await this.findSha256(version, file)) ?? checksums.find(name);
+      const verifiedBy = checksums.proofOf(file, sha256);
+      const refusal = checksums.refusal(file, verifiedBy)?.message;
+      const isStored = stored?.fileNames.includes(name) ?? false;
+      return { name, platform: platformOf(name), bytes, sha256, isStored, verifiedBy, refusal };
+    };
+    const files = await Promise.all(release.files.filter(({ content }) => content === undefined).map(describeFile));
+    const checksumFiles = release.files.filter(({ content }) => content !== undefined).map(({ name }) => name);
+    return { kind: 'tool', tag: release.tag, signer: checksums.signer, files, checksumFiles };
+  }
+
+  /**
+   * Keeps what another mirror knows of a release, unless GitHub tells. It can only add to what is known here.
+   * @throws INTEGRITY when it lacks the checksums or the signature that the settings demand; NOT_ALLOWED
+   */
+  async importRelease(version: Version, release: Release): Promise<void> {
+    this.rules.select(version);
+    this.refuseIfUndeclared(version, release);
+    if (this.address.versionOf(release.tag) !== version)
+      throw new LarderError('INTEGRITY', `the release that is imported as ${this.address} ${version} has another tag`);
+    const known = await this.releaseAtAnyAge(version).catch(() => undefined);
+    if (known && !known.stale && !this.view.isSealed()) return;
+    const { release: merged } = await this.mergeWithRecord(version, release);
+    await this.parts.catalog.writeText(this.recordOf(version), JSON.stringify(merged));
+  }
+
+  /** Waits until the list is nearly too old. Without a token it is fresh for longer than the refresher assumes. */
+  override async refreshList(): Promise<void> {
+    if (Math.abs(Date.now() - (await this.findListedAt())) >= this.parts.refreshAfterMs) await super.refreshList();
+  }
+
+  protected override get dateSource(): DateSource {
+    const fetch = async (): Promise<Record<Version, number>> => {
+      const releases = (await this.readList()).value.versions as readonly ListedRelease[];
+      return Object.fromEntries(releases.map(({ version, publishedAt }) => [version, Date.parse(publishedAt)]));
+    };
+    return { canBeBackdated: false, hint: 'larder doctor checks GitHub', fetch };
+  }
+
+  /** Lists the versions that have a stored file. @param only the one version to look at */
+  protected async listStored(only?: Version): Promise<ListedRelease[]> {
+    const { catalog, artifacts } = this.parts;
+    const listing = await catalog.list(this.directory);
+    const names = new Map<Version, string[]>();
+    for (const [name, entry] of listing) {
+      const asset = parseAssetName(name);
+      if (!asset || asset.version !== (only ?? asset.version) || !listing.has(toolLayout.hashPathOf(name))) continue;
+      if (artifacts.stored.seemsIntact(`${this.directory}/${name}`, entry))
+        names.set(asset.version, [...(names.get(asset.version) ?? []), asset.file]);
+    }
+    const reading = Array.from(names, async ([version, stored]): Promise<ListedRelease[]> => {
+      const release = await this.readRecord(version);
+      if (!release || (release.isPrivate && !this.isPrivate)) return [];
+      const { tag, files, publishedAt, isPrerelease } = release;
+      const fileNames = files.flatMap(({ name, content }) =>
+        content !== undefined || stored.includes(name) ? name : [],
+      );
+      const platforms = [...new Set(stored.flatMap((name) => platformOf(name) ?? []))].sort();
+      return [{ version, published: tag, protocols: [], platforms, fileNames, publishedAt, isPrerelease }];
+    });
+    return (await Promise.all(reading)).flat();
+  }
+
+  /** @param isImport no cooldown applies to an import */
+  private async findInRelease(
+    version: Version,
+    name: string,
+    isImport: boolean,
+  ): Promise<{ release: Release; file: ReleaseFile }> {
+    const fileIn = (release: Release | undefined) => release?.files.find((each) => each.name === name);
+    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
+    const recorded = stored?.fileNames.includes(name)
+      ? await this.store.withoutOutage(this.readRecord(version))
+      : undefined;
+    if (!recorded && !isImport) await this.checkWithCooldown(version);
+    const { value: release, stale } = recorded
+      ? { value: recorded, stale: undefined }
+      : await this.releaseAtAnyAge(version, (each) => fileIn(each) !== undefined);
+    const file = fileIn(release);
+    if (file) return { release, file };
+    const missing = `${this.address} ${version} has no file ${JSON.stringify(name.slice(0, 160))}`;
+    throw unlessSealed(stale) ?? new LarderError('NOT_FOUND', missing);
+  }
+
+  private async releaseAtAnyAge(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
+    const answer = await this.readRelease(version, {
+      record: this.recordOf(version),
+      schema: releaseSchema,
+      freshMs: this.parts.freshness.packages,
+      load: async () => this.keepFirst(version, await this.askForRelease(version)),
+      // Or each request for a file that was never published would use up GitHub's rate limit.
+      isComplete: (release) =>
+        suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,
+    });
+    // The record may know more than the cache: another process may have written it.
+    const first = await this.store.withoutOutage(this.readRecord(version));
+    const value = first ? mergeRelease(first, answer.value).release : answer.value;
+    this.refuseIfUndeclared(version, value);
+    return { ...answer, value };
+  }
+
+  /** Tries the usual tag first, because a long list takes ten requests. */
+  private async askForRelease(version: Version): Promise<Release> {
+    refuseIfSealed(this.view, `${this.address} ${version}`);
+    const checks = this.parts.tools.checksOf(`${this.address}`, version);
+    const guess = (await this.store.withoutOutage(this.readRecord(version)))?.tag ?? `v${version}`;
+    try {
+      return await this.ask((origin) => origin.release(guess, checks));
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      const { value, stale } = await this.readList((versions) => versions.includes(version));
+      const tag = value.versions.find((listed) => listed.version === version)?.published;
+      if (tag === undefined || tag === guess) throw stale ?? error;
+      return this.ask((origin) => origin.release(tag, checks));
+    }
+  }
+
+  private async keepFirst(version: Version, later: Release): Promise<Release> {
+    const { first, release, changed } = await this.mergeWithRecord(version, later);
+    const record = this.recordOf(version);
+    if (changed.length > 0) {
+      changedReleases.inc();
+      const hint = `to accept the new ones, run larder purge '${this.address} ${version}'`;
+      this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
+        record,
+        changed,
+        hint,
+      });
+    }
+    if (!isDeepStrictEqual(JSON.parse(JSON.stringify(release)), first)) await this.store.writeRecord(record, release);
+    return release;
+  }
+
+  /** Verifies a release, gives its files the SHA-256 of its checksums, and adds it to the record. Writes nothing. */
+  private async mergeWithRecord(
+    version: Version,
+    later: Release,
+  ): Promise<{ first: Release | undefined; release: Release; changed: string[] }> {
+    const first = await this.store.withoutOutage(this.readRecord(version));
+    const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);
+    const isKnown = ({ name }: ReleaseFile): boolean => first?.files.some((each) => each.name === name) ?? false;
+    const files = later.files.map((file) =>
+      isKnown(file) ? file : { ...file, sha256: checksums.find(file.name) ?? file.sha256 },
+    );
+    return {
+      first,
+      ...(first ? mergeRelease(first, { ...later, files }) : { release: { ...later, files }, changed: [] }),
+    };
+  }
+
+  /** Returns what is recorded for a file: a published SHA-256, or else that of its first bytes. @throws STORAGE */
+  private async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
+    if (sha256) return sha256;
+    const path = `${this.directory}/${firstHashName(version, name)}`;
+    const text = (await this.parts.catalog.readText(path))?.trim();
+    if (text === undefined || /^[0-9a-f]{64}$/.test(text)) return text;
+    const hint = `restore it, or run larder purge '${this.address} ${version}' to accept whatever GitHub has now`;
+    throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+  }
+
+  /** Records the SHA-256 of a file without a published one, before any client has all of it. @throws INTEGRITY, STORAGE */
+  private async keepFirstHash(
+    version: Version,
+    file: ReleaseFile,
+    { sha256, bytes, proof }: { sha256: string; bytes: number; proof: Proof },
+  ): Promise<void> {
+    if ((await this.findSha256(version, file)) === sha256) return;
+    const subject = `${file.name} of ${this.address} ${version}`;
+    if (bytes !== file.size)
+      throw new LarderError('INTEGRITY', `${subject} should have ${file.size} bytes but has ${bytes}`);
+    const path = `${this.directory}/${firstHashName(version, file.name)}`;
+    const first = await this.parts.files.createText(path, sha256);
+    if (first !== sha256)
+      throw new LarderError('INTEGRITY', `${subject} should have the SHA-256 ${first} but has ${sha256}`);
+    await this.parts.catalog.writeText(path, sha256); // so that all catalogs learn of it
+    if (proof !== 'none') return;
+    this.parts.logger.warn('a file could not be verified, because its release has no checksum for it', {
+      file: subject,
+      sha256,
+      hint: 'these first bytes stay',
+    });
+  }
+
+  /** Keeps what was fetched as private from a mirror whose settings would give it to everybody. @throws NOT_ALLOWED */
+  private refuseIfUndeclared(version: Version, { isPrivate }: Release): void {
+    if (!isPrivate || this.isPrivate) return;
+    const hint = 'set private: true for it in tools.releases; if it is public now, purge it';
+    throw new LarderError('NOT_ALLOWED', `${this.address} ${version} came from a private repository`, { hint });
+  }
+
+  private readChecksums(version: Version, release: Release): Promise<Checksums> {
+    const checks = this.parts.tools.checksOf(`${this.address}`, version);
+    return Checksums.read(`${this.address} ${version}`, release, checks);
+  }
+
+  private readRecord(version: Version): Promise<Release | undefined> {
+    return this.store.readRecord(this.recordOf(version), releaseSchema);
+  }
+
+  private recordOf(version: Version): string {
+    return `${this.directory}/${recordName(version)}`;
+  }
+}
+
+/** A record has all files of its release, so even a sealed mirror knows which do not exist. */
+function unlessSealed(stale: LarderError | undefined): LarderError | undefined {
+  return stale?.code === 'SEALED' ? undefined : stale;
+}
+
+function inMemory(content: Buffer, proof: Proof): ToolFile {
+  const size = content.length;
+  const open: Download['open'] = async () => ({
+    size,
+    async *read(range) {
+      yield range ? content.subarray(range.start, range.end + 1) : content;
+    },
+    close: async () => {},
+  });
+  return { size, sha256: hash('sha256', content), proof, content, open, store: async () => {} };
+}

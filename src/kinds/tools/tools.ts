@@ -1,0 +1,101 @@
+import type { Router } from 'express';
+import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
+import type { Version } from '../../address/version.ts';
+import { explain, LarderError } from '../../errors.ts';
+import { type Access, clientOf } from '../../http/access.ts';
+import type { Door } from '../../http/door.ts';
+import { openForRequest } from '../../http/open.ts';
+import type { Route } from '../../http/route.ts';
+import { transferPartsOf } from '../../http/transfer.ts';
+import type { View } from '../../mirror/view.ts';
+import { splitPath } from '../../storage/listing.ts';
+import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
+import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import { releaseApi } from './api-protocol.ts';
+import { releaseDownloads } from './download-protocol.ts';
+import { API_HOST, GitHub } from './github.ts';
+import { examineGitHub } from './github-checks.ts';
+import { parseAssetName, toolLayout } from './layout.ts';
+import { MirroredTool, type ToolParts } from './mirrored-tool.ts';
+import { ToolAtGitHub } from './origin.ts';
+import type { OpenTool } from './params.ts';
+import { toolTransferRoutes } from './transfer-routes.ts';
+
+/** Without a token, lists are fresh for so many times `freshness.versions`. By default a tool then takes 2 of 60 requests an hour. */
+const RATIONED_FRESHNESS = 6;
+
+/** The release files of the GitHub repositories that an operator has listed. */
+export class Tools implements Kind {
+  static readonly layout = toolLayout;
+  static readonly doors: readonly Door[] = [{ label: 'tools', urls: /^(?:\/get\/[^/]+)?\/tools\// }];
+  static readonly examinations = examineGitHub;
+
+  readonly stored: StoredFiles;
+  readonly versioned: Versioned<MirroredTool> = {
+    identify: (text) => (isToolAddress(text) ? `${Tool.parse(text)}` : undefined),
+    open: (address, view) => this.open(Tool.parse(address), view),
+  };
+  private readonly github: GitHub;
+  private readonly parts: SharedParts & ToolParts;
+
+  constructor(parts: SharedParts) {
+    const { tools, freshness } = parts.config;
+    this.github = new GitHub(parts.upstreamClient, tools.github);
+    const versions = freshness.versions * (this.github.isRationed ? RATIONED_FRESHNESS : 1);
+    const refreshAfterMs = versions - freshness.versions;
+    this.parts = { ...parts, tools: new ToolList(tools), freshness: { ...freshness, versions }, refreshAfterMs };
+    this.stored = new StoredFiles(toolLayout, parts.catalog);
+  }
+
+  /** @throws NOT_ALLOWED when it is not listed, or another refusal of the policy */
+  open(tool: Tool, view: View): MirroredTool {
+    const { parts } = this;
+    const origin = new ToolAtGitHub(this.github, tool, parts.tools.isPrivate(`${tool}`));
+    return new MirroredTool(parts, view, toolLayout, origin, tool);
+  }
+
+  protocols(access: Access): Record<string, Router> {
+    const open: OpenTool = (res, tool) => openForRequest(res, this.open(tool, this.parts.views.for(clientOf(res))));
+    return {
+      [`/tools/${TOOL_HOST}/:owner/:name`]: releaseDownloads(open, access),
+      [`/tools/${API_HOST}/repos/:owner/:name`]: releaseApi(open, access),
+    };
+  }
+
+  adminRoutes(): Route[] {
+    return toolTransferRoutes(transferPartsOf(this.parts, (tool: Tool, view) => this.open(tool, view)));
+  }
+
+  async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+    const { mirrored, version, name } = this.openStored(file);
+    const sha256 = await mirrored.findRecordedSha256(version, name);
+    return { sha256, isHashValid: sha256 !== undefined && hashFile?.trim() === sha256 };
+  }
+
+  async repair(file: StoredFile, damage: Damage): Promise<void> {
+    const { catalog, tools } = this.parts;
+    const { mirrored, version, name } = this.openStored(file);
+    await catalog.remove(file.hashPath);
+    if (damage === 'damaged') await catalog.setAside(file.path);
+    // No rule applies to maintenance, but GitHub is never asked for what is not listed.
+    if (!tools.includes(`${mirrored.address}`, version))
+      throw new LarderError('NOT_ALLOWED', `${mirrored.address} ${version} is no longer in tools.releases`);
+    await (await mirrored.findFile(version, name)).store();
+  }
+
+  async listWarnings(): Promise<string[]> {
+    const pause = this.github.findPause();
+    return pause ? [explain(pause)] : [];
+  }
+
+  start(): void {}
+
+  async close(): Promise<void> {}
+
+  private openStored({ path, contents }: StoredFile): { mirrored: MirroredTool; version: Version; name: string } {
+    const asset = parseAssetName(splitPath(path)[1]);
+    if (!asset) throw new LarderError('INVALID_ADDRESS', `${path} is no file of a tool`);
+    const mirrored = this.open(Tool.parse(contents[0]?.address ?? ''), this.parts.views.forMaintenance());
+    return { mirrored, version: asset.version, name: asset.file };
+  }
+}
