@@ -93,7 +93,7 @@ export function countRequest({ socket }: IncomingMessage, res: ServerResponse, d
   });
 }
 
-/** Counts answers with the same door and outcome. @param bytes their total size */
+/** Counts answers with the same protocol and outcome. @param bytes their total size */
 export function countAnswers(answers: number, door: string, outcome: string, bytes: number): void {
   requests.inc({ door, outcome }, answers);
   servedBytes.inc(bytes);

@@ -16,7 +16,10 @@ export const allowanceOutcomeSchema = z.object({
 });
 export type AllowanceOutcome = Infer<typeof allowanceOutcomeSchema>;
 
-/** Returns an outcome for each registry that a pattern fits. Those without the version are left out if another has it. */
+/**
+ * Returns an outcome for each registry that a pattern fits. If any registry lists the version, those that do not are
+ * left out.
+ */
 export async function findOutcomes(
   patterns: readonly string[],
   allowances: Allowances,
@@ -35,7 +38,10 @@ export async function findOutcomes(
   return (await Promise.all(patterns.map(findAll))).flat();
 }
 
-/** Asks as a client would. Never rejects, because the change has been made and has to reach the audit log. */
+/**
+ * Looks the version up as a client would. Never rejects: the allowance is already stored, and a failed request would be
+ * missing from the audit log.
+ */
 async function findOutcome(
   browse: Browse,
   address: Provider | Module,

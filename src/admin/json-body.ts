@@ -3,9 +3,9 @@ import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 
 const MAX_BYTES = 32 * 2 ** 20;
-/** For all unanswered requests of clients that are no operators. */
+/** The most bytes that the bodies of all unanswered requests may hold together. Administrators are exempt. */
 const MAX_BYTES_TOGETHER = 4 * MAX_BYTES;
-/** What a request counts as at least, which limits their number. */
+/** Each request counts as at least this many bytes, which also limits the number of small requests. */
 const MIN_BYTES = 256 * 1024;
 
 /** Reads the JSON of requests, or their bytes. @throws INVALID_REQUEST past a limit */

@@ -2,7 +2,10 @@ import * as z from 'zod';
 import { patterns } from '../http/schemas.ts';
 import { proposalSchema } from '../policy/other-registries.ts';
 
-/** For the routes that list blocks and allowances, and say what further patterns would leave out. */
+/**
+ * The query of the routes that list blocks and allowances. For each pattern in it, they also say at which other
+ * registries the same release would stay uncovered.
+ */
 export const proposalQuery = z.object({
   pattern: z
     .union([z.string(), patterns])

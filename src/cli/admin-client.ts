@@ -116,9 +116,9 @@ function explainRefusal({ code, message }: LarderError, url: string, credential:
 }
 
 /**
- * Calls a function with the server of the options, or with one that runs in this process meanwhile. Without a token, the
- * server gets that of its own login.
- * @param mayCreate whether it may begin a new store
+ * Calls a function with the server that `--server` names, or else with one that runs in this process for that time. If
+ * no token is given, the one that `larder login` has saved for that server is sent.
+ * @param mayCreate whether a server in this process may create a new store
  */
 export async function withServer<T>(
   { server: url, ca, config: file }: ServerOptions,
@@ -133,7 +133,7 @@ export async function withServer<T>(
       use(new Server(own, { token, source: 'input' }), { store }),
     );
   }
-  // A given token needs nothing of the file, so its damage does not stop the command.
+  // With a given token the saved logins are optional, so a damaged file of logins does not stop the command.
   const login = await findLogin(url).catch((error) => (given ? undefined : Promise.reject(error)));
   const credential = given ?? (login && { token: login.token, source: 'login' });
   return use(new Server(url, credential, ca || login?.ca), { server: canonicalServer(url) });

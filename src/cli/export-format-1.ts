@@ -28,8 +28,9 @@ export function isOldExport(root: string, manifest: Buffer | undefined): boolean
 }
 
 /**
- * Translates a manifest; returns undefined unless it is one of 0.1. That has no digest of each record, so a record that
- * agrees with it gets its own here, and any other gets one that cannot match.
+ * Translates a manifest; returns undefined unless it is one of 0.1. Such a manifest has no digests of records. So a
+ * record that agrees with the manifest is given its actual digest here, and any other record is given a digest that
+ * cannot match, which makes `import` refuse it.
  * @param paths what is in the directory
  */
 export async function upgradeManifest(

@@ -20,7 +20,7 @@ export function loadConfig(
 const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
   const problems = checkRules(config);
   for (const { path, message } of problems) fail(path, message);
-  if (problems.length > 0) return; // the warnings read the same patterns
+  if (problems.length > 0) return; // the checks for warnings would fail on the same invalid patterns
   for (const { path, roles, addresses } of listRights(config)) {
     if (!addresses || !roles.includes('admin')) continue;
     warn(path, 'addresses limit only reading; with the role admin it can change everything');

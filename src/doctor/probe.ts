@@ -5,10 +5,15 @@ import type { Files } from '../storage/files.ts';
 import { PROBE, type ProbeAnswer } from './public-url.ts';
 
 const ID = /^[0-9a-f-]{36}$/;
-/** Makes the path of the link as long as one with a ticket. */
+/**
+ * Makes the probe's link as long as a real download link with its ticket, in case a proxy limits the length of paths.
+ */
 const FILLER = 'x'.repeat(300);
 
-/** Answers what `doctor` asks at `publicUrl`. It needs no token: only who can write to the store learns anything. */
+/**
+ * Answers what `doctor` asks at `publicUrl`. It needs no token, because a caller learns something only by naming a
+ * random file that it has written into the store.
+ */
 export function doctorProbe(files: Files, access: Access, addresses: ClientAddresses): Router {
   const router = Router();
   router.get(`${PROBE.path}/link/${FILLER}`, (_req, res) => {

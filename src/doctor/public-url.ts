@@ -28,7 +28,9 @@ const UNKNOWN_AUTHORITY = /UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/;
 export const PROBE = {
   path: '/get/doctor',
   fileOf: (id: string): string => `state/doctor-${id}`,
-  /** What the link of a probe is answered with, as the link of a blocked version would be. */
+  /**
+   * The probe's link is refused like that of a blocked version, to see whether the reason in the status line arrives.
+   */
   refusal: { status: 410, reason: 'the reason for doctor' },
 };
 
@@ -127,7 +129,8 @@ async function sendProbe(options: Options, publicUrl: string): Promise<ProbeAnsw
   const { config, files, arrival } = options;
   const id = randomUUID();
   const url = new URL(`${publicUrl}${PROBE.path}/${id}`);
-  // No server has run without this directory, and the command may run as another user than the server will.
+  // If `state/` is missing, no server has run yet. It is not created, because `doctor` may run as another user than the
+  // server.
   const hasStore = config.s3.bucket !== null || existsSync(join(config.data, 'state'));
   try {
     if (hasStore) await files.writeText(PROBE.fileOf(id), id);
@@ -168,7 +171,10 @@ async function followLink(options: Options, publicUrl: string, link: string): Pr
   throw wrongAnswer(url, answer, 'have your proxy pass on long paths below /get/, and each status as it is');
 }
 
-/** The CLIs show only the status line of a failure, and use HTTP/2 where it is offered. HTTP/2 has no reason there. */
+/**
+ * Checks that the reason of a failure reaches users. The CLIs show only the status line, and they use HTTP/2 where a
+ * proxy offers it, whose status has no reason phrase.
+ */
 async function checkReasons(options: Options, url: URL, { response }: Answer): Outcome {
   const loss = 'so the CLIs show no reason for a failure, and only the log and the web UI have it';
   if (url.protocol === 'https:' && (await offersHttp2(await options.connections(), url)))

@@ -14,7 +14,7 @@ export interface Route {
   /** Below `/admin`, in the syntax of Express. */
   readonly path: string;
   readonly summary: string;
-  /** With `read`, the handler has to keep within the client's addresses. */
+  /** With `read`, the handler must show only the addresses that the client may read. */
   readonly role: 'read' | 'admin';
   readonly query?: z.ZodObject;
   readonly body?: Payload;
@@ -37,7 +37,10 @@ export interface Input {
   readonly body: unknown;
   readonly req: Request;
   readonly res: Response;
-  /** The caller chooses the status and the type by the result, so the handler must send nothing before it. */
+  /**
+   * Set when a route of 0.1 calls this one and translates its result. The handler must then send nothing itself, not
+   * even white space that keeps the connection open.
+   */
   readonly isHeld?: boolean;
 }
 

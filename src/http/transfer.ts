@@ -10,7 +10,7 @@ import { OPERATOR } from '../policy/client.ts';
 import type { Files } from '../storage/files.ts';
 import { sendArtifact } from './send.ts';
 
-/** What the routes of one kind work with. Operators are the clients of both `open` functions. */
+/** What the routes of one kind work with. Both `open` functions act with the rights of an operator. */
 export interface TransferParts<Address, M> {
   readonly open: (address: Address) => M;
   /** Asks no upstream. */
@@ -48,7 +48,7 @@ export async function sendStored(
     return {
       size: file.size,
       read: (range) => {
-        res.removeHeader('Cache-Status'); // by which the metrics count downloads
+        res.removeHeader('Cache-Status'); // the metrics would count an answer with this header as a download
         return file.read(range);
       },
       close: () => file.close(),

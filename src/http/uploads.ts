@@ -69,7 +69,7 @@ export async function receiveUpload(
   }
 }
 
-/** Returns the digest of an upload, unless it has none or the store knows another one. */
+/** Returns the digest of an upload. @throws Refusal when it has none, or when the store has recorded another one */
 export function agree(sha256: string | undefined, known = sha256): string {
   if (sha256 === undefined) throw new Refusal('DIGEST_REQUIRED', 'the upload has no digest; add ?sha256=HEX');
   if (sha256 !== known) throw new Refusal('DRIFT', `the mirror knows it with the SHA-256 ${known}; purge that first`);

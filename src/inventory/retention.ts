@@ -9,7 +9,7 @@ import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts'
 import type { StoredFile } from '../storage/stored-files.ts';
 import { removeStored } from '../storage/stored-files.ts';
 
-/** At most this much of the limit is freed on top of what is needed, for records and the next file. */
+/** Eviction frees up to this fraction of the limit more than it must, to leave room for records and the next file. */
 const SPARE = 0.05;
 
 export const PINS_FILE: StateFile<readonly string[]> = {
@@ -69,7 +69,7 @@ export class Retention {
   }
 }
 
-/** Removes files that were written longer ago. */
+/** Removes the files that were last written more than `ms` milliseconds ago. */
 export async function removeOld(files: Files, ms: number): Promise<void> {
   for await (const { path, modifiedAt } of files.walk('.')) {
     if (Date.now() - modifiedAt > ms) await files.remove(path);

@@ -58,7 +58,8 @@ async function verifyFile(
   const kind = kinds[file.kind];
   let state = await examine(file, kind, files);
   if (state === 'damaged') state = await examine(file, kind, files); // it may have been replaced while it was read
-  if (state === 'intact' || state === 'gone') return 'present'; // what was removed should not come back
+  // A file that was purged meanwhile must not be fetched again.
+  if (state === 'intact' || state === 'gone') return 'present';
   if (!heal) throw new Error(`it is ${state}`);
   try {
     await kind.repair(file, state);

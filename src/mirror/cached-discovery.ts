@@ -6,7 +6,10 @@ import type { Upstream } from '../upstream/upstream.ts';
 
 interface DiscoveryCaches {
   readonly metadata: MetadataCache;
-  /** In memory only. For a registry with a secret in its configured URL, which the URLs of its services repeat. */
+  /**
+   * A cache in memory only, for a registry whose configured URL holds a secret. The URLs of its services repeat that
+   * secret, so they must not be stored.
+   */
   readonly unstored: MetadataCache;
   readonly freshMs: number;
 }

@@ -47,7 +47,8 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
   const isHeld = (version: Version): boolean => rules.heldUntil(version, seenAt(version)) > Date.now();
   const held = listed.map(({ version }) => version).filter(isHeld);
   const since = { ...firstSeen, ...Object.fromEntries(held.map((version) => [version, seenAt(version)])) };
-  // When the mirror has seen a version arrive, it knows better than a date that the publisher can choose.
+  // If the mirror has seen a version appear, that time wins over a date of publication that the publisher could
+  // backdate.
   const datable = held.filter((version) => !firstSeen[version] || !source?.canBeBackdated);
   if (datable.length === 0 || !source) return { since };
 
@@ -64,7 +65,7 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
   return { since, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: source.hint }) };
 }
 
-/** Adds to the refusal of a new version that it may not be new at all. */
+/** Adds a hint to a refusal by the cooldown: the version may be old enough, but its date could not be read. */
 export function explainMissingDates(refusal: LarderError, missingDates: LarderError | undefined): LarderError {
   if (!missingDates || !refusal.message.includes(' held back ')) return refusal;
   return new LarderError(refusal.code, refusal.message, { hint: explain(missingDates) });

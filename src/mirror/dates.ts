@@ -26,7 +26,7 @@ export interface DatedAddress {
   readonly address: string;
   readonly source: DateSource | undefined;
   readonly metadata: MetadataCache;
-  /** Of the request's answer. It ends when missing dates are asked for again. */
+  /** How long the request's answer may be reused. That ends when missing dates are asked for again. */
   readonly validity: Validity;
 }
 

@@ -8,7 +8,7 @@ export interface Download {
   readonly sha256: string | undefined;
   /** Fetches the file unless it is stored. */
   open(): Promise<OpenFile>;
-  /** Does the same without reading it, which counts as use as well. Resolves when it is stored. */
+  /** Like `open`, but does not read the file. It also counts as a use. Resolves when the file is stored. */
   store(): Promise<void>;
   /** Asks the upstream for the file, in case the client comes for it within seconds. */
   beginEarly?(): void;

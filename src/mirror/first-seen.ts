@@ -38,7 +38,9 @@ interface Reading {
  * it is missing or bad, so a backup of `state/` keeps all cooldowns.
  */
 export class FirstSeenRecords {
-  /** What the store does not have yet. Without it, the next list would count as the first, and have no cooldown. */
+  /**
+   * Dates that could not be written yet. Without them, the next list would count as the first, and have no cooldown.
+   */
   private readonly unwritten = new LRUCache<string, FirstSeen>({ max: 10_000 });
   private readonly lastGood = new LRUCache<string, { text: string; dates: FirstSeen }>({
     maxSize: 8 * 1024 * 1024,

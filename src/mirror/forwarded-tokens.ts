@@ -46,7 +46,8 @@ export async function confirmToken(
   }
   if (client.addresses.length > 0) return;
 
-  // First without a token, because registries lock out whoever sends many wrong ones.
+  // A registry that shows the address to anybody has not checked the client's token. It is asked without a token first,
+  // because registries lock out whoever sends many wrong ones.
   const isPublic = async () => (await isShown(undefined)) && isShown('not-a-token');
   const look = () => isPublic().catch(ignoreNotFound);
   if ((await permissions.read(`public ${name}`, freshness.versions, look, options)).value) {

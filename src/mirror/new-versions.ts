@@ -3,7 +3,7 @@ import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 
 export interface News {
   readonly stored: readonly ListedVersion[];
-  /** Offered, but not stored, and not offered when the mirror first had the list. */
+  /** The versions that are offered now, are not stored, and were not offered when the mirror first had the list. */
   readonly newcomers: readonly Version[];
 }
 

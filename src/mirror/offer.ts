@@ -25,7 +25,10 @@ interface Sources {
   readonly listsBlocked: boolean;
 }
 
-/** Joins the versions of the origin and of the store, and applies the rules. Ends the validity with the next cooldown. */
+/**
+ * Joins the versions of the origin and of the store, and applies the rules. Limits `validity` to the time when the next
+ * cooldown ends.
+ */
 export function makeOffer(
   { list, stored, ages, isSealed, listsBlocked }: Sources,
   rules: ClientRules,
@@ -64,13 +67,16 @@ export function makeOffer(
 }
 
 interface Hosts {
-  /** Of the origin, for the warning. */
+  /** The hostname of the origin, for the warning. */
   readonly hostname: string;
   readonly listHost: HostState;
   readonly fileHost: HostState;
 }
 
-/** Leaves versions out of an offer while the origin or its files cannot be reached. The validity ends with such an outage. */
+/**
+ * Leaves versions out of an offer while the origin or its files cannot be reached. `validity` ends when such an outage
+ * begins.
+ */
 export function leaveOutInOutage(
   answer: Answer<Offer & News>,
   unstored: readonly Version[],

@@ -17,7 +17,7 @@ export interface Origin {
   readonly dates: DateSource | undefined;
   /**
    * @param earlier is returned if the list has not changed
-   * @param upstream the origin's own with another token, to find out whether that token may see the address
+   * @param upstream replaces `this.upstream`, to find out whether another token may see the address
    * @throws NOT_FOUND when the origin has no such address
    */
   versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;

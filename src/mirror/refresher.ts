@@ -9,10 +9,12 @@ import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-list
 const REFRESH_EVERY_MS = 250;
 /** How many lists one run looks at for a registry, so that a start does not read all of them at once. */
 const MAX_LOOKS = 50;
-/** The least time that a list counts as fresh for here. `warm.follow` refreshes lists also with `freshness.versions: 0`. */
+/**
+ * The shortest time between two refreshes of a list. `warm.follow` needs refreshes also with `freshness.versions: 0`.
+ */
 const SHORTEST_PERIOD_MS = 1_000;
 
-/** The budget of a registry, which replicas share. */
+/** The rate limit for refreshes at one registry, which replicas share. */
 interface Turn {
   /** When the next request may be sent, in milliseconds since the epoch. */
   readonly nextAt: number;
@@ -67,7 +69,8 @@ export class Refresher {
     const gapMs = 1_000 / requestsPerSecond;
     if (isAhead(this.nextTurnAt.get(hostname), gapMs)) return;
     const { periodMs } = this;
-    // Lists that were fetched together expire together, so the last one needs time for its turn.
+    // Lists that were fetched together expire together. Start early enough that the rate limit lets the last one be
+    // refreshed in time.
     const leadMs = Math.min(periodMs / 2, periodMs / 5 + uses.length * gapMs);
     const renewAfterMs = periodMs - leadMs;
     const due = await this.findDue(uses, renewAfterMs, 1 + Math.floor(REFRESH_EVERY_MS / gapMs));
@@ -129,12 +132,16 @@ export class Refresher {
       follower.follow(use);
     } catch (error) {
       refreshedLists.inc({ code: codeOf(error) });
-      logger.debug('a list could not be refreshed', { address: use.address, error }); // its host's trouble is logged
+      // `HostHealth` warns about the host.
+      logger.debug('a list could not be refreshed', { address: use.address, error });
     }
   }
 }
 
-/** Whether a time is yet to come. One that is further away than it can be was noted while a clock was wrong. */
+/**
+ * Whether a time is yet to come. A time more than `longestMs` ahead does not count, because it was noted while a clock
+ * was wrong.
+ */
 function isAhead(time: number | undefined, longestMs: number): boolean {
   const leftMs = (time ?? 0) - Date.now();
   return leftMs > 0 && leftMs <= longestMs;

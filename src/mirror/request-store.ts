@@ -83,7 +83,7 @@ export class RequestStore {
 
   /** Writes a record as JSON. Only logs an error, so that clients get their answers while the disk is full. */
   async writeRecord(path: string, value: unknown): Promise<void> {
-    if (this.outage) return; // it might replace a record that could not be read
+    if (this.outage) return; // the write might replace a record that could not be read
     const writing = this.parts.catalog.writeText(path, JSON.stringify(value)).catch((error) => {
       this.parts.logger.warn('a record could not be written', { record: path, error });
     });

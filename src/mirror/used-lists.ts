@@ -4,7 +4,7 @@ import type { Background } from '../background.ts';
 import type { Documents } from '../storage/documents.ts';
 
 export const DAY_MS = 86_400_000;
-/** Long enough for holidays, during which `warm.follow` goes on. */
+/** How long an unused list is remembered. This covers holidays, during which `warm.follow` should go on. */
 const KEEP_MS = 30 * DAY_MS;
 const MAX_LISTS = 5_000;
 const SHARE_EVERY_MS = 10_000;
@@ -42,7 +42,10 @@ export class UsedLists {
     return this.uses.values();
   }
 
-  /** Adds this replica's counts to those of all, and takes theirs. Replicas that do so at the same moment lose some. */
+  /**
+   * Adds this replica's counts to those of all, and takes theirs. Replicas that do so at the same moment lose some
+   * counts.
+   */
   async share(): Promise<void> {
     const { data: shared = [] } = z.array(useSchema).safeParse(await this.documents.get(KEY, 0));
     const merged = new Map(shared.map((use) => [use.address, use]));

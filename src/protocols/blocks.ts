@@ -12,7 +12,7 @@ export function blockList(blocks: Blocks, upstreams: Upstreams, access: Access):
   router.get<{ hostname: string }>('/', (req, res) => {
     const host = parseHostname(req.params.hostname);
     const { name, addresses, isAnonymous, refusal } = clientOf(res);
-    // A pattern may name what such a registry shows only to some.
+    // For a registry with `credentials.forward`, the pattern of a block could reveal a private address.
     const needsToken = addresses.length === 0 || (upstreams.has(host) && upstreams.get(host).forwardsToken);
     if (isAnonymous && needsToken) throw refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token');
     if (addresses.length === 0) throw new LarderError('FORBIDDEN', `${name} does not have the role read`);

@@ -13,9 +13,9 @@ import { hasSecretPath, hideSecrets } from '../upstream/secret-paths.ts';
 // The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
 Object.assign(util, { _extend: Object.assign });
 
-/** Others could give a registry power over the mirror's own pages. */
+/** The headers of an answer that are passed on. Others, such as Set-Cookie, would let a registry affect the web UI. */
 const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag', 'link', 'location', 'retry-after'];
-/** Of an answer that is searched for secrets. */
+/** The largest answer that is read into memory to remove secrets from it. */
 const MAX_BYTES = 16 * 1024 * 1024;
 
 /** Answers a request with what an upstream says, whatever its status. Follows no redirect. @throws UPSTREAM_UNREACHABLE */
@@ -26,14 +26,14 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
   await new Promise<void>((resolve, reject) => {
     const proxy = createProxyMiddleware({
       target: { protocol: url.protocol, host: hostOf(url), port: portOf(url) },
-      // The request has no path before this. The filter would read one with `url.parse`, which is deprecated, too.
+      // The request gets its path only from `pathRewrite`. The default filter would call the deprecated `url.parse`.
       pathFilter: () => true,
       pathRewrite: () => url.pathname + url.search,
       toProxy: true, // keeps the encoding of the path
       agent,
       headers: { ...headers, host: url.host, ...(hasSecrets && { 'accept-encoding': 'identity' }) },
       selfHandleResponse: true,
-      ejectPlugins: true, // they would answer errors as text
+      ejectPlugins: true, // the default plugins would answer errors as plain text
       plugins: [proxyEventsPlugin],
       on: {
         proxyReq: (sent) => {
@@ -88,6 +88,6 @@ function copyHead(
   edit = (text: string) => text,
 ): Response {
   for (const name of PASSED_ON) if (headers[name]) res.setHeader(name, edit(`${headers[name]}`));
-  res.set('Content-Security-Policy', 'sandbox'); // a page there must not read the token here
+  res.set('Content-Security-Policy', 'sandbox'); // a page of the registry must not read the session of the web UI
   return res.status(statusCode);
 }

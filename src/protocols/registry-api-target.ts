@@ -24,9 +24,9 @@ export interface ApiTarget {
 }
 
 /**
- * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. A path that names no
- * address may answer with any. It needs a client that may read the whole registry, and gets the mirror's credentials only
- * if the whole registry is mirrored.
+ * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. The answer to a
+ * path that names no address may be about any address. So such a path needs a client that may read the whole registry,
+ * and is sent with the mirror's credentials only if the whole registry is mirrored.
  * @throws NOT_FOUND, or a refusal of the policy
  */
 export async function locateApi(
@@ -42,7 +42,8 @@ export async function locateApi(
     const mirrored = address instanceof Module ? mirror.openModule(address) : mirror.openProvider(address);
     if (version) await mirrored.checkWithCooldown(version);
   }
-  const isNamed = isPlain && path.startsWith('v1/'); // IDs in `v2` look like names
+  // In `v2`, a segment that looks like a name may be the ID of anything.
+  const isNamed = isPlain && path.startsWith('v1/');
   const refusal = !isNamed && parts.policy.refusal(client, { kind: 'provider', address: hostname });
   if (refusal) throw refusal;
 
@@ -56,8 +57,9 @@ export async function locateApi(
 }
 
 /**
- * Returns what a path is about; undefined when it names nothing. A registry might read a path otherwise that is not
- * plain, so the rules of its address apply to it, but it does not count as limited to that address.
+ * Returns the address and version that a path names; undefined when it names none. A path with unusual characters is
+ * not `isPlain`, because a registry might read it differently. The rules of the address still apply to it, but it is
+ * also treated as a path that may be about any address.
  */
 function parsePath(
   hostname: string,

@@ -16,7 +16,8 @@ export function setupCheck(policy: Policy, access: Access): Router {
   const versionFor = (req: Request<Params>, res: Response): string => {
     const client = clientOf(res);
     const registry = { kind: 'provider', address: parseHostname(req.params.hostname) } as const;
-    const isAdmitted = client.addresses.length > 0 || !policy.refusal(client, registry); // it may forward the token
+    // A registry with `credentials.forward` admits clients without a token of the mirror.
+    const isAdmitted = client.addresses.length > 0 || !policy.refusal(client, registry);
     res.set('Cache-Control', 'no-store');
     return `${isAdmitted ? 1 : 0}.${checkMark(access.origin(req))}.${Number.parseInt(req.params.number, 10) || 0}`;
   };

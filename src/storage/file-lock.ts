@@ -49,7 +49,7 @@ export async function withLock<T>(
       await files.writeText(lock, path);
       if (await isOnlyLock(files, lock, prefix)) return await hold(files, path, lock, lockedAt, work);
     } finally {
-      await files.remove(lock).catch(() => {}); // it expires
+      await files.remove(lock).catch(() => {}); // a lock file that cannot be removed expires
     }
     await delay(Math.random() * Math.min(20 * 2 ** attempt, 1_000));
   }
@@ -74,7 +74,7 @@ async function hold<T>(
     if (isHeld()) renewedAt = startedAt; // after a longer gap, another caller may have had the lock
   };
   const timer = setInterval(() => {
-    renewing = renewing.then(renew).catch(() => {}); // `confirm` tells
+    renewing = renewing.then(renew).catch(() => {}); // `confirm` throws if renewals have failed for too long
   }, RENEW_EVERY_MS);
   try {
     return await work(() => {
@@ -92,7 +92,10 @@ function busy(path: string): LarderError {
   });
 }
 
-/** Removes expired locks on the way. Compares the store's times only, because the clocks of replicas may differ. */
+/**
+ * Returns whether no other caller has a lock file, and removes expired ones. Compares the store's times only, because
+ * the clocks of replicas may differ.
+ */
 async function isOnlyLock(files: Files, path: string, prefix: string): Promise<boolean> {
   const locks: FileInfo[] = [];
   for await (const lock of files.walk(LOCKS)) {

@@ -91,7 +91,11 @@ export async function listStoredFiles(kinds: readonly StoredFiles[]): Promise<St
   return (await Promise.all(kinds.map((kind) => kind.list()))).flat();
 }
 
-/** Removes files, each after the hash that vouches for it. Downloads under way can finish. @throws STORAGE */
+/**
+ * Removes artifacts. Each hash file goes first, so that none is left to vouch for other bytes. Downloads under way can
+ * finish.
+ * @throws STORAGE
+ */
 export function removeStored(catalog: Catalog, files: readonly StoredFile[]): Promise<void> {
   return catalog.removeAll(files.flatMap(({ hashPath, path }) => [hashPath, path]));
 }

@@ -70,13 +70,13 @@ function* usesIn(path: string, root: Body): Blocks {
     yield [`provider ${name} ${body['alias']}`, { kind: 'use', name, body: pick(body, 'version') }];
   for (const [body] of blocksIn(root['import'], 0)) {
     const [type = 'module', name] = `${body['to']}`.match(/[\w-]+/g) ?? [];
-    // The resource may be missing; the `provider` of one that follows counts.
+    // An import may name a resource that has no block yet. If it has one, that block replaces this entry below.
     if (type !== 'module') yield [`resource ${type} ${name}`, use(type, body)];
   }
   for (const kind of RESOURCES)
     for (const [body, type = '', name] of blocksIn(root[kind], 2)) {
       const block = use(type, body);
-      // There may be thousands that say the same.
+      // Resources that only imply their provider share one key, because a module may have thousands of them.
       yield [body['provider'] || OVERRIDE.test(path) ? `${kind} ${type} ${name}` : `implied ${block.name}`, block];
     }
 }

@@ -125,7 +125,8 @@ function scopeOf(blocks: Blocks, { parser, inputs }: ReadOptions): Scope {
   const scope = new Scope(parser, names);
   const readVariable = async (name: string, { default: fallback }: Body): Promise<unknown> => {
     const given = await inputs?.(name);
-    // What null means depends on `nullable`, unless there is no other default.
+    // `nullable` decides whether a given null stays or becomes the default. It is not read, so this is unknown unless
+    // the default is null, too.
     if (given === null && (fallback ?? null) !== null) throw cannotEvaluate(`var.${name}, which is given null,`);
     if (given !== undefined) return given;
     if (fallback !== undefined) return force(scope.value(fallback));

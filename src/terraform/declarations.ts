@@ -2,7 +2,7 @@
 import { type Body, blocksIn, blocksOf, isBody } from './blocks.ts';
 import { type Expression, parseTemplate } from './expression.ts';
 import { type Argument, formatList, formatObject, formatString } from './format.ts';
-import type { ConfigFile } from './input.ts';
+import { type ConfigFile, syntaxErrorAt } from './input.ts';
 import { hclToJson } from './to-json.ts';
 
 /** A variable or an output. It has only the properties that its block sets, so that an override can be merged into it. */
@@ -43,11 +43,11 @@ const PLACEHOLDERS = new Map([
   ['map', '{}'],
 ]);
 
-/** @throws SyntaxError with a message like `LINE: what is wrong` */
+/** @throws SyntaxError, whose line `lineOf` tells */
 export async function readDeclarations(file: ConfigFile): Promise<Declarations> {
   const json = await hclToJson(file);
   const roots = Array.from(blocksIn(json, 0), ([body]) => body);
-  if (roots.length === 0 && !Array.isArray(json)) throw new SyntaxError('1: the file must hold a JSON object');
+  if (roots.length === 0 && !Array.isArray(json)) throw syntaxErrorAt(1, 'the file must hold a JSON object');
   const find = (type: string, labels: number) => roots.flatMap((root) => [...blocksIn(root[type], labels)]);
 
   const variables: Declaration[] = [];

@@ -20,10 +20,12 @@ const ESCAPES: Record<string, string> = { n: '\n', r: '\r', t: '\t' };
 export async function parseTemplate(text: string): Promise<Expression[] | undefined> {
   if (findExcess(text) || text.includes(END)) return undefined;
   const { getExpressionAst } = await import('@cdktn/hcl2json');
-  // In a heredoc, quotes and backslashes need no escapes. What follows the text keeps it apart from the last line break.
+  // In a heredoc, quotes and backslashes need no escapes. The `.${0}` behind the text separates it from the heredoc's
+  // last line break, and is removed again below.
   const heredoc = `<<${END}\n${text}.\${0}\n${END}\n`;
   const template = await getExpressionAst('template', heredoc).catch(
-    (error) => (error instanceof RangeError ? process.exit() : undefined), // later answers may be wrong
+    // After a stack overflow the parser may give wrong answers, so the thread ends.
+    (error) => (error instanceof RangeError ? process.exit() : undefined),
   );
   if (!template) return undefined;
   const parts = await new Converter(Buffer.from(heredoc)).convertAll(template.children.slice(0, -2), false);

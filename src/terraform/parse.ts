@@ -1,13 +1,16 @@
-/** What runs in a worker thread, because it may take seconds. Only what can matter to `init` is sent back. */
+/**
+ * Parses one file. This runs in a worker thread, because it may take seconds. Only what can matter to `init` is sent
+ * back.
+ */
 import { type Block, type Body, blocksIn, blocksOf } from './blocks.ts';
 import { kindOf } from './file-kinds.ts';
 import { type ConfigFile, syntaxErrorAt } from './input.ts';
 import { hclToJson } from './to-json.ts';
 
 export interface ParsedFile {
-  /** Of a module's file or a test. Those of override files change the block with the same key. */
+  /** The blocks of a module's file or of a test. A block of an override file changes the block with the same key. */
   readonly blocks: ReadonlyMap<string, Block>;
-  /** Of other files: everything, in the shape of the JSON syntax. */
+  /** The whole content of any other file, in the shape of the JSON syntax. */
   readonly body: Body;
 }
 

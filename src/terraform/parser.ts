@@ -18,7 +18,7 @@ export interface Workers {
 }
 
 const MAX_BYTES = 512 * 2 ** 20;
-/** How long a request may keep the main thread from clients. */
+/** How long a request may occupy the main thread before other clients are served. */
 const TURN_MS = 10;
 
 /** Parses the files of one request in worker threads, each text once, and keeps the request within its limits. */
@@ -62,7 +62,7 @@ export class Parser {
     await this.pause();
   }
 
-  /** Lets clients be served when it is their turn. @throws the reason of the signal */
+  /** Yields to other requests once this one has run for `TURN_MS`. @throws the reason of the signal */
   async pause(): Promise<void> {
     this.signal?.throwIfAborted();
     if (performance.now() - this.turnStartedAt < TURN_MS) return;

@@ -19,7 +19,7 @@ import { providersInState } from './state.ts';
 import type { Unit } from './terragrunt.ts';
 import { cannotEvaluate, force } from './values.ts';
 
-/** Lock files are read in the main thread. */
+/** Lock files are parsed in the main thread, so their size is limited. */
 const MAX_LOCK_LENGTH = 2 ** 20;
 
 /** The providers of a root module and of all that it calls, for each of which `init` chooses one version. */
@@ -62,7 +62,7 @@ export class RequiredProviders {
       if (isMigrated && named.has(`${provider}`)) continue;
       if (!isMigrated) this.locked.set(`${provider}`, entry);
       if (!this.byAddress.has(`${provider}`)) unused.push({ ...entry, provider });
-      // Of Terraform's choices, OpenTofu keeps those for the providers that it builds itself.
+      // In a lock file that Terraform wrote, OpenTofu keeps the versions of `hashicorp/*`, which it builds itself.
       else if (!isMigrated || provider.namespace === 'hashicorp') this.add(provider, entry.version);
     }
     return { unused, problems: problems.map((problem) => ({ file: file?.path ?? LOCK_FILE, ...problem })) };

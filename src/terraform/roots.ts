@@ -15,7 +15,7 @@ const NO_STACK =
 /** A directory in which `init` may run. */
 export interface Root {
   readonly directory: string;
-  /** Those that its files tell of; maybe none. */
+  /** The CLIs that its files point to. Empty when they point to neither. */
   readonly clients: readonly CliName[];
   readonly unit?: Unit | undefined;
   /** Whether another directory calls it, and nothing suggests that it is used by itself. */
@@ -38,7 +38,8 @@ export async function findRoots(
     await parser.pause();
     const file = files.get('terragrunt.hcl.json') ?? files.get('terragrunt.hcl');
     const unit = file && (await readUnit(tree, file, parser));
-    // What a stack copies may need its values and its place there.
+    // A stack's template may be readable only in the stack, which gives it values and parent files. Its problems here
+    // do not count.
     if (unit && unit.problems.length > 0 && stacks.templates.has(directory)) {
       templates.add(directory);
       continue;

@@ -44,7 +44,7 @@ export class Scope {
       const members = new Map<string, unknown>();
       for (const [written, item] of Object.entries(json)) {
         const key = await knownText(this.value(written));
-        // The later one would count, but the parser has sorted them.
+        // The CLIs take the later of two equal keys, but the parser has sorted the keys, so their order is lost.
         if (members.has(key)) throw cannotEvaluate('an object that has a key twice');
         members.set(key, this.value(item));
       }
@@ -132,7 +132,7 @@ function sizeOf(value: unknown): number {
   return typeof value === 'string' ? 50 + value.length : 50 * (1 + Object.keys(value ?? {}).length);
 }
 
-/** Computes all operands, as the CLIs do. @throws NOT_FOUND only where they are sure to fail, too */
+/** Computes all operands, as the CLIs do. @throws NOT_FOUND only where the CLIs are sure to fail, too */
 async function requireAll(type: string, name: string, operands: readonly unknown[]): Promise<void> {
   const maySkip = type === 'conditional' || name === 'logicalAnd' || name === 'logicalOr';
   const values: unknown[] = [];
@@ -160,7 +160,8 @@ async function operate(operator: string, left: unknown, right: unknown): Promise
   if (operator !== 'logicalAnd' && operator !== 'logicalOr') throw cannotEvaluate(`the operator "${operator}"`);
   const isLeftTrue = await isTrue(left);
   if (isLeftTrue === (operator === 'logicalAnd')) return isTrue(right);
-  if ((await peek(right)) !== undefined) await isTrue(right); // it decides nothing, but must be a bool
+  // The right operand decides nothing here, but the CLIs require a bool.
+  if ((await peek(right)) !== undefined) await isTrue(right);
   return isLeftTrue;
 }
 

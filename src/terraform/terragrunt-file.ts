@@ -36,7 +36,7 @@ interface Context {
   readonly opened: ConfigFile[];
 }
 
-/** Ends files that read each other. */
+/** The most files that one unit may open. This stops files that read each other in a circle. */
 const MAX_OPENED = 200;
 
 /** Stands for the sender's working directory, because Terragrunt's functions return absolute paths. */

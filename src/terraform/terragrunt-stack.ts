@@ -15,7 +15,10 @@ export interface Copied {
   readonly directory: string;
 }
 
-/** Returns the files at an address; undefined when the mirror cannot have them. @param directory that of the stack */
+/**
+ * Returns the files at an address; undefined when the mirror cannot have them.
+ * @param directory the directory of the stack
+ */
 type Fetch = (address: string, directory: string) => Promise<Copied | undefined>;
 
 export interface Stacks {
@@ -49,7 +52,7 @@ export async function generateStacks(tree: FileTree, parser: Parser, fetch: Fetc
   const generator = new Generator(tree, parser, fetch);
   const files = [...tree.directories.values()].flatMap((files) => files.get(STACK_FILE) ?? []);
   for (const file of files) await generator.findTemplates(file);
-  // Outer ones first. They copy the templates, and replace the stack files that an earlier run has generated.
+  // Outer stacks go first. They copy the templates, and replace the stack files that an earlier run has generated.
   const depthOf = ({ path }: ConfigFile): number => path.split('/').length;
   const { templates } = generator.stacks;
   const isTemplate = ({ path }: ConfigFile): boolean => templates.has(posix.dirname(path));

@@ -16,7 +16,7 @@ export interface Unit {
   /** Its module: a directory among the files, or an address. Undefined when it is not known. */
   source?: { readonly directory: string } | { readonly address: string };
   readonly generated: { readonly name: string; readonly file: ConfigFile; readonly overwrites: boolean }[];
-  /** Those of `inputs`, which files of variables override. */
+  /** The values of Terragrunt's `inputs`. Files of variables override them. */
   inputs?: Inputs;
   /** Whether `extra_arguments` sets variables, which overrides everything. */
   setsVariables?: boolean;

@@ -42,7 +42,8 @@ async function parseNative(path: string, text: string): Promise<unknown> {
   try {
     return await parse(path, avoidConverterFaults(path, text));
   } catch (error) {
-    if (error instanceof RangeError) process.exit(); // the stack was too small, and later answers may be wrong
+    // After a stack overflow the converter may give wrong answers, so the thread ends.
+    if (error instanceof RangeError) process.exit();
     const [first = ''] = `${error}`.split(`. ${path}:`);
     const [, line, message = ''] = /:(\d+),\d+-[\d,]+: (.*?)\.?\]?$/s.exec(first) ?? [];
     throw line === undefined ? new SyntaxError(first.replace(/^.*: /s, '')) : syntaxErrorAt(Number(line), message);
@@ -51,7 +52,7 @@ async function parseNative(path: string, text: string): Promise<unknown> {
 
 /** Rewrites what the CLIs read and the converter refuses or changes. Lines keep their numbers. */
 function avoidConverterFaults(path: string, text: string): string {
-  // It would join `${"$"}` and a following `{` to the start of an expression, and write `${null}` as a word.
+  // The converter would join `${"$"}` and a following `{` to the start of an expression, and write `${null}` as a word.
   const apart = text.replace(/(?<!\$)(\$\{[~ ]{0,9})("[^"\n]{0,200}[$%]"|null)(?=[~ ]{0,9}\})/g, '$1($2)');
   if (!path.endsWith('.hcl')) return apart;
   // In Terragrunt's files, it refuses blocks with and without a label side by side, and drops the blocks that have the
@@ -65,7 +66,7 @@ function avoidConverterFaults(path: string, text: string): string {
 
 /** Parses JSON in which a block may occur several times: the value of such a property is an array of all. */
 function parseJson(text: string): unknown {
-  JSON.parse(text); // throws before positions change
+  JSON.parse(text); // throws now, while the position in an error still fits the original text
   let count = 0;
   const unique = text.replace(/("[^"\\]*(?:\\.[^"\\]*)*)"(\s*:)?/g, (string, key, colon) =>
     colon ? `${key}\\n${count++}":` : string,

@@ -89,7 +89,10 @@ export async function peek(value: unknown): Promise<unknown> {
   });
 }
 
-/** Returns a value to which the CLIs give a type in common with others, as with the two results of a condition. */
+/**
+ * Returns a value after the CLIs have converted it to a type that it shares with others, as they do with the two
+ * results of a conditional.
+ */
 export async function unify(value: unknown, others: readonly unknown[]): Promise<unknown> {
   const chosen = await force(value);
   if (chosen === null) return null;

@@ -21,7 +21,7 @@ export interface ListEntry {
 }
 
 const MAX_LENGTH = 2 ** 20;
-/** No address is followed by a colon and a space. */
+/** Recognizes a list in YAML or JSON. In a list with one address on each line, no colon is followed by a space. */
 const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
 
 const entry = z.union([

@@ -11,7 +11,7 @@ export function isTree(value: unknown): value is Tree {
 export class YamlFile {
   /** A key without a value has `undefined`, so that it differs from a written `null`. */
   readonly value: unknown;
-  /** With any of these, there is no value. */
+  /** If there is any problem, `value` is undefined. */
   readonly problems: Problem[] = [];
   private readonly lines = new LineCounter();
   private readonly document: Document;
@@ -27,8 +27,9 @@ export class YamlFile {
 
     const pastedSpace = /^[ -]*(?:[\w.:]+:)?\u00A0/m.exec(source);
     if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
-    const [error] = [...this.document.errors, ...this.document.warnings]; // later ones mostly follow from it
-    if (error) report(error.pos[0], MESSAGES[error.code] ?? error.message.replace(/: .*/s, '')); // without the value
+    const [error] = [...this.document.errors, ...this.document.warnings]; // later errors mostly follow from the first
+    // The rest of the message quotes a value, which may be a secret.
+    if (error) report(error.pos[0], MESSAGES[error.code] ?? error.message.replace(/: .*/s, ''));
     visit(this.document, {
       Alias: (_, node) => {
         if (!error && !node.resolve(this.document)) report(node.range?.[0] ?? 0, NEEDS_QUOTES);
@@ -60,7 +61,7 @@ export class YamlFile {
 
 const NEEDS_QUOTES = 'this value begins with a character that has a meaning in YAML; put it in quotes';
 
-/** By the parser's error code. */
+/** Clearer messages for the parser's errors, by its error code. */
 const MESSAGES: Record<string, string> = {
   BAD_ALIAS: NEEDS_QUOTES,
   BAD_SCALAR_START: NEEDS_QUOTES,

@@ -12,5 +12,5 @@ export interface AdminApi {
   ): Promise<Dispatcher.ResponseData>;
 }
 
-/** `present` when the other side had an item already. */
+/** `present` when the destination had the item already; `stored` when it was copied now. */
 export type TransferState = 'present' | 'stored';

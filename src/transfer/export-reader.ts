@@ -11,7 +11,7 @@ export class ExportReader {
   constructor(
     readonly root: string,
     readonly manifest: Manifest,
-    /** What is there, and what should be. */
+    /** The files that are in the directory, and those that its manifest lists. */
     readonly paths: ReadonlySet<string>,
     /** Whether a file that the manifest does not list is refused. */
     private readonly isStrict: boolean,

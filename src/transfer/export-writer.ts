@@ -7,13 +7,13 @@ import type { AdminApi, TransferState } from './admin-api.ts';
 import type { Manifest } from './manifest.ts';
 import { hashBytes, hashFile, writeWhole } from './manifest.ts';
 
-/** What the other side has. */
+/** What earlier exports have carried to the importing mirror, as `--since` tells. */
 export interface Carried extends Pick<Manifest, 'since'> {
   readonly earlier: NonNullable<Manifest['earlier']>;
   readonly refs: NonNullable<Manifest['refs']>;
 }
 
-/** Writes the files of an export. It copies through routes that ask no upstream and count as no use. */
+/** Writes the files of an export. Its downloads ask no upstream and do not count as use of a file. */
 export class ExportWriter {
   /** The digest of each file that is written or found. */
   private readonly files: Manifest['files'];
@@ -22,7 +22,7 @@ export class ExportWriter {
 
   /**
    * @param present the manifest that the directory has already
-   * @param carried what the other side has
+   * @param carried what the importing mirror has from earlier exports
    */
   constructor(
     readonly server: AdminApi,
@@ -47,14 +47,15 @@ export class ExportWriter {
     return { files, earlier, refs: Object.fromEntries(refs), since: carried.since ?? present.since };
   }
 
-  /** Whether the other side has a file and this directory has not. @param sha256 by default any */
+  /** Whether an earlier export has carried a file that this directory lacks. @param sha256 if given, it has to match */
   isCarried(path: string, sha256?: string): boolean {
     const earlier = this.files[path] ? undefined : this.carried.earlier[path];
     return earlier !== undefined && (sha256 ?? earlier.sha256) === earlier.sha256;
   }
 
   /**
-   * Downloads a file unless it is there, or on the other side. The server names its SHA-256 as the entity tag.
+   * Downloads a file unless the directory has it or an earlier export has carried it. The server names its SHA-256 as
+   * the entity tag.
    * @param source its route below `/admin/files/`
    */
   async download(path: string, source = path): Promise<TransferState> {

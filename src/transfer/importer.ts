@@ -30,7 +30,7 @@ export class Importer {
 
   /** Returns the entity tag of a file; undefined when it is not stored. @throws a refusal of the server */
   async findTag(target: string): Promise<string | undefined> {
-    // The answer to HEAD would have no reason for a refusal.
+    // A conditional GET instead of HEAD, because the answer to HEAD has no body that could explain a refusal.
     const answer = await this.server.send(target, { headers: { 'if-none-match': '*' } }).catch(ignoreNotFound);
     await answer?.body.dump();
     return answer?.headers['etag']?.toString();

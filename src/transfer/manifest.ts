@@ -11,10 +11,13 @@ import { decodeText } from '../text.ts';
 
 export const MANIFEST_FILE = 'larder-export.json';
 const FORMAT = 2;
-/** Of an export that leaves out what earlier ones had. Releases before 0.4 refuse it, because they would not check that. */
+/**
+ * The format of an export made with `--since`. It has its own number so that releases before 0.4 refuse it: they would
+ * not check that the earlier exports have been imported.
+ */
 const FORMAT_SINCE = 3;
 
-/** What operating systems keep at the top of a disk. */
+/** The files that operating systems keep at the top of a removable disk. They are not part of an export. */
 const OF_THE_SYSTEM = /^(?:[.$]|lost\+found$|System Volume Information$)/;
 
 const exportedPath = z.string().regex(/^(?!(?:.*\/)?\.\.?\/)[^\\]+$/);
@@ -76,7 +79,7 @@ export function writeManifest(root: string, { files, absent, blocks, since, earl
   return writeWhole(join(root, MANIFEST_FILE), `${text}\n`);
 }
 
-/** Writes a file so that its name never stands for a part of it. */
+/** Writes a file atomically, so that an interruption leaves no partial file under its name. */
 export async function writeWhole(file: string, text: string): Promise<void> {
   await mkdir(dirname(file), { recursive: true });
   await writeFile(`${file}.partial`, text);

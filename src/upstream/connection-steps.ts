@@ -1,4 +1,4 @@
-/** The steps on the way to another host, each with the client that the server uses for it. */
+/** The checks of `doctor` for the connection to a host. They use the same HTTP client and settings as the server. */
 import type { Socket } from 'node:net';
 import { within } from '../async.ts';
 import { checkAddress, lookUp } from './address-guard.ts';

@@ -18,7 +18,7 @@ import { GitError, runGit } from '../../upstream/git/process.ts';
 import { bundlePath, repositoryLayout } from './layout.ts';
 
 const NOTE = 'bundle.json';
-/** An older lock was left by a git that was killed. */
+/** A lock file of git that is older than this was left by a process that was killed. */
 const LOCKED_MS = 600_000;
 /** How long a replica waits while another one stores the same repository. */
 const OTHER_REPLICA_MS = 60_000;
@@ -47,7 +47,7 @@ interface Store {
  * clone of it on its own disk. Addresses are like `github.com/acme/net`. Every asynchronous method throws STORAGE.
  */
 export class Clones {
-  /** The end of the work on each clone, by address. */
+  /** Lets only one operation at a time work on the clone of an address. */
   private readonly turns = new Turns();
 
   /** @param root the directory of the clones */
@@ -132,7 +132,7 @@ export class Clones {
     return this.inTurn(address, () => this.withLease(address, repair));
   }
 
-  /** Writes the hash again: the time of that small file is when the repository was used. */
+  /** Records a use by rewriting the bundle's hash file, whose modification time counts as the time of last use. */
   async markUsed(address: string, everyMs = MARK_EVERY_MS): Promise<void> {
     const { catalog } = this.store;
     const path = repositoryLayout.hashPathOf(bundlePath(address));
@@ -158,7 +158,10 @@ export class Clones {
     return this.store.files.readText(repositoryLayout.hashPathOf(bundlePath(address)));
   }
 
-  /** Adds the refs of a bundle to those that are stored. @throws INVALID_REQUEST; INTEGRITY for a tag that stays */
+  /**
+   * Adds the refs of a bundle to those that are stored.
+   * @throws INVALID_REQUEST; INTEGRITY when a stored tag names a later commit, which is kept
+   */
   importBundle(address: string, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     const invalid = (cause?: unknown): LarderError =>
       new LarderError('INVALID_REQUEST', `this is no complete git bundle of ${address}`, { cause });
@@ -201,7 +204,8 @@ export class Clones {
     if (bundle === note?.bundle) return;
     await this.withFile(async (file) => {
       await this.download(address, file);
-      // A replica may have died between writing the bundle and its hash. Git's own checksums decide then.
+      // A replica may have died between writing the bundle and its hash. If the hash does not match, git's own
+      // checksums decide whether the bundle is intact.
       const isIntact = (await hashFile(file)) === hash;
       const isNewer = isIntact && note !== undefined && note.refs === fingerprint(await listRefs(directory));
       const refs = await this.edit(address, (place) => readBundle(place, file, isNewer)).catch((cause) => {
@@ -268,7 +272,7 @@ export class Clones {
       const result = await change(place);
       await rename(place, directory).catch((error) => {
         if (!existsSync(directory)) throw error;
-        return change(directory); // a replica on the same disk was faster
+        return change(directory); // a replica on the same disk has created the clone meanwhile
       });
       return result;
     } finally {

@@ -26,7 +26,10 @@ export function repositoryIn({ hostname, path }: Params): URL {
   return new URL(`https://${parseHostname(hostname)}/${encoded.join('/')}`);
 }
 
-/** Adds the user's way out to the errors that a private repository gives. Hosts also hide one behind "not found". */
+/**
+ * Adds a hint about `setup.sh --direct` to the errors that a private repository causes. NOT_FOUND is among them,
+ * because git hosts answer so for a repository that the caller may not see.
+ */
 function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
   if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_ALLOWED', 'NOT_FOUND')) return error;
   const owner = shellWord(`${host}/${pathname.split('/')[1]}`);
@@ -36,7 +39,7 @@ function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
 }
 
 /**
- * The parts of the protocols of git and Git LFS that read.
+ * Serves the read-only parts of git's HTTP protocol and of Git LFS.
  * @see https://git-scm.com/docs/http-protocol
  */
 export function git(openFor: (client: Client, url: URL) => MirroredRepository, access: Access): Router {
@@ -107,7 +110,7 @@ export function git(openFor: (client: Client, url: URL) => MirroredRepository, a
 export function sendToGit(res: Response, status: number, text: string): void {
   const packet = `ERR ${text}`;
   const length = (Buffer.byteLength(packet) + 4).toString(16).padStart(4, '0');
-  res.set('WWW-Authenticate', 'Basic'); // or git sends no token
+  res.set('WWW-Authenticate', 'Basic'); // without this header, git does not try again with its credentials
   if (res.req.path.includes('/info/lfs/')) res.status(status).json({ message: text });
   else if (res.req.method === 'GET' || status === 401) res.status(status).type('text').send(`${text}\n`);
   else res.type('application/x-git-upload-pack-result').send(length + packet);

@@ -56,7 +56,7 @@ function ofGitHost({ config, client, store }: DoctorParts, host: string, reposit
   };
 }
 
-/** Creates a temporary directory, where the server has its own if it can: in a container, /tmp may be read-only. */
+/** Creates a temporary directory, if possible in the data directory, because /tmp may be read-only in a container. */
 function createScratch(data: string): Promise<string> {
   const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
   return createIn(join(data, 'partial'))

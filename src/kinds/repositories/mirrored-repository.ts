@@ -23,7 +23,10 @@ import { hideSecrets } from '../../upstream/secret-paths.ts';
 import { createCounter } from '../../upstream/unpack.ts';
 import type { Clones } from './clones.ts';
 
-/** What the path of a repository may consist of. An encoded slash could lead to one that clients may not have. */
+/**
+ * What the path of a repository may consist of. An encoded slash is refused, because it could lead to a repository that
+ * the policy forbids.
+ */
 const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
 
@@ -99,7 +102,8 @@ export class MirroredRepository {
         if (hasCode(error, 'UPSTREAM_UNREACHABLE')) throw error;
         return error;
       });
-    // The CLIs clone without naming the tag that they want, so any clone of ours may lack it.
+    // The CLIs clone without naming the tag that they want. The mirror's clone may lack that tag, so it counts as fresh
+    // only briefly.
     const freshMs = isComplete ? Math.min(freshness.versions, INCOMPLETE_MS) : 0;
     const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
@@ -128,7 +132,7 @@ export class MirroredRepository {
     yield* this.uploadPack(body, protocol);
   }
 
-  /** Replaces a damaged bundle without asking the host. @throws as `Repositories.repair` */
+  /** Replaces a damaged bundle without asking the host. @throws as `Clones.repair` */
   repair(): Promise<void> {
     return this.parts.clones.repair(this.address);
   }
@@ -207,7 +211,7 @@ export class MirroredRepository {
     const lack = await load({ ...this.view, isSealed: () => true }).catch((error: Error) => error);
     if (lack && isSealed()) {
       if (!hasCode(lack, 'SEALED')) throw lack;
-      // With the commit at hand, "not stored" would not tell what is missing.
+      // The commit is stored, so a submodule or a Git LFS file is missing. The cause makes `gaps` report which.
       if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { cause: lack });
     }
     const store = async (): Promise<void> => {
@@ -276,7 +280,8 @@ export class MirroredRepository {
       beforeDownload,
       signal: AbortSignal.timeout(LONGEST_GIT_MS),
     };
-    const queue = client.queueOf(`git ${this.url.host}`); // its own, so that clones do not wait for archives
+    // Git has its own queue, so that clones do not wait for archives.
+    const queue = client.queueOf(`git ${this.url.host}`);
     return clones.change(this.address, (directory) =>
       queue.execute(() => work(new Remote(this.url, options, ref), directory)),
     );

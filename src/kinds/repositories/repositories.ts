@@ -23,7 +23,10 @@ import type { RepositoryParts } from './mirrored-repository.ts';
 import { MirroredRepository } from './mirrored-repository.ts';
 import { repositoryTransferRoutes } from './transfer-routes.ts';
 
-/** A git host that answers may take longer than a registry for a fetch, because the tag that a client wants may be new. */
+/**
+ * How long a client waits for a fetch before the old clone is served. This is longer than for a registry, because the
+ * tag that the client wants may be new.
+ */
 const FETCH_PATIENCE_MS = 10_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
@@ -43,7 +46,10 @@ export class Repositories implements Kind {
   readonly stored: StoredFiles;
   readonly versioned = undefined;
   readonly clones: Clones;
-  /** Git refuses a clone of another user, so root makes its own clones here, and leaves none behind. */
+  /**
+   * Set when a command runs as root on another user's store. Git refuses to work in that user's clones, so root makes
+   * its own in this directory, and removes them at the end.
+   */
   private readonly temporaryRoot: string | undefined;
   private readonly parts: SharedParts & RepositoryParts;
 

@@ -67,7 +67,9 @@ async function readBundleRefs(file: string): Promise<string[]> {
       const [, object, name] = /^(\w+) (refs\/\S+)$/.exec(line) ?? [];
       if (!object || !name) continue;
       names.add(object);
-      if (!name.startsWith('refs/heads/')) names.add(name); // a mirror that also asks the host loses deleted branches
+      // Names of branches are left out, because a mirror that also asks the git host drops those that were deleted
+      // there.
+      if (!name.startsWith('refs/heads/')) names.add(name);
     }
   } finally {
     input.destroy();
