@@ -1,0 +1,45 @@
+import type { Cli } from '../address/cli.ts';
+import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../address/tool.ts';
+import { hasCode } from '../errors.ts';
+import { listClis } from './clis.ts';
+import type { Config } from './schema.ts';
+
+/** The `source` of a tflint plugin, and the backends of mise that download releases. aqua may add `/PROGRAM`. */
+const REPOSITORY = /^(?:(?:aqua|github|ubi):|github\.com\/)([\w-]+\/[\w.-]+)(?:\/[\w./-]+)?$/;
+/** A short name, also as the plugin of asdf that installs it, such as `asdf:asdf-community/asdf-terragrunt`. */
+const SHORT_NAME = /^(?:(?:asdf|vfox):(?:\S*\/)?(?:(?:asdf|mise|vfox)-)?)?([\w-]+)(?:\.git)?$/;
+
+/**
+ * Finds the mirrored CLI or tool that a version manager means by a name, such as `opentofu`, `terragrunt` or
+ * `aqua:OWNER/REPO`. Returns undefined for a program that is not mirrored here.
+ */
+export function findProgram(name: string, config: Pick<Config, 'clis' | 'tools'>): Cli | Tool | undefined {
+  const clis = listClis(config.clis);
+  const tools = new ToolList(config.tools);
+  const findListed = (text: string): Tool | undefined => {
+    const tool = findTool(text);
+    return tool && tools.includes(`${tool}`) ? tool : undefined;
+  };
+  const findCli = (short: string): Cli | undefined =>
+    clis.find((cli) => cli.name === (short === 'opentofu' ? 'tofu' : short));
+
+  const [, path] = REPOSITORY.exec(name.toLowerCase()) ?? [];
+  if (path !== undefined) {
+    const [, product] = /^(?:hashicorp\/|opentofu\/(?=opentofu$))(.*)/.exec(path) ?? [];
+    return findListed(path) ?? (product === undefined ? undefined : findCli(product));
+  }
+  const [, short] = SHORT_NAME.exec(name.toLowerCase()) ?? [];
+  if (short === undefined) return undefined;
+  if (WELL_KNOWN_TOOLS.has(short)) return findListed(short);
+  // Version managers usually name a tool after its repository.
+  const namesakes = tools.listNamed().filter((tool) => tool.name === short);
+  return findCli(short) ?? (namesakes.length === 1 ? namesakes[0] : undefined);
+}
+
+function findTool(text: string): Tool | undefined {
+  try {
+    return Tool.parse(text);
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
+  }
+}
