@@ -44,6 +44,6 @@ function reasonOf(error: unknown): string | undefined {
   if (hasCode(error, 'UPSTREAM_REFUSED')) return 'refused';
   if (hasCode(error, 'UPSTREAM_INVALID')) return 'invalid';
   if (!hasCode(error, 'UPSTREAM_UNREACHABLE')) return undefined;
-  if (error.answer) return error.answer.status === 429 ? 'busy' : 'failing';
+  if (error.answer) return error.answer.status >= 500 ? 'failing' : 'busy';
   return error.connection?.isTimeout ? 'timeout' : 'connection';
 }
