@@ -6,7 +6,7 @@ ARG NPM_CONFIG_REGISTRY
 WORKDIR /larder
 COPY build.js package.json package-lock.json tsconfig.json ./
 RUN npm ci --ignore-scripts
-COPY README.md CHANGELOG.md ./
+COPY README.md CHANGELOG.md CONTRIBUTING.md ./
 COPY docs ./docs
 COPY config ./config
 COPY src ./src

@@ -33,4 +33,5 @@ await build({
 });
 
 for (const language of ['sh', 'ps1']) cpSync(`src/connect/${language}`, `dist/${language}`, { recursive: true });
-for (const path of ['README.md', 'CHANGELOG.md', 'docs']) cpSync(path, `dist/ui/manual/${path}`, { recursive: true });
+for (const path of ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'docs'])
+  cpSync(path, `dist/ui/manual/${path}`, { recursive: true });

@@ -34,6 +34,12 @@ test('imports go one way', () => {
   expect(listImports((from, to) => PARTS.indexOf(partOf(to)) > PARTS.indexOf(partOf(from)))).toEqual([]);
 });
 
+test('docs/architecture.md lists the parts in this order', () => {
+  const [, table = ''] = /^\| part \| answers \|$(.*?)\n\n/ms.exec(read('../docs/architecture.md')) ?? [];
+  const names = table.split('\n').flatMap((row) => row.split('|')[1]?.match(/(?<=`)[\w./-]+(?=`)/g) ?? []);
+  expect(names.map(partOf)).toEqual(PARTS);
+});
+
 test('no file imports itself through others', () => {
   const circles: string[] = [];
   const visited = new Set<string>();

@@ -54,8 +54,19 @@ test('a missing page and a missing heading count as broken', () => {
   expect(links.map(isBroken)).toEqual([false, true, true]);
 });
 
-test.for(['README.md', 'CHANGELOG.md', 'bench/README.md', ...docs])('the links of %s resolve', (page) => {
-  expect(linksOf(page).filter(isBroken)).toEqual([]);
+test.for(['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'bench/README.md', ...docs])(
+  'the links of %s resolve',
+  (page) => {
+    expect(linksOf(page).filter(isBroken)).toEqual([]);
+  },
+);
+
+test.for(['CONTRIBUTING.md', 'docs/architecture.md'])('the files and folders that %s names exist', (page) => {
+  const paths = tokensOf(page, 'codespan')
+    .map(({ text }) => text)
+    .filter((text) => /^[\w.-][\w./-]*(?:\/|\.(?:tsx?|js|ya?ml|md))$/.test(text) && text !== 'state/'); // in the store
+  expect(paths).toContain('test/architecture.test.ts');
+  expect(paths.filter((path) => !existsSync(join(ROOT, path)) && !existsSync(join(ROOT, 'src', path)))).toEqual([]);
 });
 
 test('the README links every page', () => {
