@@ -8,7 +8,10 @@ export interface Artifact extends Place {
   fetch(offset: number, signal: AbortSignal): Promise<Incoming>;
   /** Is called before any client has the end of the file. Rejects to refuse it. @param size in bytes */
   accept?(sha256: string, size: number): Promise<void>;
-  /** Returns the text of its hash file. A function computes that from the open file, which takes long. */
+  /**
+   * Returns the text of its hash file. Where that has to be computed from the content, returns a function that computes
+   * it from the open file.
+   */
   hash(sha256: string): string | ((descriptor: number) => Promise<string>);
 }
 

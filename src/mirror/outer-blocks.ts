@@ -11,7 +11,7 @@ import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Upstreams } from './upstreams.ts';
 
-/** A shorter `freshness.versions` counts, down to the shortest pause. */
+/** Blocks are asked for every `freshness.versions`, but within these two limits. */
 const LONGEST_PAUSE_MS = 10_000;
 const SHORTEST_PAUSE_MS = 1_000;
 /** The pause after an upstream that has never sent a list of blocks has answered with something else. */
@@ -33,13 +33,13 @@ interface Outer {
 }
 
 /**
- * Follows the blocks of the Larders that this one asks in place of a host. They are kept in the store, so they hold while
- * the outer mirror is away: only a list without a block lifts it.
+ * Follows the blocks of the Larders that this one asks in place of a host. They are kept in the store, so they hold
+ * while the outer mirror is unreachable. A block is lifted only when a list arrives that lacks it.
  */
 export class OuterBlocks {
   /** The root URL of the Larder that service discovery has led to, by registry. */
   private readonly discovered = new Map<string, string | undefined>();
-  /** By host, as `performance.now()`. */
+  /** Until when each host is not asked, by `performance.now()`. */
   private readonly quietUntil = new Map<string, number>();
 
   constructor(private readonly options: Options) {}
