@@ -9,6 +9,7 @@ import { Release } from './release.tsx';
 import { Search } from './search.tsx';
 import { purge } from './stored.tsx';
 import { Pager } from './table.tsx';
+import { ToolRelease } from './tool-release.tsx';
 import { Usage } from './usage.tsx';
 
 export function Browse(props: PageProps): VNode {
@@ -17,7 +18,7 @@ export function Browse(props: PageProps): VNode {
     <>
       <h1>Browse</h1>
       <p class="lead">
-        The providers and modules that this mirror has stored. It fetches others when they are first used.
+        The providers, modules and tools that this mirror has stored. It fetches others when they are first used.
       </p>
       <Search registries={props.connection.registries} />
     </>
@@ -47,6 +48,7 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
       </>
     );
   const { address, selected, warnings } = value;
+  const isTool = value.kind === 'tool';
   return (
     <>
       {heading}
@@ -93,10 +95,18 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
             {selected.withheld ? (
               <p class={`notice ${selected.withheld.isBlocked ? 'bad' : 'warning'}`}>{selected.withheld.reason}</p>
             ) : (
-              <Snippet name="declaration" text={declaration(connection, address, selected.version)} />
+              !isTool && <Snippet name="declaration" text={declaration(connection, address, selected.version)} />
+            )}
+            {!selected.withheld && isTool && (
+              <ToolRelease
+                key={selected.stored?.bytes}
+                connection={connection}
+                address={address}
+                version={selected.version}
+              />
             )}
             {isAdmin && <Downloads address={address} version={selected.version} />}
-            {!selected.withheld && <Release key={selected.stored?.bytes} address={address} {...selected} />}
+            {!selected.withheld && !isTool && <Release key={selected.stored?.bytes} address={address} {...selected} />}
           </section>
         ) : (
           <p class="empty">{view.version ? `Version ${view.version} is not listed.` : 'No version is listed.'}</p>

@@ -6,7 +6,13 @@ import { Address, Choice, Failure, Field, Loading } from './components.tsx';
 import { linkTo, useParameters } from './page.ts';
 import { type Column, Pager, Table } from './table.tsx';
 
-const KINDS: Record<string, string> = { All: '', Providers: 'provider', Modules: 'module', Git: 'repository' };
+const KINDS: Record<string, string> = {
+  All: '',
+  Providers: 'provider',
+  Modules: 'module',
+  Git: 'repository',
+  Tools: 'tool',
+};
 
 interface SearchProps {
   /** Returns the columns after the common ones. @param reload reads the list again */
@@ -65,7 +71,7 @@ export function Search({ columns, registries }: SearchProps): VNode {
 
 /** Links to the pages that a query may name, whether they are stored or not. */
 function lookUp(query: string, registries: readonly string[]): ComponentChildren {
-  const [, hostname, path] = /^(?:([^/\s]*[.:][^/\s]*)\/)?([\w-]+(?:\/[\w-]+){1,2})$/.exec(query) ?? [];
+  const [, hostname, path] = /^(?:([^/\s]*[.:][^/\s]*)\/)?([\w-]+(?:\/[\w.-]+){1,2})$/.exec(query) ?? [];
   if (!path) return undefined;
   return (hostname ? [hostname] : registries).map((registry) => (
     <p key={registry}>

@@ -6,6 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, inject } from 'vitest';
 import { KIND_NAMES, type KindName, PLURALS } from '../../src/address/pattern.ts';
 import { GitRepositories } from '../support/git-host.ts';
+import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
@@ -28,6 +29,7 @@ const SIZE = 200_000;
 const ca = join(inject('identity'), 'ca.pem');
 const key = join(inject('identity'), 'key.asc');
 const registry = await startRegistry();
+const github = new GitHub(registry);
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
 registry.on(' git.example.test/', repositories.serve);
@@ -36,6 +38,7 @@ registry.on(' git.example.test/', repositories.serve);
 const SETTINGS = {
   clis: { 'releases.hashicorp.com': { ca, key }, 'get.opentofu.org': { ca, key } },
   git: { 'git.example.test': { ca } },
+  tools: toolSettings(['terragrunt']),
 };
 
 /** Every kind needs an entry. A kind with several origins has one for each. */
@@ -79,6 +82,17 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
       const address = 'git.example.test/acme/net';
       const fetch = async (larder) => readFileSync(join(await clone(larder, address), 'data.txt'));
       return { address, version: '', fetch, content };
+    },
+  },
+  {
+    name: 'a tool',
+    kind: 'tool',
+    async publish() {
+      const content = randomBytes(SIZE);
+      await github.tool('terragrunt', '1.0.6', { program: content });
+      const address = 'github.com/gruntwork-io/terragrunt';
+      const fetch = (larder) => download(larder, `/tools/${address}/releases/download/v1.0.6/terragrunt_linux_amd64`);
+      return { address, version: '1.0.6', fetch, content };
     },
   },
 ];

@@ -7,6 +7,7 @@ import { Tickets } from '../../src/policy/tickets.ts';
 import { listProtocols } from '../../src/protocols/protocols.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { GitRepositories } from '../support/git-host.ts';
+import { GitHub, toolSettings } from '../support/github.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
@@ -15,10 +16,11 @@ import { openStore } from '../support/state.ts';
 const test = testWith('gpg', 'git');
 
 const HOST = 'registry.terraform.io';
-const HOSTS = [HOST, 'releases.hashicorp.com', 'get.opentofu.org', 'git.example.test'];
+const HOSTS = [HOST, 'releases.hashicorp.com', 'get.opentofu.org', 'git.example.test', 'github.com'];
 const ca = join(inject('identity'), 'ca.pem');
 const key = join(inject('identity'), 'key.asc');
 const registry = await startRegistry();
+const github = new GitHub(registry);
 const agent = new Agent({ keepAlive: true });
 atEnd(() => agent.destroy());
 const repositories = new GitRepositories();
@@ -34,6 +36,11 @@ async function publish(...versions) {
   const location = 'git::https://git.example.test/acme/net.git?ref=v2.0.0';
   registry.module('acme/net/aws', Object.fromEntries(versions.map((version) => [version, location])));
   for (const cli of ['terraform', 'tofu']) await registry.cli(cli, versions);
+  github.remove('acme/deployer', 'v2.0.0');
+  for (const version of versions) {
+    const published = version === '2.0.0' ? new Date() : undefined;
+    await github.release('acme/deployer', `v${version}`, { deployer_linux_amd64: version }, { published });
+  }
   return registry.provider('acme/widget', { versions });
 }
 const archive = (await publish('1.0.0', '2.0.0')).archive('2.0.0');
@@ -47,6 +54,8 @@ const cliRoutes = (base, cli) => ({
 });
 const mirror = `/providers/${HOST}/acme/widget`;
 const provider = `/registry/${HOST}/v1/providers/acme/widget`;
+const tool = '/tools/github.com/acme/deployer';
+const toolApi = '/tools/api.github.com/repos/acme/deployer';
 const module = `/registry/${HOST}/v1/modules/acme/net/aws`;
 
 /**
@@ -90,6 +99,19 @@ const DOORS = {
     '/*path/info/lfs/objects/batch': { repository: `${lfs}/batch`, body: '{"operation":"download","objects":[]}' },
     '/*path/info/lfs/objects/:oid/:size': { repository: `${lfs}/${oid}/5` },
   },
+  '/tools/github.com/:owner/:name': {
+    '/releases/download': { list: `${tool}/releases/download/` },
+    '/releases/download/:tag/:file': { version: `${tool}/releases/download/v2.0.0/deployer_linux_amd64` },
+    '/releases/latest/download/:file': { list: `${tool}/releases/latest/download/deployer_linux_amd64` },
+    '/platforms/:platform/:wanted': { version: `${tool}/platforms/linux_amd64/2.0.0` },
+  },
+  '/tools/api.github.com/repos/:owner/:name': {
+    '/': { name: toolApi },
+    '/releases': { list: `${toolApi}/releases` },
+    '/releases/latest': { list: `${toolApi}/releases/latest` },
+    '/releases/tags/:tag': { version: `${toolApi}/releases/tags/v2.0.0` },
+    '/releases/tags/:tag/assets': { version: `${toolApi}/releases/tags/v2.0.0/assets` },
+  },
   '/v2': {
     '/': null,
     '/providers/:hostname/:namespace/:type/tags/list': { list: `/v2${mirror}/tags/list` },
@@ -109,7 +131,7 @@ test('the table has a row for every route of every door', () => {
   expect(rows.sort()).toEqual(mounted.sort());
 });
 
-async function start({ host = {}, serve = ['*'], ...rest }) {
+async function start({ host = {}, serve = ['*'], tools = {}, ...rest }) {
   const tokens = [
     { name: 'right', token: 'right', addresses: ['*/acme', '*/hashicorp', '*/opentofu/*'] },
     { name: 'limited', token: 'limited', addresses: HOSTS.map((host) => `${host}/other`) },
@@ -119,6 +141,7 @@ async function start({ host = {}, serve = ['*'], ...rest }) {
     upstreams: { default: HOST, hosts: { [HOST]: host } },
     clis: { 'releases.hashicorp.com': { ca, key, ...host }, 'get.opentofu.org': { ca, key, ...host } },
     git: { 'git.example.test': { ca, serve } },
+    tools: { ...toolSettings(['acme/*']), ...tools },
     ...rest,
   };
   const larder = await startLarder({ registry, config });
@@ -129,7 +152,7 @@ async function start({ host = {}, serve = ['*'], ...rest }) {
 function statusOf({ status, body }) {
   const [, error] = /^\w{4}ERR .*?(may not read|not mirrored|is blocked)/.exec(`${body}`) ?? [];
   if (error) return { 'may not read': 403, 'not mirrored': 404, 'is blocked': 410 }[error];
-  return `${body}` === '{"archives":{}}' ? 404 : status === 204 ? 200 : status;
+  return `${body}` === '{"archives":{}}' ? 404 : [204, 302].includes(status) ? 200 : status;
 }
 
 /**
@@ -169,7 +192,7 @@ const { data } = filled;
 
 test('without a rule, only the right token and its links are served', async () => {
   await expectAnswers(filled, {});
-  await filled.stored(5);
+  await filled.stored(6);
   await expectAnswers(filled, {});
 });
 
@@ -184,9 +207,21 @@ test.for([
 });
 
 test.for([
-  ['include and serve', { host: { include: ['other'] }, serve: ['other'] }, { address: 404 }],
-  ['exclude', { host: { exclude: ['acme/', 'hashicorp/**', 'opentofu/to*'] }, serve: [] }, { address: 404 }],
-  ['exclude of a version', { host: { exclude: ['* 2.0.0'] } }, { version: 404 }],
+  [
+    'include and serve',
+    { host: { include: ['other'] }, serve: ['other'], tools: { releases: ['acme/other'] } },
+    { address: 404 },
+  ],
+  [
+    'exclude',
+    { host: { exclude: ['acme/', 'hashicorp/**', 'opentofu/to*'] }, serve: [], tools: { exclude: ['acme/*'] } },
+    { address: 404 },
+  ],
+  [
+    'exclude of a version',
+    { host: { exclude: ['* 2.0.0'] }, tools: { exclude: ['acme/deployer 2.0.0'] } },
+    { version: 404 },
+  ],
   ['policy.block', { policy: { block: [{ pattern: '* 2.0.0', reason: 'it is bad' }] } }, { version: 410 }],
   ['forward to a registry that is open', { host: { credentials: { forward: true } } }, {}],
 ])('%s holds at every door, for what is stored', async ([, rules, refusals]) => {

@@ -4,6 +4,8 @@ import { PROOFS } from './checksums.ts';
 export const toolDetailsSchema = z.object({
   kind: z.literal('tool'),
   tag: z.string(),
+  isPrivate: z.boolean(),
+  example: z.string().optional().describe('The file to install from on linux_amd64, or else the first'),
   signer: z.object({ fingerprint: z.string(), name: z.string() }).optional(),
   files: z.array(
     z.object({

@@ -167,7 +167,10 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     };
     const files = await Promise.all(release.files.filter(({ content }) => content === undefined).map(describeFile));
     const checksumFiles = release.files.filter(({ content }) => content !== undefined).map(({ name }) => name);
-    return { kind: 'tool', tag: release.tag, signer: checksums.signer, files, checksumFiles };
+    const names = files.map(({ name }) => name);
+    const [example = names[0]] = selectPrograms(this.address.name, names, 'linux_amd64');
+    const { isPrivate } = this;
+    return { kind: 'tool', tag: release.tag, isPrivate, example, signer: checksums.signer, files, checksumFiles };
   }
 
   /**
