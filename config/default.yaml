@@ -85,7 +85,8 @@ tools:                             # release files of GitHub repositories; only 
 access:
   anonymous: read                  # none: every client needs a token; /healthz, /readyz and /metrics do not
   tokens: []                       # { name, token or tokenFile or sha256, roles: [read], addresses: [HOST/NAMESPACE/*] }
-                                   # LARDER_ADMIN_TOKEN adds one with both roles. If no token and no rule of login has the role
+                                   # The roles are read, admin, and refresh, which only announces new tags of own modules.
+                                   # LARDER_ADMIN_TOKEN adds a token with read and admin. If no token and no rule of login has the role
                                    # admin, the first start creates a token in state/admin-token
   issuers: []                      # whose OIDC tokens CI jobs may send:
   # - issuer: https://token.actions.githubusercontent.com
@@ -141,6 +142,16 @@ warm:
   schedules: []                    # { file, cron: "30 2 * * 1-5", platforms }: a warm list, lock file or configuration file
 
 modules:
+  namespaces: {}                   # your own modules, from git tags, as HOSTNAME/NAMESPACE/NAME/SYSTEM; see docs/own-modules.md
+    # platform: git.corp.example/platform/terraform-{system}-{name}.git   # a repository for each module
+    # infra:
+    #   repository: git.corp.example/infra/modules.git   # credentials are those under git
+    #   tag: "{name}/v{version}"     # by default "{version}", which fits 1.2.3 and v1.2.3
+    #   directory: modules/{name}    # by default the whole repository
+    #   system: aws                  # the last part of its addresses; needed when no template has {system}
+    #   anonymous: none              # read: clients need no token, unless access.anonymous is none
+    # shared: { registry: larder.dmz.example }   # instead of a repository: the Larder that has this namespace
+  hostname: null                   # the HOSTNAME of own modules; by default that of publicUrl
   unsupported: pass                # modules in s3, gcs, hg or oci, which cannot be mirrored. pass: clients fetch them; or refuse
   limits:                          # of one package
     download: 4GiB                 # its archive, or what git fetches for it

@@ -189,6 +189,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     config,
     views,
     upstreams,
+    ownNamespaces: rules.ownNamespaces,
+    stateStore: store,
     upstreamClient,
     health: upstreamClient.health,
     discover: discoverServices,
@@ -203,6 +205,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     firstSeen,
     usedLists,
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
+    parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],
     packer: new Packer({
       scratch,
       findSpareScratch: spareScratch.find,

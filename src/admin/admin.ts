@@ -32,8 +32,8 @@ function respond({ run, isChange, answer, status }: Route): RequestHandler {
 /** @throws UNAUTHENTICATED, FORBIDDEN */
 function requireRole(role: Route['role']): RequestHandler {
   return (_req, res, next) => {
-    const { name, token, addresses, isAdmin, isAnonymous, refusal } = clientOf(res);
-    if (isAdmin || (role === 'read' && addresses.length > 0)) return next();
+    const { name, token, addresses, isAdmin, mayRefresh, isAnonymous, refusal } = clientOf(res);
+    if (isAdmin || (role === 'read' && addresses.length > 0) || (role === 'refresh' && mayRefresh)) return next();
     if (refusal) throw refusal;
     const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });

@@ -14,7 +14,12 @@ const LONGEST_LIFETIME_MS = 730 * 86_400_000;
 
 const request = z.strictObject({
   name: tokenName,
-  roles: rights.roles.refine(({ length }) => length > 0, 'name a role'),
+  roles: rights.roles
+    .refine(({ length }) => length > 0, 'name a role')
+    .refine(
+      (roles) => !roles.includes('refresh') || roles.length === 1,
+      'a token with the role refresh can have no other',
+    ),
   addresses: tokenAddresses,
   lifetime: duration
     .refine((ms) => ms > 0 && ms <= LONGEST_LIFETIME_MS, 'must be above 0s and at most 730d')

@@ -39,13 +39,17 @@ export interface HostState {
   mayRefresh(): boolean;
 }
 
-/** Asks the upstream. @param earlier its last answer, for a conditional request */
+/**
+ * Asks the upstream. A result that is made from an earlier answer has `asOf`, the time of that answer, and counts as so old.
+ * @param earlier its last answer, for a conditional request
+ */
 type Load<T> = (earlier: T | undefined) => Promise<T>;
 
 interface ReadOptions<T> {
   startedAt?: number;
   validity?: Validity;
   isComplete?: (value: T) => boolean;
+  isCurrent?: (value: T) => boolean;
   findStored?: () => Promise<T | undefined>;
   hosts?: HostState;
 }
@@ -89,6 +93,7 @@ export class MetadataCache {
    * @param key what is asked and the address, such as `versions registry.example.com/acme/widget`; details may follow
    * @param freshMs how long an answer is served without asking again, in milliseconds
    * @param isComplete tells whether an answer has what the client wants; if not, it is soon asked for again
+   * @param isCurrent turns false when an answer is known to have changed; it then only stands in, however young it is
    * @param findStored finds what stands in when there is no old answer
    * @param hosts while they are in trouble, nobody waits for them who can have something else
    * @param validity ends when the answer is no longer fresh, or is replaced
@@ -96,11 +101,11 @@ export class MetadataCache {
    */
   async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Answer<T>> {
     const answer = await this.choose(key, freshMs, load, options);
-    const { fetchedAt, stale } = answer;
+    const { value, fetchedAt, stale } = answer;
     if (stale?.code === 'SEALED') return answer; // nothing replaces it until the seal is lifted
     this.latest.set(key, fetchedAt);
     options.validity?.until(stale ? 0 : fetchedAt + freshMs);
-    options.validity?.while(() => this.latest.get(key) === fetchedAt);
+    options.validity?.while(() => this.latest.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
     return answer;
   }
 
@@ -128,6 +133,7 @@ export class MetadataCache {
   private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
     const { startedAt = performance.now(), isComplete = () => true, findStored, hosts } = options;
     const isFresh = ({ value, fetchedAt, isUnconfirmed }: Answer<T>): boolean => {
+      if (options.isCurrent?.(value) === false) return false;
       const maxAgeMs = isComplete(value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);
       return !isUnconfirmed && Math.abs(Date.now() - fetchedAt) < maxAgeMs; // the clock may have been ahead
     };
@@ -206,7 +212,9 @@ export class MetadataCache {
     const absent = this.absent.get(key);
     if (absent) throw absent;
     try {
-      const answer = { fetchedAt: Date.now(), value: await load(known?.value) };
+      const askedAt = Date.now();
+      const value = await load(known?.value);
+      const answer = { fetchedAt: (value as { asOf?: number } | undefined)?.asOf ?? askedAt, value };
       const kept = isUnconfirmed?.(answer.value) ? { ...answer, isUnconfirmed: true } : answer;
       void this.documents.set(key, kept, this.options.keepMs); // clients need not wait for the disk
       return answer;

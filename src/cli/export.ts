@@ -45,18 +45,21 @@ export const exportCommand = withPlatforms(
       for (const entry of entries) {
         const item = nameOf(entry);
         // In a series, the block stands for the version. Otherwise every export would fail until it is purged.
-        const isExcused = (error: unknown): error is LarderError =>
+        const isReplaced = (error: unknown): error is LarderError =>
           since !== undefined && blocks !== undefined && hasCode(error, 'BLOCKED');
-        let block: string | undefined;
+        let excuse: string | undefined;
         const result = await carry(item, () =>
           TRANSFERS[entry.kind].export(entry, writer).catch((error) => {
-            if (isExcused(error)) block = error.message;
+            if (isReplaced(error)) excuse = `${error.message}; the export has the block in its place`;
+            // Such as the repository of own modules, whose packages are carried.
+            if (entry.kind === 'repository' && hasCode(error, 'NOT_ALLOWED') && !args.includes(item))
+              excuse = `${item} is left out, because clients cannot clone it`;
             throw error;
           }),
         );
-        if (result.reason && !block) absent.set(item, result.reason);
+        if (result.reason && !excuse) absent.set(item, result.reason);
         else absent.delete(item);
-        if (block) notes.push(`${block}; the export has the block in its place`);
+        if (excuse) notes.push(excuse);
         else items.push(result);
       }
       await save();

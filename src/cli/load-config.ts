@@ -1,4 +1,5 @@
 import { Pattern } from '../address/pattern.ts';
+import { checkNamespaces } from '../kinds/modules/own/check-settings.ts';
 import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import type { SettingsCheck } from '../settings/load.ts';
 import { loadSettings } from '../settings/load.ts';
@@ -18,6 +19,7 @@ export function loadConfig(
 }
 
 const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
+  checkNamespaces(config, { fail, warn });
   const problems = checkRules(config);
   for (const { path, message } of problems) fail(path, message);
   if (problems.length > 0) return; // the checks for warnings would fail on the same invalid patterns

@@ -11,6 +11,7 @@ import { rotateLinksCommand } from './links.ts';
 import { lockCommand } from './lock.ts';
 import { loginCommand, logoutCommand } from './login.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
+import { refreshCommand } from './refresh.ts';
 import { sealCommand } from './seal.ts';
 import { serveCommand } from './serve.ts';
 import { statusCommand } from './status.ts';
@@ -28,6 +29,7 @@ const COMMANDS: readonly Command[] = [
   gapsCommand,
   lockCommand,
   hashCommand,
+  refreshCommand,
   sealCommand,
   exportCommand,
   importCommand,

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
 import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { serverCommand } from './command.ts';
@@ -15,18 +15,30 @@ export const tokensCommand: Command = serverCommand(
   },
 );
 
-export const createTokenCommand: Command = serverCommand<{ admin?: true; address?: string[]; lifetime?: string }>(
+export const createTokenCommand: Command = serverCommand<{
+  admin?: true;
+  refresh?: true;
+  address?: string[];
+  lifetime?: string;
+}>(
   'create-token <name>',
   'print a new token, which cannot be had again',
   "larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d",
-  async (server, [name], { admin, address: addresses, lifetime }) => {
-    const request = { name, roles: admin ? ['read', 'admin'] : ['read'], addresses, lifetime };
+  async (server, [name], { admin, refresh, address: addresses, lifetime }) => {
+    const roles = refresh ? ['refresh'] : ['read', ...(admin ? ['admin'] : [])];
+    const request = { name, roles, addresses, lifetime };
     const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
     return { value, rows: [[value.token]], isChanged: true };
   },
 )
   .option('--address <pattern>', 'what it may read; may be repeated; by default everything', collect)
   .option('--admin', 'let it change everything, whatever --address says')
+  .addOption(
+    new Option('--refresh', 'let it announce new tags of own modules, and do nothing else').conflicts([
+      'admin',
+      'address',
+    ]),
+  )
   .option('--lifetime <time>', 'by default 90d, at most 730d');
 
 export const revokeTokenCommand: Command = serverCommand(
@@ -50,5 +62,12 @@ export const revokeTokenCommand: Command = serverCommand(
 
 function describe({ id, name, roles, addresses = ['*'], by, label, expiresAt }: IssuedToken): string[] {
   const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
-  return [id, name, roles.join(', '), origin, `expires ${expiresAt.slice(0, 10)}`, addresses.join(', ')];
+  return [
+    id,
+    name,
+    roles.join(', '),
+    origin,
+    `expires ${expiresAt.slice(0, 10)}`,
+    roles.includes('read') ? addresses.join(', ') : '',
+  ];
 }

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
-import { parseAddress } from '../address/address.ts';
+import { Module, type Provider, parseAddress } from '../address/address.ts';
 import { isToolAddress } from '../address/tool.ts';
 import { compareVersions } from '../address/version.ts';
 import { within } from '../async.ts';
@@ -13,6 +13,7 @@ import { withCooldown } from '../mirror/cooldown-check.ts';
 import { checkFirstSeen } from '../mirror/first-seen.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import { fetchKeys, type IssuerConfig } from '../policy/issuer-keys.ts';
+import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { hasCooldowns } from '../policy/rules.ts';
 import type { SealState } from '../policy/seal.ts';
 import type { SignIn } from '../policy/sign-in.ts';
@@ -110,7 +111,15 @@ async function explainSeal({ config, sealState }: Dependencies): Promise<string 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
 function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
-  const addresses = targets.filter((target) => !target.includes('://') && !isToolAddress(target)).map(parseAddress);
+  const namespaces = new OwnNamespaces(config);
+  const named = targets.filter((target) => !target.includes('://') && !isToolAddress(target)).map(parseAddress);
+  const addresses = named.flatMap((address): (Provider | Module)[] => {
+    if (!(address instanceof Module)) return [address];
+    const module = namespaces.resolve(address);
+    const refusal = namespaces.refusalAtPublicRegistry(`${module}`);
+    if (refusal) throw refusal;
+    return module.hostname === namespaces.hostname ? [] : [module]; // `Modules` checks own modules
+  });
   const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
   const remote: Examination[] = [];
   for (const host of registries) {

@@ -15,7 +15,7 @@ export interface Route {
   readonly path: string;
   readonly summary: string;
   /** With `read`, the handler must show only the addresses that the client may read. */
-  readonly role: 'read' | 'admin';
+  readonly role: 'read' | 'admin' | 'refresh';
   readonly query?: z.ZodObject;
   readonly body?: Payload;
   readonly answer: Payload;

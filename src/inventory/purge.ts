@@ -31,7 +31,7 @@ export type Purged = Infer<typeof purgedSchema>;
 
 /**
  * Removes what the request selects. Without `platform` and `unused` it also removes the records of the versions, so that
- * one which its registry has published again can be fetched. A package stays while another version needs it.
+ * one which its registry has published again, or whose tag has moved, can be fetched. A package stays while another version needs it.
  * @throws INVALID_ADDRESS, STORAGE
  */
 export async function purge(
@@ -52,10 +52,14 @@ export async function purge(
   catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
   const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
+  const bound = isWhole ? (await Promise.all(kinds.map((kind) => kind.listBound()))).flat().filter(isNamed) : [];
+  const unbound = bound.filter((version) => !isSpared(version));
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
   const records = named.filter((record) => !isSpared(record));
-  const purged = [...records, ...files.flatMap(({ contents }) => contents)];
+  const purged = [...records, ...unbound, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
+    // Bindings go first, or a client could have a package stored again from the commit that is being given up.
+    for (const each of kinds) await each.unbind(unbound.filter(({ kind }) => kind === each.layout.kind));
     await removeStored(catalog, files);
     // Records go last: if the purge is interrupted, only they tell which version the remaining packages belong to.
     await catalog.removeAll(records.map(({ path }) => path));
@@ -65,7 +69,7 @@ export async function purge(
     dryRun,
     purged: namesOf(purged),
     despitePins: namesOf(purged.filter(parsePatterns(pins))),
-    pinned: namesOf([...named, ...meant.flatMap(({ contents }) => contents)].filter(isSpared)),
+    pinned: namesOf([...named, ...bound, ...meant.flatMap(({ contents }) => contents)].filter(isSpared)),
     files: files.map(({ path }) => path).sort(),
     bytes: files.reduce((sum, { size }) => sum + size, 0),
   };

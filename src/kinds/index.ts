@@ -20,10 +20,11 @@ export const KIND_CLASSES: readonly KindClass[] = Object.values({
 export type Kinds = ReturnType<typeof createKinds>;
 
 export function createKinds(parts: SharedParts) {
+  const repository = new Repositories(parts);
   return {
     provider: new Providers(parts),
-    module: new Modules(parts),
-    repository: new Repositories(parts),
+    module: new Modules(parts, repository),
+    repository,
     tool: new Tools(parts),
   } satisfies Record<KindName, Kind>;
 }

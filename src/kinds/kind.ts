@@ -8,12 +8,14 @@ import type { Mirrored, VersionParts } from '../mirror/mirrored.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import type { View, Views } from '../mirror/view.ts';
+import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { Layout } from '../storage/layout.ts';
 import type { Redis } from '../storage/redis.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
+import type { Workers } from '../terraform/parser.ts';
 import type { Examination } from '../upstream/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Packer } from '../upstream/module-packer.ts';
@@ -23,7 +25,9 @@ export interface SharedParts extends VersionParts, RegistryParts {
   readonly config: Config;
   readonly views: Views;
   readonly upstreams: Upstreams;
+  readonly ownNamespaces: OwnNamespaces;
   readonly files: Files;
+  readonly stateStore: StateStore;
   readonly redis: Redis | undefined;
   /** A local directory for temporary files. */
   readonly scratch: string;
@@ -32,6 +36,8 @@ export interface SharedParts extends VersionParts, RegistryParts {
   /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
   readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
   readonly packer: Packer;
+  /** Parses configuration files for a client that waits. */
+  readonly parsers: Workers;
   /** Computes the `h1:` hash of an open archive in a worker thread. Resolves to an empty text for what is no zip. */
   readonly hashZip: (descriptor: number) => Promise<string>;
 }

@@ -272,6 +272,7 @@ export abstract class Mirrored<
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: ({ versions }) => suffices?.(versions.map(({ version }) => version)) ?? true,
+      isCurrent: (list) => this.origin.isCurrent?.(list) ?? true,
       findStored: async () =>
         (await this.listStoredIfKnown()).length > 0 ? { versions: [], warnings: [] } : undefined,
       hosts: this.listHost,

@@ -21,6 +21,8 @@ export interface Origin {
    * @throws NOT_FOUND when the origin has no such address
    */
   versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
+  /** Returns false for a list that the origin has announced a change of. It is called for each request, and reads nothing. */
+  isCurrent?(list: VersionList): boolean;
 }
 
 export interface DateSource {

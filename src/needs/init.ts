@@ -3,6 +3,7 @@ import { Module } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { newestOf } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
+import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { type Inputs, readModule } from '../terraform/configuration.ts';
 import { kindOf, LOCK_FILE } from '../terraform/file-kinds.ts';
 import type { FileTree, Place } from '../terraform/file-tree.ts';
@@ -25,6 +26,7 @@ export interface InitContext {
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
   /** Whether the hashes in lock files are compared with those of the stored archives. */
+  readonly ownNamespaces: OwnNamespaces;
   readonly comparesHashes: boolean;
   /** Collects the directories of the modules that any run has read. */
   readonly reached: Set<string>;
@@ -183,7 +185,8 @@ export class Init {
   /** Returns the address of a module at its registry, also when it is written with a name of the mirror. */
   private atRegistry({ hostname, path }: Module): Module {
     const [namespace = '', name = '', system = ''] = path.split('/');
-    return Module.parse(this.context.registriesByName.get(hostname) ?? hostname, namespace, name, system);
+    const { registriesByName, ownNamespaces } = this.context;
+    return ownNamespaces.resolve(Module.parse(registriesByName.get(hostname) ?? hostname, namespace, name, system));
   }
 
   /** Adds the module that is the `source` of a Terragrunt unit. Returns the module's directory, if that is known. */

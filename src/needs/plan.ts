@@ -3,6 +3,7 @@ import type { Platform } from '../address/address.ts';
 import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
+import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { LOCK_FILE } from '../terraform/file-kinds.ts';
@@ -23,7 +24,7 @@ import { Resolver } from './resolver.ts';
 /** The parts of the server that every plan needs. */
 export interface Planning {
   readonly workers: Workers;
-  readonly config: Pick<Config, 'warm' | 'upstreams' | 'clis' | 'publicUrl'>;
+  readonly config: Pick<Config, 'warm' | 'modules' | 'upstreams' | 'clis' | 'publicUrl'>;
 }
 
 export interface PlanOptions extends Planning {
@@ -100,6 +101,7 @@ class Planner {
       findings,
       comparesHashes,
       registriesByName: registriesByName(config),
+      ownNamespaces: new OwnNamespaces(config),
       reached: new Set(),
     };
   }
@@ -197,9 +199,12 @@ class Planner {
   }
 }
 
-function registriesByName({ warm, upstreams, publicUrl }: Planning['config']): Map<string, string> {
-  const names = ['', ...warm.mirrorNames, ...(publicUrl ? [new URL(publicUrl).host] : [])];
-  return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : upstreams.default]));
+function registriesByName(config: Planning['config']): Map<string, string> {
+  const { warm, upstreams, publicUrl } = config;
+  // With own namespaces, it depends on the namespace what a name of the mirror stands for.
+  const { hostname: own } = new OwnNamespaces(config);
+  const names = ['', ...warm.mirrorNames, ...(own ? [own] : []), ...(publicUrl ? [new URL(publicUrl).host] : [])];
+  return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : (own ?? upstreams.default)]));
 }
 
 /** @throws INVALID_ADDRESS */

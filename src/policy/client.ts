@@ -9,6 +9,8 @@ export interface Client {
   /** What it may read. */
   readonly addresses: readonly Pattern[];
   readonly isAdmin?: boolean;
+  /** Whether it may announce new tags of own modules. */
+  readonly mayRefresh?: boolean;
   /** Set for a person who has signed in to the web UI or with `larder login`. */
   readonly isSession?: true | undefined;
   /** Whether it has no token that the mirror accepts. */
@@ -24,7 +26,7 @@ export interface Client {
 }
 
 export interface Rights {
-  readonly roles: readonly ('read' | 'admin')[];
+  readonly roles: readonly ('read' | 'admin' | 'refresh')[];
   /** Patterns; all addresses when there is no list. */
   readonly addresses?: readonly string[] | undefined;
 }
@@ -40,7 +42,14 @@ export const OPERATOR: Client = { name: 'operator', id: '', addresses: EVERYTHIN
 
 export function createClient(id: string, { name, roles, addresses }: Grant, expiresAt?: number): Client {
   const patterns = addresses?.map((text) => new Pattern(text)) ?? EVERYTHING;
-  return { name, id, addresses: roles.includes('read') ? patterns : [], isAdmin: roles.includes('admin'), expiresAt };
+  return {
+    name,
+    id,
+    addresses: roles.includes('read') ? patterns : [],
+    isAdmin: roles.includes('admin'),
+    mayRefresh: roles.includes('refresh'),
+    expiresAt,
+  };
 }
 
 export function unlessExpired(client: Client | undefined): Client | undefined {

@@ -245,7 +245,7 @@ function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSe
     id: randomBytes(6).toString('hex'),
     sha256: hash('sha256', secret),
     name,
-    roles,
+    roles: roles.filter((role) => role !== 'refresh'), // see `rolesOf`
     addresses,
     person,
     isSession,
@@ -253,8 +253,17 @@ function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSe
   };
 }
 
+/**
+ * The role refresh is stored as no role at all, because releases before 0.4 refuse the whole file for a role that they do
+ * not know. A sign-in, which has no `by`, may really have none.
+ */
+function rolesOf({ roles, by }: Entry): Entry['roles'] {
+  return roles.length === 0 && by !== undefined ? ['refresh'] : roles;
+}
+
 function toClient(entry: Entry): Client {
-  return { ...createClient(entry.sha256, entry, Date.parse(entry.expiresAt)), isSession: entry.isSession };
+  const grant = { ...entry, roles: rolesOf(entry) };
+  return { ...createClient(entry.sha256, grant, Date.parse(entry.expiresAt)), isSession: entry.isSession };
 }
 
 /** @throws FORBIDDEN */
@@ -298,6 +307,7 @@ function isValid({ expiresAt }: Entry): boolean {
   return Date.parse(expiresAt) > Date.now();
 }
 
-function describe({ id, name, roles, addresses, by, label, createdAt, expiresAt }: Entry): IssuedToken {
-  return { id, name, roles, addresses, by, label, createdAt, expiresAt };
+function describe(entry: Entry): IssuedToken {
+  const { id, name, addresses, by, label, createdAt, expiresAt } = entry;
+  return { id, name, roles: rolesOf(entry), addresses, by, label, createdAt, expiresAt };
 }

@@ -77,8 +77,9 @@ export class Policy {
   private notMirrored(subject: Subject): LarderError | undefined {
     switch (subject.kind) {
       case 'provider':
-      case 'module':
         return this.notIncluded(subject);
+      case 'module':
+        return this.rules.ownNamespaces.refusalAtPublicRegistry(subject.address) ?? this.notIncluded(subject);
       case 'repository':
         return this.notServed(subject);
       case 'tool':
@@ -121,7 +122,7 @@ export class Policy {
     { name, addresses, token, isAnonymous, refusal }: Client,
     { kind, address }: Subject,
   ): LarderError | undefined {
-    const needsToken = isAnonymous && kind === 'tool' && this.rules.tools.isPrivate(address);
+    const needsToken = isAnonymous && this.isPrivate({ kind, address });
     if (!needsToken && addresses.some((pattern) => pattern.matches(address))) return undefined;
     if (!isAnonymous) return new LarderError('FORBIDDEN', `${name} may not read ${address}`);
     if (token && this.forwardsToken({ kind, address })) return undefined;
@@ -130,6 +131,12 @@ export class Policy {
     const forGit = kind === 'repository' ? ', or give it to git as the password' : '';
     const hint = `get one on the mirror's page Connect, and run setup.sh with it${forGit}`;
     return new LarderError('UNAUTHENTICATED', message, { hint });
+  }
+
+  /** Whether something needs a token even where anonymous clients may read. */
+  private isPrivate({ kind, address }: Subject): boolean {
+    const { tools, ownNamespaces } = this.rules;
+    return kind === 'tool' ? tools.isPrivate(address) : kind === 'module' && ownNamespaces.isPrivate(address);
   }
 
   private blocked(subject: Subject): LarderError | undefined {

@@ -6,11 +6,13 @@ import type { Config } from '../settings/schema.ts';
 import { DEFAULT_HOSTS } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
+import { OwnNamespaces } from './own-namespaces.ts';
 
 /** The rules of the settings, with their patterns read. */
 export interface Rules {
-  /** By hostname. The publishers of the CLIs count as registries. */
+  /** By hostname. The publishers of the CLIs count as registries, and so does this mirror if it has own modules. */
   readonly registries: ReadonlyMap<string, { include: Pattern[]; exclude: Pattern[]; forwardsToken: boolean }>;
+  readonly ownNamespaces: OwnNamespaces;
   /** The repositories that clients may clone, by hostname. */
   readonly served: ReadonlyMap<string, Pattern[]>;
   readonly tools: ToolList;
@@ -29,10 +31,15 @@ export function readRules(config: Config): Rules {
     const forwardsToken = credentials.forward === true;
     return [[host, { include: parse(include, host), exclude: parse(exclude, host), forwardsToken }] as const];
   });
+  const ofOwnModules = listOwnHosts(config).map((host) => {
+    const include = parse(listGitNamespaces(config), host);
+    return [host, { include, exclude: [] as Pattern[], forwardsToken: false }] as const;
+  });
   const { allow, patterns, default: age } = config.cooldown;
   const ages = [...allow.map((address) => ({ address, age: null })), ...patterns, { address: '*', age }];
   return {
-    registries: new Map(registries),
+    registries: new Map([...registries, ...ofOwnModules]),
+    ownNamespaces: new OwnNamespaces(config),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
     tools: new ToolList(config.tools),
     ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),
@@ -148,9 +155,19 @@ function withHost(text: string, config: Config): Pattern {
 }
 
 /** Lists the hosts whose addresses have versions. */
-function registriesOf({ clis, upstreams, tools }: Config): string[] {
-  const registries = Object.keys({ ...clis, ...upstreams.hosts });
+function registriesOf(config: Config): string[] {
+  const { clis, upstreams, tools } = config;
+  const registries = [...Object.keys({ ...clis, ...upstreams.hosts }), ...listOwnHosts(config)];
   return tools.releases.length > 0 ? [...registries, TOOL_HOST] : registries;
+}
+
+/** Returns the hostname of the modules that this mirror makes from git tags, if it makes any. */
+function listOwnHosts(config: Config): string[] {
+  return config.modules.hostname && listGitNamespaces(config).length > 0 ? [config.modules.hostname] : [];
+}
+
+function listGitNamespaces({ modules: { namespaces } }: Config): string[] {
+  return Object.keys(namespaces).filter((name) => namespaces[name]?.repository !== undefined);
 }
 
 function checkRegistryPath(pattern: Pattern): void {

@@ -1,12 +1,12 @@
 import { Router } from 'express';
 import { parseHostname } from '../address/address.ts';
+import { Pattern } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import { type Access, clientOf } from '../http/access.ts';
-import type { Upstreams } from '../mirror/upstreams.ts';
-import type { Blocks } from '../policy/blocks.ts';
+import type { RegistryApiParts } from './registry-api-target.ts';
 
 /** The blocks of a registry, a publisher or a git host, for a Larder that has this one as its upstream. */
-export function blockList(blocks: Blocks, upstreams: Upstreams, access: Access): Router {
+export function blockList({ policy, upstreams, ownNamespaces }: RegistryApiParts, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<{ hostname: string }>('/', (req, res) => {
@@ -16,7 +16,10 @@ export function blockList(blocks: Blocks, upstreams: Upstreams, access: Access):
     const needsToken = addresses.length === 0 || (upstreams.has(host) && upstreams.get(host).forwardsToken);
     if (isAnonymous && needsToken) throw refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token');
     if (addresses.length === 0) throw new LarderError('FORBIDDEN', `${name} does not have the role read`);
-    res.set('Cache-Control', 'no-store').json(blocks.passTo(addresses, host, access.name(req)));
+    const list = policy.blocks.passTo(addresses, host, access.name(req));
+    const isPrivate = (pattern: string): boolean => ownNamespaces.isPrivate(`${host}/${new Pattern(pattern).parts[1]}`);
+    const blocks = isAnonymous ? list.blocks.filter(({ pattern }) => !isPrivate(pattern)) : list.blocks;
+    res.set('Cache-Control', 'no-store').json({ ...list, blocks });
   });
 
   return router;

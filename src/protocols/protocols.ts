@@ -4,6 +4,7 @@ import type { Kinds } from '../kinds/index.ts';
 import { handleVia } from '../upstream/via.ts';
 import { blockList } from './blocks.ts';
 import { dates } from './dates.ts';
+import { routeOwnNames } from './own-names.ts';
 import type { RegistryApiParts } from './registry-api-target.ts';
 import { registryApis, registryAtRoot } from './registry-apis.ts';
 import { setupCheck } from './setup-check.ts';
@@ -27,13 +28,14 @@ export function listProtocols(parts: ProtocolParts): Record<string, Router> {
 
 /** Serves all protocols: behind download links, at their own paths, and one registry at the root. */
 export function protocols(parts: ProtocolParts): Router {
-  const { access, upstreams, defaultRegistry } = parts;
+  const { access, upstreams, ownNamespaces, defaultRegistry } = parts;
   const all = Router();
-  all.use('/registry/:hostname/blocks', blockList(parts.policy.blocks, upstreams, access));
+  if (ownNamespaces.hostname) all.use(routeOwnNames(ownNamespaces));
+  all.use('/registry/:hostname/blocks', blockList(parts, access));
   for (const [path, router] of Object.entries(listProtocols(parts))) all.use(path, router);
   return Router()
     .use((req, _res, next) => handleVia(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
     .use(access.identify, setupCheck(parts.policy, access), all)
-    .use(registryAtRoot(upstreams, defaultRegistry), all);
+    .use(registryAtRoot(upstreams, ownNamespaces.hostname ?? defaultRegistry), all);
 }

@@ -7,14 +7,17 @@ import { confirmToken } from '../mirror/forwarded-tokens.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import type { Client } from '../policy/client.ts';
+import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import type { Policy } from '../policy/policy.ts';
 import { apiUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { refuseOwnNames } from './own-names.ts';
 
 export interface RegistryApiParts extends RegistryParts, TokenParts {
   readonly mirrors: Mirrors;
   readonly policy: Policy;
   readonly upstreams: Upstreams;
+  readonly ownNamespaces: OwnNamespaces;
 }
 
 /** Where a request is passed on to, and with which credentials. */
@@ -35,6 +38,7 @@ export async function locateApi(
   hostname: string,
   path: string,
 ): Promise<ApiTarget> {
+  refuseOwnNames(parts.ownNamespaces, client, hostname, path);
   const upstream = parts.upstreams.get(hostname, client.token);
   const mirror = parts.mirrors.for(client);
   const { address, version, isPlain } = parsePath(hostname, path) ?? {};

@@ -32,7 +32,8 @@ export function registryApis(parts: RegistryApiParts, access: Access): Router {
 
 /**
  * Serves `/v1/...` and service discovery at the root, too: for the registry whose name leads to the mirror, or else for
- * the default one.
+ * the mirror's own name.
+ * @param byDefault the hostname of own modules, or without those the default registry
  */
 export function registryAtRoot(upstreams: Upstreams, byDefault: string): RequestHandler {
   return (req, _res, next) => {

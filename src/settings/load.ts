@@ -59,6 +59,7 @@ export function loadSettings(
     error: explainType,
   });
   for (const issue of error?.issues ?? []) report(issue, fail);
+  if (config?.publicUrl) config.modules.hostname ??= new URL(config.publicUrl).host;
   if (config) check(config, { fail, warn });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back');

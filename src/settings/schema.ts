@@ -165,7 +165,7 @@ const tools = z.strictObject({
 
 /** What a client may do. Without addresses it may read all of them. */
 export const rights = {
-  roles: z.array(z.enum(['read', 'admin'])).default(['read']),
+  roles: z.array(z.enum(['read', 'admin', 'refresh'])).default(['read']),
   addresses: z.array(z.string()).optional(),
 };
 
@@ -221,6 +221,34 @@ const cooldown = z.strictObject({
   allow: z.array(z.string()).default([]),
   undated: z.enum(['offer', 'hold']).default('offer'),
 });
+
+/** A text alone is its repository. `checkNamespaces` checks the templates. */
+const ownNamespace = z.preprocess(
+  (value) => (typeof value === 'string' ? { repository: value } : value),
+  z
+    .strictObject({
+      repository: z.string().optional(),
+      tag: z.string("write a text in quotes, such as '{name}/v{version}'").default('{version}'),
+      directory: z.string("write a text in quotes, such as '{name}'").default(''),
+      system: z
+        .string()
+        .regex(/^[a-z0-9]{1,64}$/, 'write lower-case letters and digits, such as aws')
+        .optional(),
+      registry: hostname.optional(),
+      anonymous: z.enum(['read', 'none']).default('none'),
+    })
+    .refine(
+      ({ repository, registry }) => (repository === undefined) !== !registry,
+      'set one of repository and registry',
+    )
+    .refine(
+      ({ registry, tag, directory, system }) => !registry || (tag === '{version}' && !directory && !system),
+      'tag, directory and system need a repository; with registry, the other mirror has them',
+    ),
+);
+const namespaceName = z
+  .string()
+  .regex(/^[a-z0-9](?:[a-z0-9_-]{0,62}[a-z0-9])?$/, 'write lower-case letters, digits, dashes and underscores');
 
 export const schema = z.strictObject({
   listen: z.strictObject({
@@ -304,6 +332,8 @@ export const schema = z.strictObject({
     schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
   }),
   modules: z.strictObject({
+    namespaces: z.record(namespaceName, ownNamespace),
+    hostname: hostname.nullable(),
     unsupported: z.enum(['pass', 'refuse']),
     limits: z.strictObject({ download: size, unpacked: size, files: z.number().int().min(1), time: duration }),
   }),

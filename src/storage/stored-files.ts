@@ -68,6 +68,14 @@ export class StoredFiles {
     return records;
   }
 
+  /** Lists the versions that are bound to their first content by something else than a record. Only a purge ends that. */
+  async listBound(): Promise<Content[]> {
+    return [];
+  }
+
+  /** @param _versions some of those from `listBound` */
+  async unbind(_versions: readonly Content[]): Promise<void> {}
+
   /** Returns undefined unless the listing has an artifact with this name. */
   protected describe(directory: string, name: string, listing: Listing): StoredFile | undefined {
     const path = `${directory}/${name}`;

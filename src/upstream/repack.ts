@@ -10,6 +10,8 @@ export interface Layout {
   readonly stripTop: boolean;
   /** Whether to pack that directory alone. */
   readonly onlySubdir?: boolean;
+  /** The only directories to pack, each with its path. Links in them may lead to other files. */
+  readonly only?: readonly string[] | undefined;
 }
 
 /** Plain data, for a worker thread. */
@@ -34,7 +36,7 @@ export async function repack({ directory, limits, ...layout }: RepackJob): Promi
       if (stat) stat.mode = stat.mode & 0o100 ? 0o755 : 0o644; // independent of the umask
     };
     const format = { gzip: true, portable: true, follow: true, noDirRecurse: true, mtime: new Date(0), onWriteEntry };
-    const { names, leftOut } = listFiles(root, cwd, limits);
+    const { names, leftOut } = listFiles(root, cwd, limits, layout.only);
     const paths = names.map((name) => name.replace(/^@/, './@')); // `@NAME` would be another archive
     // Without `preservePaths`, `a:b.md` would be taken for a path on a drive of Windows, and become `b.md`.
     create({ ...format, cwd, file: join(directory, 'package.tar.gz'), sync: true, preservePaths: true }, paths);
@@ -59,7 +61,12 @@ function findRoot(directory: string, { subdir, stripTop }: Layout): string {
 }
 
 /** Lists the files and empty directories in `top` and behind its links, sorted. Links count while they stay in `root`. */
-function listFiles(root: string, top: string, limits: Limits): { names: string[]; leftOut: string[] } {
+function listFiles(
+  root: string,
+  top: string,
+  limits: Limits,
+  only: Layout['only'],
+): { names: string[]; leftOut: string[] } {
   const names: string[] = [];
   const leftOut: string[] = [];
   const count = createCounter(limits);
@@ -68,6 +75,7 @@ function listFiles(root: string, top: string, limits: Limits): { names: string[]
     const before = names.length;
     for (const entry of readdirSync(directory).filter((entry) => entry !== '.git')) {
       const name = join(path, entry);
+      if (only && !only.some((wanted) => overlap(wanted, name))) continue;
       const place = resolveInside(root, join(directory, entry));
       const stat = place === undefined ? undefined : statSync(place);
       count(stat?.isFile() ? stat.size : 0);
@@ -80,6 +88,11 @@ function listFiles(root: string, top: string, limits: Limits): { names: string[]
   visit('', top, [root, top]);
   if (names.length === 0) throw new Error('there are no files');
   return { names: names.sort(), leftOut };
+}
+
+/** Whether one of two paths is in the other. The empty path is the top. */
+function overlap(a: string, b: string): boolean {
+  return a === '' || `${a}/`.startsWith(`${b}/`) || b.startsWith(`${a}/`);
 }
 
 /** Follows the links in a path. Returns undefined when they lead nowhere, into `.git` or out of the root. */

@@ -6,6 +6,8 @@ import { type Readme, readReadme } from './readme.ts';
 export const moduleDetailsSchema = z.object({
   kind: z.literal('module'),
   sha256: z.string().optional().describe('Of the package, once it is stored'),
+  commit: z.string().optional().describe('The commit that the version of an own module is bound to'),
+  warnings: z.array(z.string()).optional().describe('The tags of an own module that disagree with that commit'),
   readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
   note: z.string().optional().describe('Why there is no README'),
 });

@@ -71,7 +71,7 @@ export function nameOf(source: ModuleSource): string {
 
 /** Returns what a registry's modules may use to reach a repository. */
 export function rightsOf(
-  { hostname, privateNetwork }: Upstream,
+  { hostname, privateNetwork }: Pick<Upstream, 'hostname' | 'privateNetwork'>,
   hosts: RemoteOptions['hosts'],
   url: Pick<URL, 'host'>,
 ): Rights {

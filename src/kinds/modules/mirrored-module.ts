@@ -16,13 +16,12 @@ import type { Files, OpenFile } from '../../storage/files.ts';
 import { computeSha256 } from '../../storage/files.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import { filesOf } from '../../upstream/health.ts';
-import type { UpstreamClient } from '../../upstream/http-client.ts';
-import type { Packer } from '../../upstream/module-packer.ts';
+import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import type { ModuleLocation, ModuleSource } from '../../upstream/module-source.ts';
 import { hideSecrets } from '../../upstream/secret-paths.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
-import { fetchModule, nameOf, rightsOf } from './fetch-source.ts';
+import { nameOf, rightsOf } from './fetch-source.ts';
 import { moduleLayout, packagePath, recordBeside, recordName } from './layout.ts';
 import type { ModuleOrigin } from './origin.ts';
 import type { ExportedVersion, ModuleRelease } from './record.ts';
@@ -32,7 +31,6 @@ import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
 export interface ModuleParts extends VersionParts {
   readonly packages: StoredPackages;
   readonly files: Files;
-  readonly upstreamClient: UpstreamClient;
   readonly packer: Packer;
   readonly gitHosts: Config['git'];
   readonly unsupported: Config['modules']['unsupported'];
@@ -54,9 +52,10 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if ('elsewhere' in location)
       return { kind: 'module', note: 'Clients fetch this version from its source themselves.' };
     const { sha256, subdir } = location;
-    if (!sha256) return { kind: 'module', note: 'The README is shown once this version is stored.' };
+    const facts = await this.origin.describe?.(version);
+    if (!sha256) return { kind: 'module', ...facts, note: 'The README is shown once this version is stored.' };
     const open = async (): Promise<OpenFile> => (await this.findVersion(version)).open();
-    return { kind: 'module', sha256, ...(await this.parts.readmes.read(sha256, subdir, open)) };
+    return { kind: 'module', ...facts, sha256, ...(await this.parts.readmes.read(sha256, subdir, open)) };
   }
 
   /**
@@ -297,7 +296,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
     const source = 'source' in location && 'git' in location.source ? location.source : undefined;
     const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // a branch changes
-    if (!isFixed) return `${this.address.path}/${version}`;
+    if (!isFixed || !this.origin.sharesPackages) return `${this.address.path}/${version}`;
     const id = hash('sha256', JSON.stringify(source), 'base64url');
     const { hostname, path } = this.address;
     const { metadata } = this.view;
@@ -331,7 +330,6 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
 
   /** @param name the version or package that was asked for */
   private async pack(path: string, name: string, signal: AbortSignal | undefined, freshMs?: number) {
-    const { upstreamClient, packer, gitHosts } = this.parts;
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
     const sharedRecord = recordBeside(packagePath(this.address.hostname, path));
@@ -340,12 +338,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
     if ('elsewhere' in location) throw this.noPackage(name);
-    const options = { client: upstreamClient, upstream: this.upstream, hosts: gitHosts };
-    const file = await packer.pack(
-      nameOf(location.source),
-      (workspace) => fetchModule(location, { ...options, ...workspace }),
-      { signal },
-    );
+    const fetchFiles = (workspace: Workspace) => this.ask((origin) => origin.fetchFiles(location, workspace));
+    const file = await this.parts.packer.pack(nameOf(location.source), fetchFiles, { signal });
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }
 }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Router } from 'express';
 import { Module } from '../../address/address.ts';
 import { SingleFlight } from '../../async.ts';
+import type { Background } from '../../background.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import { urlsOfService } from '../../http/door.ts';
@@ -14,40 +15,46 @@ import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
 import { storing } from '../../storage/files.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
-import type { Examination } from '../../upstream/examination.ts';
 import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import type { Repositories } from '../repositories/repositories.ts';
 import { Readmes } from './details.ts';
 import { moduleLayout, parseModulePath } from './layout.ts';
 import type { ModuleParts } from './mirrored-module.ts';
 import { MirroredModule } from './mirrored-module.ts';
 import { ModuleAtRegistry } from './origin.ts';
+import { examineNamespaces } from './own/doctor.ts';
+import { OwnModules } from './own/own-modules.ts';
+import { refreshRoute } from './own/refresh-route.ts';
 import type { OpenModule } from './params.ts';
 import { moduleRegistry } from './registry-protocol.ts';
 import { StoredPackages } from './stored-packages.ts';
 import { moduleTransferRoutes } from './transfer-routes.ts';
 import { moduleUploadRoutes } from './upload-routes.ts';
 
-/** Modules of registries. Each version is served as a package that the mirror makes from its source. */
+/** The modules of registries, and the company's own ones. Each version is served as a package that the mirror makes from its source. */
 export class Modules implements Kind {
   static readonly layout = moduleLayout;
   static readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
-
   /** Registries have providers too, so `doctor` checks them itself. */
-  static examinations(): Examination[] {
-    return [];
-  }
+  static readonly examinations = examineNamespaces;
 
   readonly stored: StoredPackages;
   readonly versioned: Versioned<MirroredModule> = {
-    identify: (text) => (text.split('/').length === 4 ? `${parseModule(text)}` : undefined),
+    identify: (text) =>
+      text.split('/').length === 4 ? `${this.parts.ownNamespaces.resolve(parseModule(text))}` : undefined,
     open: (address, view) => this.open(parseModule(address), view),
   };
   /** Is awaited before a stored package is served, and may remove it. */
   confirmPackage = async (_path: string): Promise<void> => {};
   private readonly parts: SharedParts & ModuleParts;
+  /** Undefined when the settings have no own namespace. */
+  private readonly own: OwnModules | undefined;
 
-  constructor(parts: SharedParts) {
-    this.stored = new StoredPackages(parts.catalog, parts.files);
+  /** @param repositories has the clones that own modules are made from */
+  constructor(parts: SharedParts, repositories: Repositories) {
+    const { hostname } = parts.ownNamespaces;
+    this.own = hostname ? new OwnModules(parts, repositories, hostname) : undefined;
+    this.stored = new StoredPackages(parts.catalog, parts.files, this.own);
     this.parts = {
       ...parts,
       packages: this.stored,
@@ -61,12 +68,17 @@ export class Modules implements Kind {
   }
 
   /**
+   * Opens a module, under the address that `OwnNamespaces.resolve` gives it.
    * @param token for a registry with `credentials.forward`
    * @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy
    */
-  open(module: Module, view: View, token: string | undefined = view.client?.token): MirroredModule {
-    const { parts } = this;
-    const origin = new ModuleAtRegistry(parts, parts.upstreams.get(module.hostname, token), module);
+  open(asked: Module, view: View, token: string | undefined = view.client?.token): MirroredModule {
+    const { parts, own } = this;
+    const module = parts.ownNamespaces.resolve(asked);
+    const origin =
+      module.hostname === own?.hostname
+        ? own.originOf(module)
+        : new ModuleAtRegistry(parts, parts.upstreams.get(module.hostname, token), module);
     return new MirroredModule(parts, view, moduleLayout, origin, module);
   }
 
@@ -78,7 +90,14 @@ export class Modules implements Kind {
 
   adminRoutes(): Route[] {
     const parts = transferPartsOf(this.parts, (module: Module, view) => this.open(module, view));
-    return [...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
+    const view = this.parts.views.forMaintenance();
+    const refresh = refreshRoute({
+      own: this.own,
+      namespaces: this.parts.ownNamespaces,
+      isSealed: view.isSealed,
+      list: (module) => this.open(module, view).versions(),
+    });
+    return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
   }
 
   async readExpected(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {
@@ -93,10 +112,12 @@ export class Modules implements Kind {
   }
 
   async listWarnings(): Promise<string[]> {
-    return [];
+    return this.own?.listWarnings() ?? [];
   }
 
-  start(): void {}
+  start(background: Background): void {
+    this.own?.start(background);
+  }
 
   close(): Promise<void> {
     return this.stored.close();

@@ -1,25 +1,52 @@
 import type { Module } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
 import type { Origin } from '../../mirror/origin.ts';
-import { RegistryOrigin } from '../../mirror/registry-origin.ts';
-import type { ModuleLocation } from '../../upstream/module-source.ts';
+import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
+import type { Config } from '../../settings/schema.ts';
+import type { Workspace } from '../../upstream/module-packer.ts';
+import type { ModuleLocation, ModulePackage } from '../../upstream/module-source.ts';
+import type { Layout } from '../../upstream/repack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
+import type { ModuleDetails } from './details.ts';
+import { fetchModule } from './fetch-source.ts';
 import { ModuleRegistry } from './registry.ts';
 
-/** Where the versions of a module come from. */
+export type VersionFacts = Pick<ModuleDetails, 'commit' | 'warnings'>;
+
+/** Where the versions of a module come from: its registry, or for an own module the tags of a git repository. */
 export interface ModuleOrigin extends Origin {
+  /** Whether modules at the same git revision can have one package, because it holds their whole repository. */
+  readonly sharesPackages: boolean;
   /** Returns where the files of a version are. @throws NOT_FOUND */
   location(listed: ListedVersion): Promise<ModuleLocation>;
+  /** Puts the files at a location into the workspace of `Packer.pack`. */
+  fetchFiles(location: ModulePackage, workspace: Workspace): Promise<Layout>;
+  /** Returns what the page of a version shows about its origin. Asks no upstream. @throws STORAGE */
+  describe?(version: Version): Promise<VersionFacts>;
 }
 
 /** A module at its registry. */
 export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOrigin {
+  readonly sharesPackages = true;
+  private readonly gitHosts: Config['git'];
+
+  constructor(parts: RegistryParts & { readonly gitHosts: Config['git'] }, upstream: Upstream, module: Module) {
+    super(parts, upstream, module);
+    this.gitHosts = parts.gitHosts;
+  }
+
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
     return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
   }
 
   location(listed: ListedVersion): Promise<ModuleLocation> {
     return this.ask((base) => this.registry(base).location(this.address, listed));
+  }
+
+  fetchFiles(location: ModulePackage, workspace: Workspace): Promise<Layout> {
+    const { parts, upstream, gitHosts: hosts } = this;
+    return fetchModule(location, { client: parts.upstreamClient, upstream, hosts, ...workspace });
   }
 
   private registry(base: string, upstream: Upstream = this.upstream): ModuleRegistry {

@@ -21,7 +21,12 @@ export class StoredPackages extends StoredFiles {
   override readonly isSelfContained = false;
   private readonly index: PackageIndex;
 
-  constructor(catalog: Catalog, files: Files) {
+  /** @param own has the bindings of own modules, if there are any */
+  constructor(
+    catalog: Catalog,
+    files: Files,
+    private readonly own?: Pick<StoredFiles, 'listBound' | 'unbind'>,
+  ) {
     super(moduleLayout, catalog);
     this.index = new PackageIndex(files, (path) => catalog.readText(path));
     catalog.onEdit = (path, written) => {
@@ -71,6 +76,14 @@ export class StoredPackages extends StoredFiles {
 
   override async countIn(directory: string): Promise<number> {
     return Math.min((await this.listIn(directory, await this.catalog.recall(directory))).length, 1);
+  }
+
+  override async listBound(): Promise<Content[]> {
+    return this.own?.listBound() ?? [];
+  }
+
+  override async unbind(versions: readonly Content[]): Promise<void> {
+    await this.own?.unbind(versions);
   }
 
   /** Saves the index, so that the next process need not read every record. */

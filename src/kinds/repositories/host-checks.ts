@@ -8,7 +8,7 @@ import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
 import { gitUpstream, Remote, settingsOf } from '../../upstream/git/remote.ts';
 import type { DoctorParts } from '../kind.ts';
 
-const GIT_MS = 30_000;
+export const GIT_MS = 30_000;
 
 /** Checks the git hosts of the settings, and those of the URLs among the targets. @throws INVALID_ADDRESS */
 export function examineGitHosts(parts: DoctorParts, targets: readonly string[]): Examination[] {
@@ -29,13 +29,14 @@ function parseRepository(text: string): URL {
   throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
 }
 
-function ofGitHost({ config, client, store }: DoctorParts, host: string, repositories: URL[]): Examination {
+function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Examination {
+  const { config, client } = parts;
   const settings = settingsOf(config.git, { host });
   const { url: standIn, token, tokenFile, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
   const options = { hosts: config.git, client, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
-    const scratch = await createScratch(store.failure && !config.s3.bucket ? tmpdir() : config.data);
+    const scratch = await createScratch(parts);
     const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
     await remote.requireRefs(scratch).finally(() => rm(scratch, { recursive: true, force: true }));
     const address = url.host + url.pathname.replace(/(?:\.git)?\/?$/, '');
@@ -57,7 +58,8 @@ function ofGitHost({ config, client, store }: DoctorParts, host: string, reposit
 }
 
 /** Creates a temporary directory, if possible in the data directory, because /tmp may be read-only in a container. */
-function createScratch(data: string): Promise<string> {
+export function createScratch({ config, store }: DoctorParts): Promise<string> {
+  const data = store.failure && !config.s3.bucket ? tmpdir() : config.data;
   const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
   return createIn(join(data, 'partial'))
     .catch(() => createIn(data))

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { INCOMPLETE_MS, type MetadataCache } from '../../cache/metadata-cache.ts';
+import { type HostState, INCOMPLETE_MS, type MetadataCache } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Logger } from '../../logger.ts';
 import type { Download } from '../../mirror/download.ts';
@@ -15,6 +15,7 @@ import { listMoves, MOVES, noteMove } from '../../upstream/git/moves.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../../upstream/git/process.ts';
 import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
+import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
 import { filesOf } from '../../upstream/health.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
@@ -41,6 +42,8 @@ export interface RepositoryParts {
   /** When each clone was brought up to date. In memory, because each replica has its own clones. */
   readonly refreshed: MetadataCache;
   readonly gitHosts: Config['git'];
+  /** Whether `modules.namespaces` names a repository. It is then fetched with credentials, even if clients cannot clone it. */
+  readonly hasOwnModules: (url: URL) => boolean;
   readonly upstreamClient: UpstreamClient;
   readonly packer: Packer;
   readonly policy: Policy;
@@ -52,7 +55,8 @@ export interface RepositoryParts {
 export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
   readonly address: string;
-  private readonly url: URL;
+  /** With the protocol that the settings of its host choose. */
+  readonly url: URL;
   private readonly directory: string;
 
   /** @throws INVALID_ADDRESS, or a refusal of the policy */
@@ -69,8 +73,7 @@ export class MirroredRepository {
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
     const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
     if (refusal) throw refusal;
-    const { sshKey, username = 'git' } = settingsOf(parts.gitHosts, url);
-    this.url = new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
+    this.url = repositoryUrl(parts.gitHosts, url);
     this.directory = parts.clones.directoryOf(this.address);
   }
 
@@ -81,7 +84,7 @@ export class MirroredRepository {
    * @throws as `Remote.run`, INTEGRITY
    */
   async update(names: readonly string[] = []): Promise<void> {
-    const { freshness, logger, gitHosts, refreshed } = this.parts;
+    const { freshness, logger, refreshed } = this.parts;
     const { isSealed } = this.view;
     const storeError = await this.restore();
     const isComplete = await this.has(names);
@@ -91,8 +94,6 @@ export class MirroredRepository {
         storeError ?? new LarderError('SEALED', `the mirror is sealed and has no ${[this.address, ...names].join(' ')}`)
       );
     }
-    const { health } = this.parts.upstreamClient;
-    health.relate(filesOf(this.address), targetOf(gitHosts, this.url, { withheld: undefined }));
     // A fetch from a silent host must end soon, or it would keep the next one waiting when the host is back.
     const firstAnswerMs = isComplete ? SILENT_GIT_MS : undefined;
     // A refusal is cached, too, so that the host is not asked for each request.
@@ -108,7 +109,7 @@ export class MirroredRepository {
     const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
-      hosts: health.of(filesOf(this.address)),
+      hosts: this.findHost(),
     });
     if (isComplete || (await this.has(names))) return;
     if (error) throw error;
@@ -123,6 +124,51 @@ export class MirroredRepository {
       `${commit}:refs/commits/${commit}`,
     ];
     if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
+  }
+
+  /** Returns the health of the host that is asked for the repository. */
+  findHost(): HostState {
+    const { health } = this.parts.upstreamClient;
+    health.relate(filesOf(this.address), targetOf(this.parts.gitHosts, this.url, { withheld: undefined }));
+    return health.of(filesOf(this.address));
+  }
+
+  /** Whether this replica has a clone. */
+  hasClone(): boolean {
+    return existsSync(this.directory);
+  }
+
+  /**
+   * Fetches what is new, and returns the tags that the host has now. Their commits stay in the clone and in the store,
+   * wherever the tags move later.
+   * @throws as `Remote.run`
+   */
+  async fetchTags(): Promise<Tag[]> {
+    await this.restore();
+    const firstAnswerMs = this.hasClone() ? SILENT_GIT_MS : undefined;
+    let tags: Tag[] = [];
+    await this.fetch(async (remote, directory) => {
+      tags = await listTags(directory, await fetchAll(remote, directory, firstAnswerMs));
+      await keepTaggedCommits(directory);
+    });
+    this.parts.clones.markUsed(this.address).catch(() => {}); // the disk may be full
+    return tags;
+  }
+
+  /** Returns a commit, which need not be in a branch or tag. Asks the host only if the store lacks it. @throws as `update` */
+  async findRevision(commit: string): Promise<Revision | undefined> {
+    await this.restore();
+    if (!(await this.has([commit]))) {
+      await this.update([commit]);
+      if (!(await this.has([commit]))) return undefined;
+    }
+    return { directory: this.directory, commit, requireLargeFiles: (pointers) => this.requireLargeFiles(pointers) };
+  }
+
+  /** Returns the names of refs and objects that the clone lacks. */
+  async listMissing(names: readonly string[]): Promise<string[]> {
+    const found = await findObjects(this.directory, names);
+    return names.filter((_, index) => !found[index]);
   }
 
   /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
@@ -257,13 +303,15 @@ export class MirroredRepository {
   }
 
   private fetch(work: (remote: Remote, directory: string) => Promise<unknown>, ref?: string): Promise<void> {
-    const { upstreamClient: client, policy, gitHosts: hosts, clones } = this.parts;
+    const { upstreamClient: client, policy, gitHosts: hosts, clones, hasOwnModules } = this.parts;
     // A redirect must not open a repository that clients may not have by its own name.
     const rightsFor = (url: URL): Rights => {
       if (!PATH.test(url.pathname))
         throw new LarderError('UPSTREAM_INVALID', `${this.address} redirects to a path that no repository can have`);
       const refusal = policy.refusal(OPERATOR, { kind: 'repository', address: addressOf(url) });
       if (refusal?.code === 'BLOCKED') throw refusal;
+      // The repository of own modules may have been renamed at its host.
+      if (hasOwnModules(this.url) && url.host === this.url.host) return { privateNetwork: true, withheld: undefined };
       const withheld = `it gets credentials only if git.${url.host}.serve names it`;
       return { privateNetwork: !refusal, withheld: refusal && withheld };
     };
@@ -288,13 +336,14 @@ export class MirroredRepository {
   }
 
   private async has(names: readonly string[]): Promise<boolean> {
-    return existsSync(this.directory) && (await this.listMissing(names)).length === 0;
+    return this.hasClone() && (await this.listMissing(names)).length === 0;
   }
+}
 
-  private async listMissing(names: readonly string[]): Promise<string[]> {
-    const found = await findObjects(this.directory, names);
-    return names.filter((_, index) => !found[index]);
-  }
+/** Returns the URL at which a repository is fetched: with ssh if its host has a key, and otherwise with HTTPS. */
+export function repositoryUrl(hosts: Config['git'], { host, pathname }: URL): URL {
+  const { sshKey, username = 'git' } = settingsOf(hosts, { host });
+  return new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
 }
 
 /** @throws INVALID_ADDRESS for a submodule that a clone would fetch from its host */

@@ -15,6 +15,7 @@ import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import type { Expected, Kind, SharedParts } from '../kind.ts';
+import { readTemplates } from '../modules/own/templates.ts';
 import { Clones } from './clones.ts';
 import { git, sendToGit } from './git-protocol.ts';
 import { examineGitHosts } from './host-checks.ts';
@@ -59,7 +60,9 @@ export class Repositories implements Kind {
     this.temporaryRoot = isActingForOwner() ? join(scratch, randomUUID()) : undefined;
     this.clones = new Clones(this.temporaryRoot ?? join(config.data, 'git'), scratch, parts, logger);
     const refreshed = parts.createLocalCache({ deadlineMs: LONGEST_GIT_MS, patienceMs: FETCH_PATIENCE_MS });
-    this.parts = { ...parts, clones: this.clones, refreshed, gitHosts: config.git };
+    const templates = [...readTemplates(config.modules).values()];
+    const hasOwnModules = (url: URL): boolean => templates.some((each) => each.findRepository(url)?.host === url.host);
+    this.parts = { ...parts, clones: this.clones, refreshed, gitHosts: config.git, hasOwnModules };
   }
 
   /** @throws INVALID_ADDRESS, or a refusal of the policy */

@@ -39,6 +39,8 @@ interface TreeOptions {
   readonly count: (size: number) => void;
   /** Gets the absolute address of each submodule as it is written, and throws to refuse the checkout. */
   readonly checkSubmodule?: (address: string, url: URL) => void;
+  /** Leaves out all but these paths, what is in them, and their parents. */
+  readonly only?: readonly string[] | undefined;
   /** An absolute directory that the caller removes. */
   readonly scratch: string;
   readonly signal: AbortSignal;
@@ -55,7 +57,7 @@ type Git = (args: string[], input?: string) => Promise<string>;
 
 /** Gathers what a recursive clone with Git LFS needs, without writing its files. Parents precede their submodules. */
 export async function readTrees(url: URL, ref: string | undefined, options: TreeOptions, path = ''): Promise<Tree[]> {
-  const { open, count, scratch, signal } = options;
+  const { open, count, only, scratch, signal } = options;
   const revision = await open(url, ref, path !== '');
   const { directory, commit } = revision;
   const index = join(scratch, randomUUID());
@@ -70,6 +72,7 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
   const listed: Entry[] = [];
   const listing = await git(['ls-tree', '-r', '-t', '-l', '-z', commit]);
   for (const [, mode = '', object = '', size, name = ''] of listing.matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/g)) {
+    if (only && !isWanted(only, posix.join(path, name))) continue;
     const entry = { mode, object, size: Number(size) || 0, path: name };
     count(entry.size);
     listed.push(entry);
@@ -93,16 +96,28 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
   return trees;
 }
 
+/** Whether a path is a directory or below it. The empty path is the top. */
+export function isWithin(directory: string, path: string): boolean {
+  return directory === '' || path === directory || path.startsWith(`${directory}/`);
+}
+
+/** Also wants the files that describe Git LFS and submodules in the parents of the wanted paths. */
+function isWanted(only: readonly string[], path: string): boolean {
+  const described = path.replace(/(?:^|\/)\.git(?:attributes|modules)$/, '');
+  return only.some((wanted) => isWithin(wanted, path) || isWithin(described, wanted));
+}
+
 /** Writes the files of trees into a new directory. */
 export async function writeTrees(trees: readonly Tree[], target: string, signal: AbortSignal): Promise<void> {
   await mkdir(target);
   const top = await realpath(target);
-  for (const { path, directory, getIndex } of trees) {
+  for (const { path, directory, entries, getIndex } of trees) {
     const place = join(top, path);
     if ((await realpath(place)) !== place)
       throw new LarderError('UPSTREAM_INVALID', `the submodule ${path} is behind a link`);
     const env = { GIT_INDEX_FILE: await getIndex(), GIT_WORK_TREE: place };
-    await runGit(directory, ['checkout-index', '--all', '--force'], { env, signal });
+    const input = entries.flatMap(({ mode, path }) => (mode === '040000' ? [] : `${path}\0`)).join('');
+    await runGit(directory, ['checkout-index', '--force', '-z', '--stdin'], { env, input, signal });
   }
 }
 

@@ -38,13 +38,14 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
 /**
  * Brings a bare repository up to date with all branches and tags. Deleted tags stay, as stored versions do.
  * @param firstAnswerMs how long the host may take for its first answer
+ * @returns the refs that the host has, as `ls-remote` lists them
  * @throws as `Remote.run`
  */
-export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<void> {
+export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<string> {
   const listed = await remote.listRefs(directory, ['refs/heads/*', 'refs/tags/*', `${MOVES}/*`], firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (!listed) await remote.requireRefs(directory);
-  if (listed && (await isUpToDate(directory, listed, head))) return; // a client waits, and a fetch would ask again
+  if (listed && (await isUpToDate(directory, listed, head))) return listed; // a client waits, and a fetch would ask again
   await remote.run(
     directory,
     'fetch',
@@ -58,6 +59,7 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
     MOVES_REFSPEC,
   );
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
+  return listed;
 }
 
 /** Whether a fetch would change nothing. @param listed the output of `ls-remote` @param head the default branch */

@@ -11,11 +11,11 @@ export interface TreeFile {
   readonly object: string;
 }
 
-const LINK = '120000';
+export const LINK = '120000';
 const DIRECTORIES = ['040000', '160000'];
 /** The limits of Linux. */
 const MAX_HOPS = 40;
-const MAX_LINK_BYTES = 4_096;
+export const MAX_LINK_BYTES = 4_096;
 
 /**
  * Lists the files that a checkout would have, without writing it. Links count while they stay in it.

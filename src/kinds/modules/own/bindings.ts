@@ -1,0 +1,127 @@
+import { bulkhead } from 'cockatiel';
+import * as z from 'zod';
+import type { Version } from '../../../address/version.ts';
+import { updateText } from '../../../storage/file-lock.ts';
+import { parseStored } from '../../../storage/state.ts';
+import type { StateStore } from '../../../storage/state-store.ts';
+import { remember } from '../../../terraform/parser.ts';
+
+/** Below `state/`, so that `limits.disk` never removes a binding, and a backup of the state has them all. */
+const ROOT = 'state/own-modules';
+const SUFFIX = '.json';
+const DAMAGED_HINT =
+  'correct or restore the file. If you remove it instead, each version is bound to the commit that its tag has then';
+
+const tagged = { tag: z.string(), commit: z.string().regex(/^[0-9a-f]{40,64}$/) };
+const bindingSchema = z.object({
+  ...tagged,
+  /** Of the module in the repository; empty for its top. */
+  directory: z.string(),
+  /** Of the tag, in milliseconds since the epoch. */
+  date: z.number(),
+  /** The tags of this version that were last seen at another commit. */
+  conflicts: z.array(z.object(tagged)).optional(),
+});
+const boundSchema = z.record(z.string(), bindingSchema);
+
+/** What a version of an own module consists of, for good. */
+export type Binding = z.infer<typeof bindingSchema>;
+/** The bindings of one module. */
+export type Bound = Readonly<Record<Version, Binding>>;
+export type Candidate = Omit<Binding, 'conflicts'> & { readonly version: Version };
+
+/**
+ * Binds the versions that are not bound yet, and notes which tags disagree with a binding. Of `1.0.0` and `v1.0.0`, the
+ * second one counts.
+ * @param candidates all tags that the module has now
+ */
+export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
+  const byVersion = new Map<Version, Candidate[]>();
+  for (const candidate of candidates.toSorted((a, b) => b.tag.length - a.tag.length || (a.tag < b.tag ? -1 : 1)))
+    remember(byVersion, candidate.version, () => []).push(candidate);
+  const result: Record<Version, Binding> = {};
+  for (const version of new Set([...Object.keys(bound), ...byVersion.keys()])) {
+    const tags = byVersion.get(version) ?? [];
+    const binding = bound[version] ?? tags[0];
+    if (!binding) continue;
+    const { tag, commit, directory, date } = binding;
+    const conflicts = tags.filter((other) => other.commit !== commit).map(({ tag, commit }) => ({ tag, commit }));
+    result[version] = { tag, commit, directory, date, ...(conflicts.length > 0 && { conflicts }) };
+  }
+  return result;
+}
+
+/** Returns one sentence for each tag that disagrees with the binding of a version. */
+export function describeConflicts(address: string, version: Version, binding: Binding): string[] {
+  const short = (commit: string): string => commit.slice(0, 12);
+  const kept = `${address} ${version} stays at commit ${short(binding.commit)}`;
+  const purge = `larder purge '${address} ${version}'`;
+  return (binding.conflicts ?? []).map(({ tag, commit }) =>
+    tag === binding.tag
+      ? `${kept}, although its tag ${tag} has moved to ${short(commit)}; move the tag back, or accept it with ${purge}`
+      : `${kept} of the tag ${binding.tag}, although the tag ${tag} is at ${short(commit)}; delete ${tag}, or delete ${binding.tag} and run ${purge}`,
+  );
+}
+
+/**
+ * Keeps the bindings of each own module in one file. A module is named by its path, `NAMESPACE/NAME/SYSTEM`, so that its
+ * bindings also hold after the mirror has got another hostname. Every method throws STORAGE: a file that is unreachable or
+ * damaged never counts as empty.
+ */
+export class Bindings {
+  /** What `readAll` has read, by file. */
+  private known = new Map<string, { stamp: string; bound: Bound }>();
+
+  constructor(private readonly store: StateStore) {}
+
+  async read(module: string): Promise<Bound> {
+    const file = fileOf(module);
+    const text = await this.store.files.readText(file);
+    if (text === undefined) await this.store.prove();
+    return this.parse(file, text);
+  }
+
+  /** Changes the bindings that are stored now, while no other replica does. Returns the new ones. */
+  async update(module: string, change: (bound: Bound) => Bound): Promise<Bound> {
+    const file = fileOf(module);
+    await this.store.prove();
+    const text = await updateText(this.store.files, file, (text) => JSON.stringify(change(this.parse(file, text))));
+    await this.store.prove(); // or the text may lie where a mount has been
+    const bound = this.parse(file, text);
+    this.known.delete(file);
+    await this.store.leaveWitness();
+    return bound;
+  }
+
+  /** Returns the bindings of all modules, and why the others cannot be read. Reads only the files that have changed. */
+  async readAll(): Promise<{ modules: Map<string, Bound>; failures: unknown[] }> {
+    const [modules, failures] = [new Map<string, Bound>(), [] as unknown[]];
+    const known: Bindings['known'] = new Map();
+    const limit = bulkhead(16, Number.POSITIVE_INFINITY);
+    const read = async (file: string, stamp: string): Promise<void> => {
+      const module = file.slice(ROOT.length + 1, -SUFFIX.length);
+      const last = this.known.get(file);
+      const bound = last?.stamp === stamp ? last.bound : await limit.execute(() => this.read(module));
+      known.set(file, { stamp, bound });
+      modules.set(module, bound);
+    };
+    const reads: Promise<unknown>[] = [];
+    for await (const { path, size, modifiedAt, tag } of this.store.files.walk(ROOT)) {
+      if (path.endsWith(SUFFIX))
+        reads.push(read(path, `${size} ${modifiedAt} ${tag}`).catch((error) => failures.push(error)));
+    }
+    await Promise.all(reads);
+    this.known = known;
+    return { modules, failures };
+  }
+
+  private parse(file: string, text: string | undefined): Bound {
+    if (text === undefined) return {};
+    this.store.noteContent();
+    return parseStored(file, boundSchema, text, DAMAGED_HINT);
+  }
+}
+
+function fileOf(module: string): string {
+  return `${ROOT}/${module}${SUFFIX}`;
+}

@@ -1,0 +1,89 @@
+import { rm } from 'node:fs/promises';
+import { Module } from '../../../address/address.ts';
+import { LarderError } from '../../../errors.ts';
+import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
+import { connectionSteps } from '../../../upstream/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
+import { gitUpstream, Remote, settingsOf } from '../../../upstream/git/remote.ts';
+import type { DoctorParts } from '../../kind.ts';
+import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
+import { repositoryUrl } from '../../repositories/mirrored-repository.ts';
+import { Bindings } from './bindings.ts';
+import { type Names, readTemplates, type Templates } from './templates.ts';
+
+/** Checks the git host of each own namespace, and the modules among the targets. @throws INVALID_ADDRESS */
+export function examineNamespaces(parts: DoctorParts, targets: readonly string[]): Examination[] {
+  const { config, client } = parts;
+  const own = new OwnNamespaces(config);
+  const modules = targets.flatMap((target) => {
+    const [hostname = '', namespace = '', name = '', system, ...rest] = target.split('/');
+    if (target.includes('://') || !system || rest.length > 0) return [];
+    return own.resolve(Module.parse(hostname, namespace, name, system));
+  });
+  return Array.from(readTemplates(config.modules), ([namespace, templates]): Examination => {
+    const { host } = templates;
+    const settings = settingsOf(config.git, { host });
+    const subject = `${own.hostname}/${namespace}`;
+    const named = modules.filter((module) => `${module}`.startsWith(`${subject}/`));
+    const checks = named.map(({ path }): Step => {
+      const [, name = '', system = ''] = path.split('/');
+      return [`tags of ${path}`, () => checkTags(parts, templates, { name, system })];
+    });
+    const checkAny = async (): Outcome =>
+      templates.hasOneRepository
+        ? checkTags(parts, templates, undefined)
+        : { notChecked: `name a module, as in larder doctor ${subject}/network/aws` };
+    const upstream = gitUpstream(host, settings, { privateNetwork: true, withheld: undefined });
+    const usesSsh = settings.sshKey && !settings.url;
+    return {
+      subject,
+      steps: usesSsh ? [] : connectionSteps(client, upstream, new URL(settings.url ?? `https://${host}`)),
+      targets: [
+        ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
+        ['bindings', () => checkBindings(parts, namespace)],
+      ],
+    };
+  });
+}
+
+/** Asks the git host for its tags, and fetches nothing. @param names undefined for all modules of a monorepo */
+async function checkTags(parts: DoctorParts, templates: Templates, names: Names | undefined): Outcome {
+  const { config, client } = parts;
+  if (names && !templates.admits(names)) throw new LarderError('NOT_FOUND', 'the namespace can have no such module');
+  const url = repositoryUrl(config.git, templates.repositoryOf(names ?? { name: '', system: '' }));
+  const rightsFor = ({ host }: URL) =>
+    host === url.host
+      ? { privateNetwork: true, withheld: undefined }
+      : { privateNetwork: false, withheld: 'it has moved to another host' };
+  const scratch = await createScratch(parts);
+  const remote = new Remote(url, {
+    hosts: config.git,
+    client,
+    rightsFor,
+    scratch,
+    signal: AbortSignal.timeout(GIT_MS),
+  });
+  const listed = await remote
+    .listRefs(scratch, ['refs/tags/*'])
+    .finally(() => rm(scratch, { recursive: true, force: true }));
+  const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => templates.parseTag(tag));
+  const fitting = tags.filter((tag) => tag && (!names || templates.keyOf(tag) === templates.keyOf(names)));
+  const form = names ? templates.describeTags(names) : templates.settings.tag;
+  if (fitting.length > 0) return `${fitting.length} of the ${tags.length} tags of ${remote} fit ${form}`;
+  throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}`, {
+    hint: 'push a tag with a version like 1.2.3, or correct the setting tag',
+  });
+}
+
+async function checkBindings({ store }: DoctorParts, namespace: string): Outcome {
+  const { modules, failures } = await new Bindings(store).readAll();
+  if (failures.length > 0) throw failures[0];
+  const bound = [...modules]
+    .filter(([path]) => path.startsWith(`${namespace}/`))
+    .flatMap(([, each]) => Object.values(each));
+  const conflicts = bound.filter(({ conflicts }) => conflicts).length;
+  const found = `${bound.length} versions are bound to their commits`;
+  return conflicts > 0
+    ? { warning: `${found}, and a tag disagrees with ${conflicts} of them; larder status lists them` }
+    : found;
+}

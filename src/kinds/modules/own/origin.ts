@@ -1,0 +1,185 @@
+import type { Module } from '../../../address/address.ts';
+import type { Version } from '../../../address/version.ts';
+import { type HostState, INCOMPLETE_MS } from '../../../cache/metadata-cache.ts';
+import { hasCode, LarderError } from '../../../errors.ts';
+import type { DateSource } from '../../../mirror/origin.ts';
+import type { Config } from '../../../settings/schema.ts';
+import type { Workers } from '../../../terraform/parser.ts';
+import type { Revision } from '../../../upstream/git/checkout.ts';
+import { fetchRevision } from '../../../upstream/git/fetch.ts';
+import { gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
+import type { UpstreamClient } from '../../../upstream/http-client.ts';
+import type { Workspace } from '../../../upstream/module-packer.ts';
+import type { ModuleLocation, ModulePackage } from '../../../upstream/module-source.ts';
+import type { Layout } from '../../../upstream/repack.ts';
+import type { Upstream } from '../../../upstream/upstream.ts';
+import type { ListedVersion, VersionList } from '../../../upstream/version-list.ts';
+import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
+import { rightsOf } from '../fetch-source.ts';
+import type { ModuleOrigin, VersionFacts } from '../origin.ts';
+import { type Bindings, type Bound, bind, type Candidate, describeConflicts } from './bindings.ts';
+import { checkOutModule } from './check-out.ts';
+import type { Refreshes } from './refreshes.ts';
+import type { TagList, TagLists } from './tag-lists.ts';
+import type { Names, Templates } from './templates.ts';
+
+export interface GitOriginParts {
+  readonly bindings: Bindings;
+  readonly refreshes: Refreshes;
+  readonly tagLists: TagLists;
+  readonly gitHosts: Config['git'];
+  readonly upstreamClient: UpstreamClient;
+  readonly workers: Workers;
+}
+
+/** What one fetch tells about a module. */
+interface Sighting {
+  readonly tags: TagList;
+  readonly bound: Bound;
+  /** Those that are bound and still have a tag. */
+  readonly versions: readonly Version[];
+}
+
+/** An own module: its versions are the tags of a git repository, each bound to the commit at which it was first seen. */
+export class ModuleInGit implements ModuleOrigin {
+  /** A package has only a part of its repository. */
+  readonly sharesPackages = false;
+  readonly upstream: Upstream;
+  readonly listHost: HostState;
+  readonly releaseHosts: HostState;
+  readonly dates: DateSource = {
+    canBeBackdated: true,
+    hint: 'check the store',
+    fetch: async () => {
+      const bound = await this.parts.bindings.read(this.module.path);
+      return Object.fromEntries(
+        Object.entries(bound).flatMap(([version, { date }]) => (date ? [[version, date]] : [])),
+      );
+    },
+  };
+
+  /** @param names of the module, which the templates admit */
+  constructor(
+    private readonly parts: GitOriginParts,
+    private readonly module: Module,
+    private readonly names: Names,
+    private readonly templates: Templates,
+    readonly repository: MirroredRepository,
+  ) {
+    const { host } = templates;
+    const rights = { privateNetwork: true, withheld: undefined };
+    this.upstream = { ...gitUpstream(host, settingsOf(parts.gitHosts, { host }), rights), hostname: host };
+    this.listHost = repository.findHost();
+    this.releaseHosts = this.listHost;
+  }
+
+  async versions(earlier: VersionList | undefined): Promise<VersionList> {
+    const { tags, bound, versions } = await this.look(earlier?.asOf ?? 0);
+    return {
+      versions: versions.map((version) => ({ version, published: version, protocols: [], platforms: [] })),
+      warnings: Object.entries(bound).flatMap(([version, each]) => describeConflicts(`${this.module}`, version, each)),
+      asOf: tags.asOf,
+      refresh: tags.refresh,
+    };
+  }
+
+  isCurrent({ refresh = 0 }: VersionList): boolean {
+    return refresh >= this.parts.refreshes.lastFor(this.repository.address);
+  }
+
+  async location({ version }: ListedVersion): Promise<ModuleLocation> {
+    // A listed version has no binding only if it has just been purged.
+    const binding = (await this.parts.bindings.read(this.module.path))[version] ?? (await this.look(0)).bound[version];
+    if (!binding) throw new LarderError('NOT_FOUND', `${this.repository.address} has no tag for ${version}`);
+    const git = this.templates.repositoryOf(this.names).href;
+    return { source: { git, ref: binding.commit }, subdir: binding.directory };
+  }
+
+  async describe(version: Version): Promise<VersionFacts> {
+    const binding = (await this.parts.bindings.read(this.module.path))[version];
+    if (!binding) return {};
+    return { commit: binding.commit, warnings: describeConflicts(`${this.module}`, version, binding) };
+  }
+
+  async fetchFiles({ source, subdir }: ModulePackage, workspace: Workspace): Promise<Layout> {
+    const { gitHosts: hosts, upstreamClient: client, workers } = this.parts;
+    const { repository, module } = this;
+    const commit = 'git' in source ? source.ref : undefined;
+    const revision = commit && (await repository.findRevision(commit));
+    if (!revision) {
+      const message = `${repository.address} no longer has the commit ${commit} that this version of ${module} is bound to`;
+      throw new LarderError('INTEGRITY', message, { hint: 'push it again, or purge the version to accept its tag' });
+    }
+    // Whoever can push may name any repository as a submodule, so it gets what a private registry's module would.
+    const rightsFor = (url: URL): Rights =>
+      rightsOf({ hostname: module.hostname, privateNetwork: Object.hasOwn(hosts, url.host) }, hosts, url);
+    const openSubmodule = (url: URL, ref: string | undefined): Promise<Revision> =>
+      fetchRevision(url, ref, { ...workspace, hosts, client, rightsFor });
+    return checkOutModule({ url: repository.url, revision, directory: subdir, openSubmodule, workers }, workspace);
+  }
+
+  /**
+   * Reads the tags of the module, and binds new versions.
+   * @param newerThan as for `TagLists.read`
+   * @throws NOT_FOUND when it has no version; STORAGE, and what git throws
+   */
+  private async look(newerThan: number): Promise<Sighting> {
+    const { bindings, refreshes } = this.parts;
+    const { module, repository, templates, names } = this;
+    let bound = await bindings.read(module.path);
+    let tags = await this.readTags(newerThan, bound);
+    const own = tags.of(templates, names);
+    if (own.length === 0)
+      tags = await this.readTags(Date.now() - INCOMPLETE_MS, bound); // its first tag may be new
+    else if (own.some(({ parsed }) => !bound[parsed.version])) {
+      // Another replica may just have purged the version, which must not be bound to its old commit again.
+      await refreshes.read();
+      if (tags.refresh < refreshes.lastFor(repository.address)) tags = await this.readTags(0, bound);
+    }
+    const candidates = await this.listCandidates(tags, bound);
+    if (candidates.length === 0 && Object.keys(bound).length === 0) throw this.noVersion(tags);
+    if (JSON.stringify(bind(bound, candidates)) !== JSON.stringify(bound)) {
+      const before = bound;
+      // A version that has been purged since the first read waits for the next fetch.
+      const select = (stored: Bound) => candidates.filter(({ version }) => stored[version] || !before[version]);
+      bound = await bindings.update(module.path, (stored) => bind(stored, select(stored)));
+    }
+    if (candidates.length === 0) throw this.noVersion(tags);
+    return { tags, bound, versions: [...new Set(candidates.map(({ version }) => version))] };
+  }
+
+  /** Git hosts answer "not found" for a repository that the token may not read, so that is believed only of a new name. */
+  private async readTags(newerThan: number, bound: Bound): Promise<TagList> {
+    const { repository, templates, module } = this;
+    try {
+      return await this.parts.tagLists.read(repository, newerThan);
+    } catch (cause) {
+      if (!hasCode(cause, 'NOT_FOUND')) throw cause;
+      const message = `${repository.address} does not exist, or the mirror may not read it`;
+      const hint = `check the name, and the credentials under git.${templates.host}`;
+      if (templates.hasOneRepository) throw new LarderError('UPSTREAM_REFUSED', message, { hint, cause });
+      if (Object.keys(bound).length === 0) throw new LarderError('NOT_FOUND', message, { hint, cause });
+      throw new LarderError('UPSTREAM_REFUSED', message, { hint: `${hint}; if it is gone, purge ${module}`, cause });
+    }
+  }
+
+  /** Lists the tags of the module, without new ones whose commit lacks its directory. */
+  private async listCandidates(tags: TagList, bound: Bound): Promise<Candidate[]> {
+    const { templates, names } = this;
+    const all = tags.of(templates, names).map(({ name: tag, commit, date, parsed }) => {
+      const directory = templates.directoryOf({ ...names, ...parsed });
+      return { version: parsed.version, tag, commit, date, directory };
+    });
+    const objectOf = ({ commit, directory }: Candidate): string => `${commit}^{commit}:${directory}`;
+    const unbound = all.filter(({ version }) => !bound[version]);
+    const missing = new Set(await this.repository.listMissing(unbound.map(objectOf)));
+    return all.filter((candidate) => !missing.has(objectOf(candidate)));
+  }
+
+  private noVersion(tags: TagList): LarderError {
+    const { repository, templates, names } = this;
+    const hasTags = tags.of(templates, names).length > 0;
+    const where = hasTags ? ` with the directory ${templates.directoryOf(names)}` : '';
+    return new LarderError('NOT_FOUND', `${repository.address} has no tag ${templates.describeTags(names)}${where}`);
+  }
+}

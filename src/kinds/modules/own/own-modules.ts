@@ -1,0 +1,148 @@
+import { Module } from '../../../address/address.ts';
+import type { Background } from '../../../background.ts';
+import { explain, LarderError } from '../../../errors.ts';
+import type { Content } from '../../../storage/layout.ts';
+import { remember } from '../../../terraform/parser.ts';
+import type { SharedParts } from '../../kind.ts';
+import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
+import type { Repositories } from '../../repositories/repositories.ts';
+import { Bindings, type Bound, describeConflicts } from './bindings.ts';
+import { type GitOriginParts, ModuleInGit } from './origin.ts';
+import { Refreshes } from './refreshes.ts';
+import { TagLists } from './tag-lists.ts';
+import { readTemplates, type Templates } from './templates.ts';
+
+/** Only memory is looked at this often. */
+const NOTICE_EVERY_MS = 200;
+/** So that one repository whose tags were all moved does not fill `status`. */
+const MAX_WARNINGS = 20;
+
+/** The modules that this mirror makes from the tags of git repositories. Their addresses are those from `OwnNamespaces.resolve`. */
+export class OwnModules {
+  private readonly templates: ReadonlyMap<string, Templates>;
+  private readonly originParts: GitOriginParts;
+
+  /** @param hostname in the addresses of the modules */
+  constructor(
+    private readonly parts: SharedParts,
+    private readonly repositories: Repositories,
+    readonly hostname: string,
+  ) {
+    const { config, stateStore, upstreamClient, parsers } = parts;
+    this.templates = readTemplates(config.modules);
+    const refreshes = new Refreshes(stateStore);
+    this.originParts = {
+      bindings: new Bindings(stateStore),
+      refreshes,
+      tagLists: new TagLists(refreshes, config.freshness.versions),
+      gitHosts: config.git,
+      upstreamClient,
+      workers: parsers,
+    };
+  }
+
+  /** Makes each refresh request, at whichever replica, end the memory of modules that did not exist. */
+  start(background: Background): void {
+    const { refreshes } = this.originParts;
+    let isSame = refreshes.watch();
+    background.every('noticing refresh requests', NOTICE_EVERY_MS, () => {
+      if (isSame()) return;
+      isSame = refreshes.watch();
+      this.parts.views.forMaintenance().metadata.forgetAbsent();
+    });
+  }
+
+  /** @throws NOT_FOUND for a name that no module of the namespace can have */
+  originOf(module: Module): ModuleInGit {
+    const [namespace = '', name = '', system = ''] = module.path.split('/');
+    const [templates, names] = [this.templates.get(namespace), { name, system }];
+    if (module.hostname === this.hostname && templates?.admits(names))
+      return new ModuleInGit(this.originParts, module, names, templates, this.open(templates.repositoryOf(names)));
+    const only = templates?.settings.system;
+    const reason = only && only !== system ? `; the addresses of this namespace end with /${only}` : '';
+    throw new LarderError('NOT_FOUND', `there is no own module ${module}${reason}`);
+  }
+
+  /** Returns the repositories of own modules that have the path of a URL. A webhook may know its host by another name. */
+  findRepositories(url: URL): MirroredRepository[] {
+    const found = Array.from(this.templates.values(), (templates) => templates.findRepository(url) ?? []);
+    return found.flat().map((each) => this.open(each));
+  }
+
+  /**
+   * Makes all replicas fetch repositories again before they list a module in them.
+   * @param repositories their addresses; by default all
+   * @throws STORAGE
+   */
+  async expire(repositories?: readonly string[]): Promise<void> {
+    await this.originParts.refreshes.request(repositories);
+    this.parts.views.forMaintenance().metadata.forgetAbsent();
+  }
+
+  /** Fetches the tags of a repository, unless that has been done since `expire`. @throws what git throws */
+  async fetch(repository: MirroredRepository): Promise<void> {
+    await this.originParts.tagLists.read(repository);
+  }
+
+  /** Lists the modules that have a bound version, and that the settings still describe. @throws STORAGE */
+  async listKnown(): Promise<{ module: Module; repository: MirroredRepository }[]> {
+    const { known } = await this.readKnown();
+    return known.map(({ module }) => ({ module, repository: this.originOf(module).repository }));
+  }
+
+  /** Lists all bound versions. @throws STORAGE */
+  async listBound(): Promise<Content[]> {
+    return (await this.readKnown()).known.flatMap(({ module, bound }) =>
+      Object.keys(bound).map((version): Content => ({ kind: 'module', address: `${module}`, version })),
+    );
+  }
+
+  /** Lets versions be bound again, to the commits that their tags have now. @param versions from `listBound` @throws STORAGE */
+  async unbind(versions: readonly Content[]): Promise<void> {
+    const byAddress = new Map<string, Set<string>>();
+    for (const { address, version } of versions) remember(byAddress, address, () => new Set<string>()).add(version);
+    const known = (await this.listKnown()).filter(({ module }) => byAddress.has(`${module}`));
+    if (known.length === 0) return;
+    const repositories = known.map(({ repository }) => repository.address);
+    await this.expire(repositories); // so that no replica binds from tags that it has fetched earlier
+    for (const { module } of known) {
+      const isKept = ([version]: [string, unknown]): boolean => !byAddress.get(`${module}`)?.has(version);
+      await this.originParts.bindings.update(module.path, (bound) =>
+        Object.fromEntries(Object.entries(bound).filter(isKept)),
+      );
+    }
+    await this.expire(repositories); // for lists that were made meanwhile, which report the old conflicts
+  }
+
+  /** Lists the tags that disagree with a binding, and the bindings that cannot be read. */
+  async listWarnings(): Promise<string[]> {
+    try {
+      const { known, failures } = await this.readKnown();
+      const conflicts = known.flatMap(({ module, bound }) =>
+        Object.entries(bound).flatMap(([version, binding]) => describeConflicts(`${module}`, version, binding)),
+      );
+      const all = [...failures.map(explain), ...conflicts.sort()];
+      const more = all.length - MAX_WARNINGS;
+      return more > 0
+        ? [...all.slice(0, MAX_WARNINGS), `own modules have ${more} more warnings; see their pages`]
+        : all;
+    } catch (error) {
+      return [`it is not known whether tags of own modules have moved: ${explain(error)}`];
+    }
+  }
+
+  private async readKnown(): Promise<{ known: { module: Module; bound: Bound }[]; failures: unknown[] }> {
+    const { modules, failures } = await this.originParts.bindings.readAll();
+    const known = [...modules].flatMap(([path, bound]) => {
+      const [namespace = '', name = '', system = ''] = path.split('/');
+      const isKnown = this.templates.get(namespace)?.admits({ name, system }) && Object.keys(bound).length > 0;
+      return isKnown ? [{ module: Module.parse(this.hostname, namespace, name, system), bound }] : [];
+    });
+    return { known, failures };
+  }
+
+  /** No rule about cloning applies, because clients get only packages. */
+  private open(url: URL): MirroredRepository {
+    return this.repositories.open(url, this.parts.views.forMaintenance());
+  }
+}

@@ -1,0 +1,94 @@
+import { LRUCache } from 'lru-cache';
+import { INCOMPLETE_MS } from '../../../cache/metadata-cache.ts';
+import { hasCode } from '../../../errors.ts';
+import { remember } from '../../../terraform/parser.ts';
+import type { Tag } from '../../../upstream/git/tags.ts';
+import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
+import type { Refreshes } from './refreshes.ts';
+import type { Names, ParsedTag, Templates } from './templates.ts';
+
+/** A tag that names a version of a module. */
+export interface VersionTag extends Tag {
+  readonly parsed: ParsedTag;
+}
+
+/** The tags that one fetch of a repository has found. */
+export class TagList {
+  /** By the key of a module. Several namespaces may share a repository. */
+  private readonly indexes = new Map<Templates, Map<string, VersionTag[]>>();
+
+  /**
+   * @param asOf when the fetch began, in milliseconds since the epoch
+   * @param refresh the number of the last refresh request before it
+   */
+  constructor(
+    private readonly tags: readonly Tag[],
+    readonly asOf: number,
+    readonly refresh: number,
+  ) {}
+
+  /** Returns the tags of a module. The first call sorts those of all modules, so that no other one reads all tags. */
+  of(templates: Templates, names: Names): readonly VersionTag[] {
+    const index = remember(this.indexes, templates, () => {
+      const byModule = new Map<string, VersionTag[]>();
+      for (const tag of this.tags) {
+        const parsed = templates.parseTag(tag.name);
+        if (parsed) remember(byModule, templates.keyOf(parsed), () => []).push({ ...tag, parsed });
+      }
+      return byModule;
+    });
+    return index.get(templates.keyOf(names)) ?? [];
+  }
+}
+
+interface Fetch {
+  readonly list: Promise<TagList>;
+  readonly asOf: number;
+  readonly refresh: number;
+  state: 'running' | 'done' | 'refused' | 'failed';
+}
+
+type Repository = Pick<MirroredRepository, 'address' | 'fetchTags' | 'hasClone'>;
+
+/** Keeps the last fetch of each repository in memory, so that all modules of a monorepo share it. */
+export class TagLists {
+  private readonly fetches = new LRUCache<string, Fetch>({ max: 2_000 });
+
+  /** @param freshMs how long a fetch is used at most */
+  constructor(
+    private readonly refreshes: Pick<Refreshes, 'lastFor'>,
+    private readonly freshMs: number,
+  ) {}
+
+  /**
+   * Returns the tags of a repository. Fetches them unless the last fetch is fresh, and began after the last refresh request.
+   * @param newerThan the `asOf` of a list that the caller has, and that is not good enough
+   * @throws as `MirroredRepository.fetchTags`
+   */
+  read(repository: Repository, newerThan = 0): Promise<TagList> {
+    const refresh = this.refreshes.lastFor(repository.address);
+    const last = this.fetches.get(repository.address);
+    if (last && last.refresh >= refresh && this.isUsable(last, repository, newerThan)) return last.list;
+    const asOf = Date.now();
+    const list = repository.fetchTags().then((tags) => new TagList(tags, asOf, refresh));
+    const fetch: Fetch = { list, asOf, refresh, state: 'running' };
+    list.then(
+      () => {
+        fetch.state = 'done';
+      },
+      (error) => {
+        fetch.state = hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND') ? 'refused' : 'failed';
+      },
+    );
+    this.fetches.set(repository.address, fetch);
+    return list;
+  }
+
+  private isUsable({ state, asOf }: Fetch, repository: Repository, newerThan: number): boolean {
+    const ageMs = Math.abs(Date.now() - asOf); // the clock may have been ahead
+    // Git hosts lock an account out that keeps sending a wrong token.
+    if (state === 'refused') return ageMs < Math.min(this.freshMs, INCOMPLETE_MS);
+    if (state === 'done') return ageMs < this.freshMs && asOf > newerThan && repository.hasClone();
+    return state === 'running';
+  }
+}
