@@ -1,0 +1,451 @@
+/** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { describe, expect } from 'vitest';
+import { parse } from 'yaml';
+import { movedTo } from '../support/git-host.ts';
+import {
+  askAsReader,
+  download,
+  GIT_HOST,
+  listVersions,
+  MONOREPO,
+  READER_TOKEN,
+  readRecipe,
+  startCompanyGit,
+} from '../support/own-modules.ts';
+import { status } from '../support/registry.ts';
+import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { zip } from '../support/zip.ts';
+
+const test = testWith('git');
+const PUBLIC = ['registry.opentofu.org', 'registry.terraform.io'];
+const asReader = { authorization: `Bearer ${READER_TOKEN}` };
+
+const { registry, repositories, git, startOwn } = await startCompanyGit();
+const namespaces = {
+  together: { repository: `${GIT_HOST}/infra/together.git`, directory: '{name}', system: 'aws', anonymous: 'read' },
+  lost: { repository: `${GIT_HOST}/infra/lost.git`, tag: '{name}-{version}', system: 'aws' },
+};
+const larder = await startOwn({ namespaces, warm: { mirrorNames: ['alias.example.test'] } });
+
+const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
+const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
+const refresh = (module, at = larder) => at.admin('POST', `/refresh?module=${module}`);
+const call = (source) => `module "m${source.length}" { source = "${source}" }\n`;
+const warningsAbout = async (text, at = larder) =>
+  (await at.admin('GET', '/status')).warnings.filter((each) => each.includes(text));
+const untilStored = (module, version, at = larder) =>
+  expect.poll(() => existsSync(join(at.data, `modules/${at.name}/${module}/${version}.tar.gz.sha256`))).toBe(true);
+
+/** Replaces the only commit of a repository, so that no branch or tag has the old one, and the host forgets it. */
+function rewrite(name, tag, text) {
+  const repository = repositoryOf(name);
+  writeFileSync(join(repositories.root, repository, 'main.tf'), text);
+  git(repository, ['commit', '--all', '--amend', '--message=again']);
+  git(repository, ['tag', '--force', tag]);
+  git(repository, ['reflog', 'expire', '--expire=now', '--all']);
+  git(repository, ['gc', '--prune=now']);
+}
+
+describe('versions', () => {
+  test('are the tags that fit: annotated ones, prereleases and those on no branch, too', async () => {
+    const repository = repositoryOf('tags');
+    release('tags', '1.0.0');
+    for (const tag of ['v1', 'v1.1', 'latest', 'v2.0.0-rc.1']) git(repository, ['tag', tag]);
+    git(repository, ['tag', 'v9.0.0', 'HEAD:main.tf']);
+    git(repository, ['checkout', '--detach']);
+    repositories.commit(repository, { 'main.tf': '# on no branch' });
+    git(repository, ['tag', '--annotate', '--message=release', 'v1.1.0'], {
+      GIT_COMMITTER_DATE: '2021-02-03T04:05:06Z',
+    });
+    git(repository, ['checkout', 'main']);
+
+    expect(await listVersions(larder, 'platform/tags/aws')).toEqual(['1.0.0', '1.1.0', '2.0.0-rc.1']);
+    expect((await download(larder, 'Platform/Tags/AWS', '1.1.0')).files).toEqual({ 'main.tf': '# on no branch' });
+    const dates = await larder.get(`/registry/${larder.name}/dates/platform/tags/aws`, { headers: asReader });
+    expect(dates.json().releases).toContainEqual({ version: '1.1.0', releaseTimestamp: '2021-02-03T04:05:06.000Z' });
+  });
+
+  test('of modules that are tagged together are the tags that have their directory, from one fetch', async () => {
+    repositories.commit('infra/together.git', { 'old/main.tf': '' }, 'v1.0.0');
+    repositories.commit('infra/together.git', { 'new/main.tf': '' }, 'v1.1.0');
+    const lists = await Promise.all(['old', 'new'].map((name) => listVersions(larder, `together/${name}/aws`)));
+    expect(lists).toEqual([['1.0.0', '1.1.0'], ['1.1.0']]);
+    const unknown = await larder.get('/v1/modules/together/other/aws/versions');
+    expect([unknown.status, `${unknown.body}`]).toEqual([404, expect.stringContaining('with the directory other')]);
+    expect(registry.count('together.git/info/refs')).toBe(2); // `ls-remote`, and the fetch
+  });
+
+  test('show within freshness.versions, also when a list was made from the fetch of another module', async () => {
+    const quick = await startOwn({ freshness: { versions: '3s' } });
+    repositories.commit(MONOREPO, { 'modules/early/main.tf': '', 'modules/late/main.tf': '' }, 'modules/early/v1.0.0');
+    git(MONOREPO, ['tag', 'modules/late/v1.0.0']);
+    await listVersions(quick, 'infra/early/aws');
+    git(MONOREPO, ['tag', 'modules/late/v1.1.0']);
+    const due = delay(3_000);
+    await delay(1_500);
+    await listVersions(quick, 'infra/late/aws');
+    await due;
+    const { headers, json } = await askAsReader(quick, 'infra/late/aws/versions');
+    // On a busy machine, git may take so long that the old list stands in, which the answer then says.
+    expect(json().modules[0].versions.length === 2 || headers.warning !== undefined).toBe(true);
+  });
+
+  test('count from first sight for a cooldown, whatever date their tag has', async () => {
+    const cooled = await startOwn({ cooldown: '7d' });
+    const old = { GIT_COMMITTER_DATE: '2020-01-01T00:00:00Z' };
+    release('cool', 'v1.0.1');
+    git(repositoryOf('cool'), ['tag', '--annotate', '--message=old', 'v1.0.0'], old);
+    expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
+    git(repositoryOf('cool'), ['tag', '--annotate', '--message=backdated', 'v1.0.2'], old);
+    await refresh('platform/cool/aws', cooled);
+    expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
+    await expect(download(cooled, 'platform/cool/aws', '1.0.2')).rejects.toThrow('held back');
+
+    const exempt = await startOwn(parse(readRecipe('Rules, warming and freezes', {})[0]), 'larder.corp.example');
+    expect(await listVersions(exempt, 'platform/cool/aws')).toEqual(['1.0.0', '1.0.1', '1.0.2']);
+  });
+
+  test('follow a repository that is renamed at its host', async () => {
+    release('renamed', 'v1.0.0');
+    registry.on(repositoryOf('former'), movedTo(`https://${GIT_HOST}/${repositoryOf('renamed')}`));
+    expect(await listVersions(larder, 'platform/former/aws')).toEqual(['1.0.0']);
+  });
+});
+
+describe('the package of a module in a monorepo', () => {
+  const publish = async (name, files) => {
+    repositories.commit(MONOREPO, files, `modules/${name}/v1.0.0`);
+    await refresh(`infra/${name}/aws`);
+  };
+
+  test('has its directory and what its calls reach, and nothing else is fetched', async () => {
+    const vendored = repositories.commit('infra/vendor.git', { 'used/main.tf': '# vendored', 'unused/main.tf': '' });
+    await publish('app', {
+      '.gitattributes': '*.bin filter=lfs\n',
+      'modules/app/main.tf': call('../app-base') + call('../../vendor/used'),
+      'modules/app/versions.tf': '-> ../../common/versions.tf',
+      'modules/app/data.bin': repositories.pointer('large'),
+      'modules/app/modules/inner/main.tf': call('../../../for-inner'),
+      'modules/app/examples/full/main.tf': call('../../../for-examples') + call('../../../../../outside'),
+      'modules/app-base/main.tf.json': JSON.stringify({ module: { m: { source: '../../lib/labels' } } }),
+      'modules/app-base/templates/user-data.sh': '',
+      'modules/app-other/main.tf': '',
+      'modules/app-other/lost.bin': `version https://git-lfs.github.com/spec/v1\noid sha256:${'0'.repeat(64)}\nsize 9\n`,
+      'modules/for-inner/main.tofu': '',
+      'modules/for-examples/main.tf': '',
+      'lib/labels/main.tf': call('../../modules/app-base'),
+      'common/versions.tf': '# linked',
+      'common/secret.txt': '',
+      vendor: `submodule ../vendor.git ${vendored}`,
+      broken: `submodule ../missing.git ${vendored}`,
+    });
+    const { files, subdir } = await download(larder, 'infra/app/aws', '1.0.0');
+    expect(subdir).toBe('modules/app');
+    expect(Object.keys(files)).toEqual([
+      'lib/labels/main.tf',
+      'modules/app-base/main.tf.json',
+      'modules/app-base/templates/user-data.sh',
+      'modules/app/data.bin',
+      'modules/app/examples/full/main.tf',
+      'modules/app/main.tf',
+      'modules/app/modules/inner/main.tf',
+      'modules/app/versions.tf',
+      'modules/for-inner/main.tofu',
+      'vendor/used/main.tf',
+    ]);
+    expect(files).toMatchObject({ 'modules/app/versions.tf': '# linked', 'modules/app/data.bin': 'large' });
+    expect(registry.count('missing.git')).toBe(0);
+  });
+
+  test('is refused with the name of the file that clients could not use', async () => {
+    const cases = {
+      leaves: [
+        call('../../../other'),
+        'modules/leaves/main.tf calls \\"../../../other\\", which is outside the repository',
+      ],
+      lacks: [call('../nothing'), 'which the commit does not have'],
+      syntax: ['\nmodule "a" {', 'modules/syntax/main.tf:2:'],
+    };
+    for (const [name, [text]] of Object.entries(cases))
+      repositories.commit(MONOREPO, { [`modules/${name}/main.tf`]: text }, `modules/${name}/v1.0.0`);
+    await refresh('infra/leaves/aws');
+    for (const [name, [, message]] of Object.entries(cases))
+      await expect(download(larder, `infra/${name}/aws`, '1.0.0')).rejects.toThrow(message);
+  });
+});
+
+describe('a version never changes', () => {
+  test('after its tag has moved: not at a replica without the clone, and not after eviction, until it is purged', async () => {
+    const [module, address] = ['platform/moved/aws', `${larder.name}/platform/moved/aws`];
+    const commit = release('moved', 'v1.0.0', '# first');
+    await listVersions(larder, module);
+    rewrite('moved', 'v1.0.0', '# second');
+    await refresh(module);
+    const warning = expect.stringContaining(
+      `${address} 1.0.0 stays at commit ${commit.slice(0, 12)}, although its tag v1.0.0 has moved`,
+    );
+    expect(await warningsAbout(module)).toEqual([warning]);
+    expect((await larder.admin('GET', `/versions?address=${address}`)).warnings).toEqual([warning]);
+    expect(await larder.admin('GET', `/release?address=${address}&version=1.0.0`)).toMatchObject({
+      commit,
+      warnings: [warning],
+    });
+
+    const first = await download(larder, module, '1.0.0');
+    expect(first.files).toEqual({ 'main.tf': '# first' });
+    await untilStored(module, '1.0.0');
+    await larder.stop();
+    for (const path of ['git', 'metadata', `modules/${address}`]) rmSync(join(larder.data, path), { recursive: true });
+    await larder.start();
+    expect((await download(larder, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0');
+
+    expect(await larder.command(['purge', `${address} 1.0.0`])).toMatchObject({ exitCode: 0 });
+    expect((await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+    expect(await warningsAbout(module)).toEqual([]);
+  });
+
+  test('when its commit is lost everywhere, the download fails', async () => {
+    const module = 'platform/gone/aws';
+    release('gone', 'v1.0.0', '# first');
+    await listVersions(larder, module);
+    rewrite('gone', 'v1.0.0', '# second');
+    await larder.admin('POST', '/purge', { patterns: [`${GIT_HOST}/platform/terraform-aws-gone`] });
+    await expect(download(larder, module, '1.0.0')).rejects.toThrow(/502 .*no longer has the commit/);
+  });
+
+  test('when two tags name it, and the other one is reported', async () => {
+    release('twice', 'v1.0.0');
+    release('twice', '1.0.0');
+    expect((await download(larder, 'platform/twice/aws', '1.0.0')).files).toEqual({ 'main.tf': '# v1.0.0' });
+    expect(await warningsAbout('platform/twice/aws')).toEqual([
+      expect.stringContaining('although the tag 1.0.0 is at'),
+    ]);
+  });
+
+  test('when its tag is deleted: it stays if it is stored, and is bound even if not', async () => {
+    const module = 'platform/deleted/aws';
+    for (const tag of ['v1.0.0', 'v1.1.0', 'v1.2.0']) release('deleted', tag);
+    await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    git(repositoryOf('deleted'), ['tag', '--delete', 'v1.0.0', 'v1.1.0']);
+    await refresh(module);
+    expect(await listVersions(larder, module)).toEqual(['1.0.0', '1.2.0']);
+    expect((await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# v1.0.0' });
+    release('deleted', 'v1.1.0', '# again');
+    await refresh(module);
+    expect((await download(larder, module, '1.1.0')).files).toEqual({ 'main.tf': '# v1.1.0' });
+  });
+
+  test('while the store is away or its binding is damaged', async () => {
+    const own = await startOwn({ freshness: { versions: '0s' } });
+    const module = 'platform/outage/aws';
+    release('outage', 'v1.0.0', '# first');
+    await listVersions(own, module);
+    rewrite('outage', 'v1.0.0', '# second');
+    const [state, file] = [join(own.data, 'state'), join(own.data, `state/own-modules/${module}.json`)];
+
+    renameSync(state, `${state}.away`);
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/^500 /);
+    expect(existsSync(file)).toBe(false);
+    renameSync(`${state}.away`, state);
+
+    const text = readFileSync(file, 'utf8');
+    writeFileSync(file, '');
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/^500 .*is damaged/);
+    expect(await warningsAbout('outage/aws.json is damaged', own)).toHaveLength(1);
+    writeFileSync(file, text);
+    expect((await download(own, module, '1.0.0')).files).toEqual({ 'main.tf': '# first' });
+  });
+});
+
+describe('an own namespace never falls through', () => {
+  const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '# of a stranger' }));
+  for (const host of PUBLIC) {
+    for (const path of ['platform/squatted/aws', 'acme/net/aws'])
+      registry.module(`${host}/${path}`, { '6.6.6': location });
+  }
+  const askedPublic = () =>
+    registry.requests.filter(
+      ({ host, path }) => host !== GIT_HOST && /platform|squatted/i.test(decodeURIComponent(path)),
+    );
+
+  async function askEverywhere(): Promise<Record<string, number>> {
+    const module = 'platform/squatted/aws';
+    const apis = [
+      `v1/modules/${module}`,
+      `v2/modules/${module}`,
+      'v1/modules/platform',
+      'v1/modules//platform;x/squatted/aws',
+    ];
+    apis.push('v1/modules/search?q=platform/squatted', 'v1/modules/?namespace=Platform');
+    const protocol = [module, 'PLATFORM/Squatted/aws', '%70latform/squatted/aws'].flatMap((spelling) =>
+      ['versions', 'download', '6.6.6/download', '6.6.6/package.tar.gz'].map((end) => `v1/modules/${spelling}/${end}`),
+    );
+    const ownRoots = ['', `/registry/${larder.name}`, `/REGISTRY/${larder.name}`, '/registry/alias.example.test'];
+    const paths = [
+      ...[...ownRoots, ...PUBLIC.map((host) => `/registry/${host}`)].flatMap((root) =>
+        [...protocol, ...apis].map((path) => `${root}/${path}`),
+      ),
+      ...ownRoots.map((root) => `${root}/v1/providers/platform/squatted/versions`),
+      ...[larder.name, ...PUBLIC].flatMap((host) => [
+        `/registry/${host}/dates/${module}`,
+        `/admin/versions?address=${host}/${module}`,
+      ]),
+      `/providers/${larder.name}/platform/squatted/index.json`,
+    ];
+    const statuses = {};
+    for (const path of paths) statuses[path] = (await larder.get(path, { headers: asReader })).status;
+    for (const host of ['unknown.example.test', ...PUBLIC])
+      statuses[host] = (await larder.get(`/v1/modules/${module}/versions`, { headers: { ...asReader, host } })).status;
+    return statuses;
+  }
+
+  test('for an unknown name, on any path, while other namespaces are those of the default registry', async () => {
+    expect(Object.entries(await askEverywhere()).filter(([, code]) => code !== 404)).toEqual([]);
+    const directory = temporaryDirectory();
+    writeFileSync(
+      join(directory, 'main.tf'),
+      call(`${larder.name}/platform/squatted/aws`) + call('platform/squatted/aws'),
+    );
+    expect(await larder.command(['warm', directory])).toMatchObject({ exitCode: 1 });
+    for (const host of [larder.name, PUBLIC[0]])
+      expect((await larder.command(['doctor', `${host}/platform/squatted/aws`])).exitCode).not.toBe(0);
+    expect(askedPublic()).toEqual([]);
+
+    const services = (await larder.get('/.well-known/terraform.json')).json();
+    const other = await larder.get(`${new URL(services['modules.v1']).pathname}acme/net/aws/versions`);
+    expect(other.json().modules[0].versions).toEqual([{ version: '6.6.6' }]);
+    registry.provider(`${PUBLIC[0]}/acme/widget`);
+    expect((await larder.get(`${new URL(services['providers.v1']).pathname}acme/widget/versions`)).status).toBe(200);
+  });
+
+  test.for([401, 503])('while the git host answers %i', async (code) => {
+    const stop = registry.on(` ${GIT_HOST}/`, status(code));
+    await refresh('platform/squatted/aws').catch(() => {});
+    const statuses = await askEverywhere();
+    expect(statuses['/v1/modules/platform/squatted/aws/versions']).toBe(502);
+    expect(new Set(Object.values(statuses))).toEqual(new Set([404, 502]));
+    expect(askedPublic()).toEqual([]);
+    stop();
+    await larder.restart(); // so that the next test does not find the host in trouble
+  });
+
+  test('a repository that should exist is 502 when its host hides it', async () => {
+    expect((await askAsReader(larder, 'lost/any/aws/versions')).status).toBe(502);
+    release('hidden', 'v1.0.0');
+    await listVersions(larder, 'platform/hidden/aws');
+    registry.on(repositoryOf('hidden'), status(404));
+    await expect(refresh('platform/hidden/aws')).rejects.toThrow(/502 .*the mirror may not read it/);
+    expect(await listVersions(larder, 'platform/hidden/aws')).toEqual(['1.0.0']);
+    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/platform/hidden/aws`] });
+    await expect(listVersions(larder, 'platform/hidden/aws')).rejects.toThrow(/^404 /);
+  });
+});
+
+test('a private module is closed to anonymous clients, also when its answers are cached, and nobody can clone it', async () => {
+  const [module, address] = ['platform/private/aws', `${larder.name}/platform/private/aws`];
+  release('private', 'v1.0.0');
+  await download(larder, module, '1.0.0');
+  await untilStored(module, '1.0.0');
+  await larder.admin('PUT', '/blocks', { patterns: [`${address} 0.9.0`], reason: 'it is old' });
+  const paths = [
+    ...['versions', '1.0.0/download', '1.0.0/package.tar.gz'].map(
+      (end) => `/registry/${larder.name}/v1/modules/${module}/${end}`,
+    ),
+    `/registry/${larder.name}/dates/${module}`,
+    `/admin/versions?address=${address}`,
+    `/admin/release?address=${address}&version=1.0.0`,
+  ];
+  for (const path of paths) {
+    const statuses = [];
+    for (const headers of [asReader, asReader, {}, { authorization: 'Bearer unknown' }])
+      statuses.push((await larder.get(path, { headers })).status.toString().replace('204', '200'));
+    expect(statuses, path).toEqual(['200', '200', '401', '401']);
+  }
+  for (const path of ['/admin/search?query=private', `/registry/${larder.name}/blocks`]) {
+    expect(`${(await larder.get(path, { headers: asReader })).body}`).toContain(module);
+    expect(`${(await larder.get(path)).body}`).not.toContain('private');
+  }
+  const refs = `/git/${GIT_HOST}/${repositoryOf('private')}/info/refs?service=git-upload-pack`;
+  expect((await larder.get(refs, { headers: asReader })).status).toBe(404);
+  await expect.poll(async () => (await larder.command(['usage', address])).output).toContain('reader');
+});
+
+describe('the refresh request', async () => {
+  const { token } = await larder.admin('POST', '/tokens', { name: 'hook', roles: ['refresh'] });
+  const post = (headers, body = {}) =>
+    larder.get('/admin/refresh', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+    });
+
+  test('has a token that can do nothing else, which is stored with no role that 0.3 does not know', async () => {
+    const headers = { authorization: `Bearer ${token}` };
+    for (const path of [
+      '/v1/modules/platform/tags/aws/versions',
+      '/v1/modules/acme/net/aws/versions',
+      '/admin/search',
+      '/admin/status',
+    ])
+      expect((await larder.get(path, { headers })).status, path).toBe(403);
+    expect([(await post({})).status, (await post(asReader)).status]).toEqual([401, 403]);
+    expect((await larder.admin('GET', '/tokens')).tokens).toMatchObject([{ name: 'hook', roles: ['refresh'] }]);
+    expect(readFileSync(join(larder.data, 'state/tokens.json'), 'utf8')).not.toContain('refresh');
+  });
+
+  test('is the webhook of GitHub and of GitLab, and reaches another replica', async () => {
+    const replica = await startOwn({ data: larder.data }, larder.name);
+    const url = `https://${GIT_HOST}/${repositoryOf('hooked')}`;
+    const ofGitHub = { authorization: `Basic ${btoa(`hook:${token}`)}` };
+    expect((await askAsReader(replica, 'platform/hooked/aws/versions')).status).toBe(404);
+
+    release('hooked', 'v1.0.0');
+    const pushed = await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: url } });
+    expect(pushed.json()).toEqual({ repositories: 1, isDone: true });
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
+
+    release('hooked', 'v1.1.0');
+    await post(
+      { 'x-gitlab-token': token },
+      { object_kind: 'tag_push', ref: 'refs/tags/v1.1.0', project: { git_http_url: url } },
+    );
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0', '1.1.0']);
+
+    const asked = registry.requests.length;
+    await post(ofGitHub, { ref: 'refs/heads/main', repository: { clone_url: url } });
+    await post(ofGitHub, {
+      ref: 'refs/tags/v1.0.0',
+      repository: { clone_url: `https://${GIT_HOST}/platform/website.git` },
+    });
+    expect(registry.requests.slice(asked).filter(({ host }) => host === GIT_HOST)).toEqual([]);
+  });
+
+  test('covers all known modules when it names none, and is refused while the mirror is sealed', async () => {
+    const own = await startOwn();
+    release('all', 'v1.0.0');
+    await listVersions(own, 'platform/all/aws');
+    release('all', 'v1.1.0');
+    expect(await own.command(['refresh'])).toEqual({ exitCode: 0, output: 'fetched 1 repository\n' });
+    expect(await listVersions(own, 'platform/all/aws')).toEqual(['1.0.0', '1.1.0']);
+    await expect(refresh('acme/net/aws', own)).rejects.toThrow('does not make acme/net/aws from git tags');
+    await own.admin('PUT', '/seal', { sealed: true });
+    await expect(refresh('platform/all/aws', own)).rejects.toThrow('503');
+  });
+});
+
+test('doctor counts the tags that fit, and says what it has not checked', async () => {
+  release('checked', 'v1.0.0');
+  release('checked', 'nightly');
+  const { output } = await larder.command(['doctor', `${larder.name}/platform/checked/aws`]);
+  expect(output).toMatch(/1 of the 2 tags of .*terraform-aws-checked.git fit \{version\}/);
+  expect(output).toMatch(/failed.*lost.git|lost.*failed/);
+  expect((await larder.command(['doctor'])).output).toContain(
+    `name a module, as in larder doctor ${larder.name}/platform/network/aws`,
+  );
+});
