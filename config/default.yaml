@@ -64,7 +64,8 @@ upstreams:
     #   exclude: []
 
 clis:                              # the publishers of terraform and tofu themselves; null removes one
-  releases.hashicorp.com: {}
+  releases.hashicorp.com:
+    products: []                   # HashiCorp's other products, such as [packer, sentinel, tfpolicy]; served at /NAME/
   get.opentofu.org: {}             # with github.com, where its files are
     # url: https://artifactory.corp.example/opentofu   # to be asked instead. What a registry can have works here, too
     # key: opentofu.asc            # verifies releases instead of the publisher's key that comes with Larder

@@ -1,5 +1,5 @@
-import type { Module, Provider } from '../address/address.ts';
-import { noAddress } from '../address/address.ts';
+import { type Module, noAddress } from '../address/address.ts';
+import type { Program } from '../address/archive.ts';
 import { KIND_NAMES, type Subject } from '../address/pattern.ts';
 import type { Tool } from '../address/tool.ts';
 import { LarderError } from '../errors.ts';
@@ -16,7 +16,8 @@ export type AnyMirrored = ReturnType<NonNullable<Kinds[keyof Kinds]['versioned']
 
 /** What one client can have, of all kinds. These methods, and those of what they return, throw the refusals of the policy. */
 export interface Mirror {
-  openProvider(provider: Provider): MirroredProvider;
+  /** Opens a provider or a CLI. */
+  openProvider(program: Program): MirroredProvider;
   openModule(module: Module): MirroredModule;
   openRepository(url: URL): MirroredRepository;
   openTool(tool: Tool): MirroredTool;
@@ -56,7 +57,7 @@ export class Mirrors {
   private create(view: View): Mirror {
     const { kinds } = this;
     return {
-      openProvider: (provider) => kinds.provider.open(provider, view),
+      openProvider: (program) => kinds.provider.open(program, view),
       openModule: (module) => kinds.module.open(module, view),
       openRepository: (url) => kinds.repository.open(url, view),
       openTool: (tool) => kinds.tool.open(tool, view),

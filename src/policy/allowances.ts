@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { type Module, type Provider, parseAddress } from '../address/address.ts';
-import { CLIS, type Cli } from '../address/cli.ts';
+import type { Cli } from '../address/cli.ts';
 import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
@@ -32,7 +32,7 @@ export class Allowances {
   constructor(
     private readonly registries: readonly string[],
     private readonly state: State<readonly Allowance[]>,
-    private readonly clis: readonly Cli[] = Object.values(CLIS),
+    private readonly clis: readonly Cli[] = [],
   ) {}
 
   /** @throws STORAGE */

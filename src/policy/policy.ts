@@ -1,3 +1,4 @@
+import { Cli } from '../address/cli.ts';
 import type { Pattern, Subject } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import type { Allowances } from './allowances.ts';
@@ -112,6 +113,9 @@ export class Policy {
     const registry = this.rules.registries.get(host);
     if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
     if (address === host) return undefined; // the registry itself, as for a search
+    const cli = Cli.at(address);
+    if (cli && !this.rules.clis.some(({ path }) => path === cli.path))
+      return refuse(address, `an operator can add ${cli.name} to clis.${host}.products`);
     const includes = (pattern: Pattern) => (version === undefined ? pattern.matches(address) : pattern.covers(subject));
     const isIncluded = registry.include.length === 0 || registry.include.some(includes);
     if (isIncluded && !registry.exclude.some((pattern) => pattern.covers(subject))) return undefined;

@@ -1,7 +1,9 @@
+import type { Cli } from '../address/cli.ts';
 import { hostnameHint, isHostname, Pattern } from '../address/pattern.ts';
 import { TOOL_HOST, ToolList } from '../address/tool.ts';
 import { isPossible } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
+import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { DEFAULT_HOSTS } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
@@ -13,6 +15,7 @@ export interface Rules {
   /** By hostname. The publishers of the CLIs count as registries, and so does this mirror if it has own modules. */
   readonly registries: ReadonlyMap<string, { include: Pattern[]; exclude: Pattern[]; forwardsToken: boolean }>;
   readonly ownNamespaces: OwnNamespaces;
+  readonly clis: readonly Cli[];
   /** The repositories that clients may clone, by hostname. */
   readonly served: ReadonlyMap<string, Pattern[]>;
   readonly tools: ToolList;
@@ -40,6 +43,7 @@ export function readRules(config: Config): Rules {
   return {
     registries: new Map([...registries, ...ofOwnModules]),
     ownNamespaces: new OwnNamespaces(config),
+    clis: listClis(config.clis),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
     tools: new ToolList(config.tools),
     ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),

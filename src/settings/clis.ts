@@ -23,14 +23,14 @@ export const productsSchema = z.array(product, 'write a list, such as [packer, s
 
 /** The section `clis` of the settings. */
 interface Publishers {
-  readonly [HASHICORP]?: { readonly key: string; readonly products?: readonly string[] } | undefined;
+  readonly [HASHICORP]?: { readonly products: readonly string[] } | undefined;
   readonly [OPENTOFU]?: object | undefined;
 }
 
 /** Lists the CLIs that are mirrored. */
 export function listClis({ [HASHICORP]: hashicorp, [OPENTOFU]: opentofu }: Publishers): Cli[] {
   const names = [
-    ...(hashicorp ? [Cli.TERRAFORM.name, ...(hashicorp.products ?? [])] : []),
+    ...(hashicorp ? [Cli.TERRAFORM.name, ...hashicorp.products] : []),
     ...(opentofu ? [Cli.TOFU.name] : []),
   ];
   return Array.from(new Set(names), (name) => Cli.named(name));

@@ -10,6 +10,7 @@ import { parseToolPatterns } from '../address/tool.ts';
 import { explain, LarderError } from '../errors.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
 import { decodeText } from '../text.ts';
+import { productsSchema } from './clis.ts';
 
 const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
@@ -277,7 +278,7 @@ export const schema = z.strictObject({
     hosts: z.record(hostname, registry),
   }),
   clis: z.strictObject({
-    'releases.hashicorp.com': publisher('hashicorp.asc').optional(),
+    'releases.hashicorp.com': publisher('hashicorp.asc').extend({ products: productsSchema }).optional(),
     'get.opentofu.org': publisher('opentofu.asc').optional(),
   }),
   tools,

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Cli } from '../../src/address/cli.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { openStore } from '../support/state.ts';
@@ -7,7 +8,7 @@ const [TERRAFORM, TOFU] = ['registry.terraform.io', 'registry.opentofu.org'];
 const WIDGET = { kind: 'provider', address: `${TERRAFORM}/acme/widget`, version: '1.2.0' } as const;
 
 const open = (files = new MemoryFiles()) =>
-  new Allowances([TERRAFORM, TOFU, 'get.opentofu.org'], openStore(files).follow(ALLOWANCES_FILE));
+  new Allowances([TERRAFORM, TOFU, 'get.opentofu.org'], openStore(files).follow(ALLOWANCES_FILE), [Cli.TOFU]);
 
 test('only the named version of the named provider or module is let in', async () => {
   const allowances = open();
