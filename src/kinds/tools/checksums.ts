@@ -41,7 +41,8 @@ export class Checksums {
   static async read(subject: string, { files }: Release, checks: ToolChecks): Promise<Checksums> {
     const all = files.filter(({ name, content }) => content !== undefined && isWanted(name, checks));
     if (all.length === 0 && (checks.key || checks.checksums)) {
-      const hint = 'see key and checksums of its entry in tools.releases, which can be limited to some versions';
+      const hint =
+        'see key and checksums of its entry in tools.releases, which can be limited to some versions; after a change of checksums, purge this version';
       throw new LarderError('INTEGRITY', `${subject} has no ${checks.checksums ?? 'checksum file'}`, { hint });
     }
     const { signed = all, signer } = checks.key ? await selectSigned(subject, all, files, checks.key) : {};

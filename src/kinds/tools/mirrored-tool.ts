@@ -15,7 +15,8 @@ import type { Files } from '../../storage/files.ts';
 import { Checksums, contentOf, type Proof } from './checksums.ts';
 import type { ToolDetails } from './details.ts';
 import { platformOf, selectPrograms } from './file-names.ts';
-import { assetName, firstHashName, parseAssetName, recordName, toolLayout } from './layout.ts';
+import { type Arrived, keepFirstHash, readFirstHash } from './first-hashes.ts';
+import { assetName, parseAssetName, recordName, toolLayout } from './layout.ts';
 import type { ToolAtGitHub } from './origin.ts';
 import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
 
@@ -141,7 +142,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
         refuseIfSealed(this.view, `${name} of ${this.address} ${version}`);
         return this.ask((origin) => origin.openFile(release.tag, file, offset, signal));
       },
-      accept: (actual, bytes) => this.keepFirstHash(version, file, { sha256: actual, bytes, proof }),
+      accept: (actual, bytes) => this.accept(version, file, proof, { sha256: actual, bytes }),
       hash: (actual) => actual,
     };
     return { ...(await this.store.downloadOf(artifact)), sha256, proof };
@@ -314,35 +315,18 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   /** Returns what is recorded for a file: a published SHA-256, or else that of its first bytes. @throws STORAGE */
   private async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
-    if (sha256) return sha256;
-    const path = `${this.directory}/${firstHashName(version, name)}`;
-    const text = (await this.parts.catalog.readText(path))?.trim();
-    if (text === undefined || /^[0-9a-f]{64}$/.test(text)) return text;
-    const hint = `restore it, or run larder purge '${this.address} ${version}' to accept whatever GitHub has now`;
-    throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+    return sha256 ?? readFirstHash(this.parts, this.address, version, name);
   }
 
-  /** Records the SHA-256 of a file without a published one, before any client has all of it. @throws INTEGRITY, STORAGE */
-  private async keepFirstHash(
-    version: Version,
-    file: ReleaseFile,
-    { sha256, bytes, proof }: { sha256: string; bytes: number; proof: Proof },
-  ): Promise<void> {
-    if ((await this.findSha256(version, file)) === sha256) return;
-    const subject = `${file.name} of ${this.address} ${version}`;
-    if (bytes !== file.size)
-      throw new LarderError('INTEGRITY', `${subject} should have ${file.size} bytes but has ${bytes}`);
-    const path = `${this.directory}/${firstHashName(version, file.name)}`;
-    const first = await this.parts.files.createText(path, sha256);
-    if (first !== sha256)
-      throw new LarderError('INTEGRITY', `${subject} should have the SHA-256 ${first} but has ${sha256}`);
-    await this.parts.catalog.writeText(path, sha256); // so that all catalogs learn of it
-    if (proof !== 'none') return;
-    this.parts.logger.warn('a file could not be verified, because its release has no checksum for it', {
-      file: subject,
-      sha256,
-      hint: 'these first bytes stay',
-    });
+  /** Is called for each file that has arrived. @throws INTEGRITY, STORAGE */
+  private async accept(version: Version, file: ReleaseFile, proof: Proof, arrived: Arrived): Promise<void> {
+    if (!file.sha256) await keepFirstHash(this.parts, this.address, version, file, arrived);
+    if (proof !== 'none' && proof !== 'digest') return;
+    const message =
+      proof === 'none'
+        ? 'a file could not be verified, because its release has no checksum for it'
+        : "a file was compared only with GitHub's digest, because its release has no checksum for it";
+    this.parts.logger.warn(message, { release: `${this.address} ${version}`, file: file.name, sha256: arrived.sha256 });
   }
 
   /** Keeps what was fetched as private from a mirror whose settings would give it to everybody. @throws NOT_ALLOWED */

@@ -1,0 +1,55 @@
+/** The SHA-256 of the first bytes of each file for which nobody has published one. Only a purge removes it. */
+import type { Tool } from '../../address/tool.ts';
+import type { Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import type { Catalog } from '../../storage/catalog.ts';
+import type { Files } from '../../storage/files.ts';
+import { firstHashName, toolLayout } from './layout.ts';
+import type { ReleaseFile } from './release.ts';
+
+interface Store {
+  readonly catalog: Catalog;
+  readonly files: Files;
+}
+
+/** A file that has been fetched or imported. */
+export interface Arrived {
+  readonly sha256: string;
+  readonly bytes: number;
+}
+
+/** Returns undefined for a file that has never arrived. @throws INTEGRITY, STORAGE */
+export async function readFirstHash(
+  { catalog }: Store,
+  tool: Tool,
+  version: Version,
+  name: string,
+): Promise<string | undefined> {
+  const path = pathOf(tool, version, name);
+  const text = (await catalog.readText(path))?.trim();
+  if (text === undefined || /^[0-9a-f]{64}$/.test(text)) return text;
+  const hint = `restore it, or run larder purge '${tool} ${version}' to accept whatever GitHub has now`;
+  throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+}
+
+/** Records the hash of a file, unless another replica was first. @throws INTEGRITY for other bytes; STORAGE */
+export async function keepFirstHash(
+  { catalog, files }: Store,
+  tool: Tool,
+  version: Version,
+  { name, size }: ReleaseFile,
+  { sha256, bytes }: Arrived,
+): Promise<void> {
+  const subject = `${name} of ${tool} ${version}`;
+  // Or the page of a proxy could become the first bytes.
+  if (bytes !== size) throw new LarderError('INTEGRITY', `${subject} should have ${size} bytes but has ${bytes}`);
+  const path = pathOf(tool, version, name);
+  const first = (await files.createText(path, sha256)).trim();
+  if (first !== sha256)
+    throw new LarderError('INTEGRITY', `${subject} should have the SHA-256 ${first} but has ${sha256}`);
+  await catalog.writeText(path, sha256); // so that the catalogs of all replicas learn of it
+}
+
+function pathOf(tool: Tool, version: Version, name: string): string {
+  return `${toolLayout.directoryOf(`${tool}`)}/${firstHashName(version, name)}`;
+}
