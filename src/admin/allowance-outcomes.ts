@@ -1,5 +1,4 @@
 import * as z from 'zod';
-import type { Module, Provider } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
 import { explain, hasCode } from '../errors.ts';
 import type { Browse } from '../inventory/browse.ts';
@@ -29,7 +28,7 @@ export async function findOutcomes(
     const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
       pattern,
       release: `${address} ${version}`,
-      ...(await findOutcome(browse, address, version)),
+      ...(await findOutcome(browse, `${address}`, version)),
     }));
     const outcomes = await Promise.all(finding);
     const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');
@@ -44,11 +43,11 @@ export async function findOutcomes(
  */
 async function findOutcome(
   browse: Browse,
-  address: Provider | Module,
+  address: string,
   version: Version,
 ): Promise<Pick<AllowanceOutcome, 'state' | 'message'>> {
   try {
-    const query = { address: `${address}`, version, stored: false, offset: 0, limit: 1 };
+    const query = { address, version, stored: false, offset: 0, limit: 1 };
     const { selected, warnings } = await browse.versions(OPERATOR, query);
     if (!selected)
       return { state: 'absent', message: ['The mirror does not list this version.', ...warnings].join(' ') };

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { expect } from 'vitest';
+import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
 import { type Handler, over, type PublishedProvider, startRegistry } from '../support/registry.ts';
@@ -9,8 +10,9 @@ const test = testWith('gpg', 'redis-server');
 
 const registry = await startRegistry();
 const redis = await startRedis();
-const first = await startLarder({ registry, config: { redis: { url: redis.url } } });
-const sharing = { registry, config: { redis: { url: redis.url }, data: first.data } };
+const config = { redis: { url: redis.url }, tools: toolSettings(['acme/*']) };
+const first = await startLarder({ registry, config });
+const sharing = { registry, config: { ...config, data: first.data } };
 const second = await startLarder(sharing);
 const size = 4_000_000;
 
@@ -19,6 +21,16 @@ test('fifty clients of two replicas cost one download', async () => {
   registry.on('wanted_1.0.0_linux_amd64.zip', over(500));
   await Promise.all(Array.from({ length: 50 }, (_, index) => download(index % 2 ? first : second, provider)));
   expect(registry.count('wanted_1.0.0_linux_amd64.zip')).toBe(1);
+});
+
+test('so does the file of a tool, even without a checksum', async () => {
+  const program = Buffer.alloc(size, 'program');
+  await new GitHub(registry).release('acme/wanted', 'v1.0.0', { program }, { digests: false });
+  registry.on('/program?', over(500));
+  const path = '/tools/github.com/acme/wanted/releases/download/v1.0.0/program';
+  const answers = await Promise.all([first, second, first, second].map((replica) => replica.get(path)));
+  expect(answers.map(({ body }) => body.equals(program))).toEqual([true, true, true, true]);
+  expect(registry.count('/program?')).toBe(1);
 });
 
 test('a replica takes over the download of one that is killed', async () => {

@@ -72,7 +72,7 @@ describe('clients', () => {
       'terraform-docs-v1.0.0.sha256sum',
     ],
     ['trivy', 'aquasecurity/trivy', 'trivy_1.0.0_Linux-64bit.tar.gz', 'trivy_1.0.0_checksums.txt'],
-  ])('get %s (%s) by its name in the settings', async ([tool, repository, name, sums]) => {
+  ])('get $1 by a short name in the settings', async ([tool, repository, name, sums]) => {
     const files = await github.tool(tool ?? repository, '1.0.0');
     const line = await text(larder, `/tools/github.com/${repository}/platforms/linux_amd64/latest`);
     expect(line).toBe(`1.0.0 ${hash('sha256', files.get(name))} ${fileOf(repository, name)}\n`);
@@ -278,6 +278,7 @@ test('while the rate limit is used up, GitHub is left alone and what is known is
   expect(registry.count('api.github.com/repos/acme/rationed')).toBe(2);
 
   github.remaining = 0;
+  const probes = registry.count('api.github.com/rate_limit'); // they do not count at GitHub
   atEnd(() => Object.assign(github, { remaining: Number.POSITIVE_INFINITY }));
   for (let turn = 0; turn < 3; turn += 1) {
     const { json, headers } = await mirror.get(apiOf('acme/rationed'));
@@ -288,7 +289,7 @@ test('while the rate limit is used up, GitHub is left alone and what is known is
     /^503 .*rate limit .* is used up until .*tools\.github\.token/,
   );
   expect((await mirror.admin('GET', '/status')).warnings.join()).toContain('is used up until');
-  await expect.poll(() => registry.count('api.github.com/rate_limit')).toBeGreaterThan(1); // doctor's, and the probe
+  await expect.poll(() => registry.count('api.github.com/rate_limit')).toBeGreaterThan(probes);
   expect(registry.count('api.github.com/repos/acme/rationed')).toBe(3);
 });
 
@@ -311,7 +312,7 @@ describe('with a token for GitHub', async () => {
   test('a private repository is served to clients with a token, and the token of GitHub reaches only its API', async () => {
     await github.release('corp/open', 'v2.0.0', { a: 'a' }, { draft: true });
     expect(await listTags(outer, 'corp/open')).toEqual(['v1.0.0']);
-    expect(await text(outer, fileOf('corp/open', 't_linux_amd64'))).toBe('open');
+    await store(outer, 'corp/open', 't_linux_amd64');
     const { body, headers } = await store(outer, 'corp/secret', 't_linux_amd64', '1.0.0', basic('of-ci'));
     expect([`${body}`, headers['cache-control']]).toEqual(['secret', 'private, no-cache']);
     for (const path of [
@@ -322,7 +323,7 @@ describe('with a token for GitHub', async () => {
       expect((await outer.get(path, basic('of-ci'))).status).toBe(200);
       expect([(await outer.get(path)).status, (await outer.get(path, basic('wrong'))).status]).toEqual([401, 401]);
     }
-    expect(await text(outer, '/admin/search')).not.toContain('corp/secret');
+    expect((await outer.get('/admin/search')).json().items).toMatchObject([{ address: 'github.com/corp/open' }]);
     const hosts = registry.requests.filter(({ authorization }) => authorization).map(({ host }) => host);
     expect(new Set(hosts)).toEqual(new Set(['api.github.com']));
     expect(outer.output()).not.toContain(GITHUB_TOKEN);
