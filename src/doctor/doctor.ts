@@ -34,7 +34,7 @@ import { checkAuditLog } from './audit-log.ts';
 import { type Arrival, ofPublicUrl } from './public-url.ts';
 import { ofRegistry } from './registry.ts';
 
-/** The first that takes settings from the environment. */
+/** The first version of git that reads its configuration from environment variables, which is how Larder passes it. */
 const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 
@@ -55,7 +55,7 @@ export interface Dependencies {
 /**
  * Checks all that the mirror depends on. Changes nothing.
  * @param targets private providers, modules, tools and URLs of repositories, with which credentials are checked
- * @param arrival undefined without a server
+ * @param arrival how the request has reached the server; undefined when `doctor` runs without one
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
 export async function diagnose(
@@ -65,7 +65,8 @@ export async function diagnose(
 ): Promise<Check[]> {
   const { config, files, signIn } = dependencies;
   const { audit } = config.log;
-  const client = dependencies.client.clone(); // so that no open connection or circuit hides what holds now
+  // A new client, so that open connections and remembered outages do not hide the present state.
+  const client = dependencies.client.clone();
   try {
     const remote = listRemote({ ...dependencies, client }, targets);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
@@ -103,7 +104,7 @@ function single(subject: string, ...step: Step): Examination {
 
 /** Says why no upstream may be asked; undefined when they may. */
 async function explainSeal({ config, sealState }: Dependencies): Promise<string | undefined> {
-  const state = await sealState.read().catch(() => undefined); // the check of the store reports an error
+  const state = await sealState.read().catch(() => undefined); // the check "state" reports this error
   if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
   return state ? undefined : 'state/seal.json cannot be read, so the mirror may be sealed; see the check "state"';
 }
@@ -197,7 +198,8 @@ async function checkDates({ files, store }: Dependencies): Outcome {
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {
-  if (store.failure) return { notChecked: 'the check "state" has failed' }; // nothing is written where a mount has been
+  // The volume may be unmounted, and a write would then go to the disk below it.
+  if (store.failure) return { notChecked: 'the check "state" has failed' };
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);
@@ -210,7 +212,7 @@ async function checkStore({ config, files, store }: Dependencies): Outcome {
   }
 }
 
-/** Creates nothing, because this may run as another user than the server. */
+/** Checks that a store can be created. Creates nothing, because `doctor` may run as another user than the server. */
 async function checkNewStore(directory: string): Outcome {
   if (!existsSync(directory)) return checkNewStore(dirname(directory));
   await access(`${directory}/`, constants.W_OK).catch(({ code }) => {
@@ -228,7 +230,7 @@ async function checkCertificate({ config: { tls, publicUrl }, readCertificate }:
   const found = `it is for ${names}, until ${dayOf(certificate.validTo)}`;
   if (!publicUrl) return { notChecked: `${found}; set publicUrl to have the mirror's name looked for` };
   const name = hostOf(new URL(publicUrl));
-  // The CLIs ignore the common name.
+  // Only the alternative names count, because Terraform and OpenTofu ignore a certificate's common name.
   if (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name, { subject: 'never' })) return found;
   throw new LarderError('INVALID_REQUEST', `${found}, but not for ${name}`, {
     hint: 'have one issued with this name, unless a proxy with its own certificate is in front',

@@ -52,11 +52,14 @@ export abstract class Mirrored<
   O extends Origin = Origin,
   P extends VersionParts = VersionParts,
 > {
-  /** Holds while everything that this object has returned is still true. */
+  /** Tells the answer cache for how long everything that this object has returned stays true. */
   readonly validity = new Validity();
   /** Set by `offer`. Counts further requests that get the same answer. */
   countUses: ((count: number) => void) | undefined;
-  /** An object serves one request, whose answers all have to come in time. By `performance.now()`. */
+  /**
+   * When the request began, by `performance.now()`. All waits of this object share one deadline that counts from here,
+   * so each request needs an object of its own.
+   */
   protected readonly startedAt = performance.now();
   protected readonly directory: string;
   protected readonly rules: ClientRules;
@@ -153,7 +156,7 @@ export abstract class Mirrored<
     return this.view.metadata.refresh(this.listKey, (earlier) => this.fetchList(earlier), hasAdditions);
   }
 
-  /** Waits for what clients have received just before the seal, and what is still being moved into the store. */
+  /** While the mirror is sealed, waits for files that clients have just received and that are not in the store yet. */
   async settle(): Promise<void> {
     if (this.view.isSealed()) await unlessLate(SETTLE_MS, this.parts.artifacts.settle(`${this.artifactRoot}/`));
   }

@@ -32,7 +32,7 @@ const size = z
     const [, number, prefix = ' ', binary] = SIZE.exec(text) ?? [];
     return Math.round(Number(number) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix.toUpperCase()));
   });
-/** Returns the schema for what a function reads, or throws an error for. */
+/** Returns a schema that reads a text with `parse`, and reports the error of `parse` as an invalid setting. */
 const parsed = (parse: (text: string) => string) =>
   z.string().transform((text, context) => {
     try {
@@ -49,7 +49,7 @@ const cron = parsed((text) => {
   if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
   return text;
 });
-/** The loader resolves what has this format. */
+/** The loader makes a setting with this format absolute. */
 const path = z.string().meta({ format: 'path' });
 const file = path.refine(existsSync, 'there is no such file');
 const secret = { token: z.string().min(1).optional(), tokenFile: file.optional() };
@@ -92,13 +92,13 @@ const s3 = z
     'set accessKeyId with one of secretAccessKey and secretAccessKeyFile, or none of them',
   );
 
-/** Who is asked in place of a host. Without a slash at the end. */
+/** The URL of a mirror that is asked in place of a host. A slash at its end is removed. */
 const standIn = z
   .url({ protocol: /^https$/, abort: true })
   .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set a token instead')
   .transform((url) => new URL(url).href.replace(/\/+$/, ''));
 
-/** A name alone gets the registry's token. */
+/** A host that is given by its name alone gets the registry's token. */
 const archiveHost = z.preprocess(
   (value) => (typeof value === 'string' ? { host: value } : value),
   z
@@ -208,7 +208,7 @@ const login = z
   })
   .refine((keys) => !(keys.clientSecret && keys.clientSecretFile), 'set one of clientSecret and clientSecretFile');
 
-/** In a list of warnings, or in the status line of an answer. */
+/** The reason of a block. It has to fit into a list of warnings and into the status line of an answer. */
 export const blockReason = z
   .string()
   .trim()
@@ -351,7 +351,8 @@ export const schema = z.strictObject({
         registries: z.array(hostname).optional(),
         serve: z.array(z.string()).optional(),
       })
-      // Else a token for modules would open all that it can read to every client.
+      // A host with credentials serves no repository by default. Otherwise a token that is meant for the sources of
+      // modules would open all that it can read to every client.
       .transform(({ serve, ...host }) => ({
         ...host,
         serve: serve ?? (host.token || host.tokenFile || host.sshKey ? [] : ['*']),

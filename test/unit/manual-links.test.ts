@@ -70,7 +70,7 @@ test.for(['CONTRIBUTING.md', 'docs/architecture.md'])('the files and folders tha
 });
 
 test('the README links every page', () => {
-  expect(linksOf('README.md')).toEqual(expect.arrayContaining(docs));
+  expect(linksOf('README.md')).toEqual(expect.arrayContaining([...docs, 'CONTRIBUTING.md']));
 });
 
 test('the pages that messages, the web UI and deploy/ name exist', () => {
