@@ -1,6 +1,7 @@
 import type { Version } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Policy } from '../policy/policy.ts';
+import { WithheldError } from '../policy/withheld-error.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
 import type { DatedAddress, DateParts } from './dates.ts';
@@ -67,6 +68,7 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
 
 /** Adds a hint to a refusal by the cooldown: the version may be old enough, but its date could not be read. */
 export function explainMissingDates(refusal: LarderError, missingDates: LarderError | undefined): LarderError {
-  if (!missingDates || !refusal.message.includes(' held back ')) return refusal;
-  return new LarderError(refusal.code, refusal.message, { hint: explain(missingDates) });
+  if (!missingDates || !(refusal instanceof WithheldError) || !refusal.isCooldown) return refusal;
+  const { code, subject, reason } = refusal;
+  return new WithheldError(code, subject, reason, { hint: explain(missingDates), isCooldown: true });
 }

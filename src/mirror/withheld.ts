@@ -1,5 +1,6 @@
 import { isVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import type { LarderError } from '../errors.ts';
+import { WithheldError } from '../policy/withheld-error.ts';
 import type { VersionList } from '../upstream/version-list.ts';
 
 /** A version that the policy refuses to a client. */
@@ -8,11 +9,14 @@ export interface Withheld {
   readonly refusal: LarderError;
 }
 
-/** Returns one warning for all versions that are refused for the same reason. */
+/**
+ * Returns one warning for all versions that are refused for the same reason. Never reword it: inner mirrors of all releases
+ * read this sentence.
+ */
 export function describeWithheld(withheld: readonly Withheld[]): string[] {
   const byReason = new Map<string, Version[]>();
   for (const { version, refusal } of withheld) {
-    const reason = refusal.message.replace(/^.*? is /, '');
+    const reason = refusal instanceof WithheldError ? refusal.reason : refusal.message;
     const versions = byReason.get(reason) ?? [];
     versions.push(version);
     byReason.set(reason, versions);
@@ -29,6 +33,6 @@ export function readWithheld(address: string, { warnings }: VersionList): readon
     return versions
       .split(', ')
       .filter(isVersion)
-      .map((version) => ({ version, refusal: new LarderError(code, `${address} ${version} is ${reason}`, { hint }) }));
+      .map((version) => ({ version, refusal: new WithheldError(code, `${address} ${version}`, reason, { hint }) }));
   });
 }

@@ -5,6 +5,7 @@ import type { Allowances } from './allowances.ts';
 import type { Blocks } from './blocks.ts';
 import type { Client } from './client.ts';
 import type { Rules } from './rules.ts';
+import { WithheldError } from './withheld-error.ts';
 
 /** Decides what clients may have, for every protocol and every operation. */
 export class Policy {
@@ -145,19 +146,19 @@ export class Policy {
 
   private blocked(subject: Subject): LarderError | undefined {
     const block = this.blocks.find(subject);
-    return block && new LarderError('BLOCKED', `${nameOf(subject)} is blocked: ${block.reason}`);
+    return block && new WithheldError('BLOCKED', nameOf(subject), `blocked: ${block.reason}`);
   }
 
   private tooNew(subject: Subject, firstSeen: number | undefined): LarderError | undefined {
     const until = firstSeen && this.heldUntil(subject, firstSeen);
     if (!until || until <= Date.now()) return undefined;
     const day = new Date(until).toISOString().slice(0, 10);
-    return new LarderError('NOT_ALLOWED', `${nameOf(subject)} is new and held back until ${day}`);
+    return new WithheldError('NOT_ALLOWED', nameOf(subject), `new and held back until ${day}`, { isCooldown: true });
   }
 }
 
 function refuse(name: string, hint: string): LarderError {
-  return new LarderError('NOT_ALLOWED', `${name} is not mirrored here`, { hint });
+  return new WithheldError('NOT_ALLOWED', name, 'not mirrored here', { hint });
 }
 
 function hostOf(address: string): string {

@@ -1,15 +1,16 @@
 /** With quadratic or exponential cost, none of these inputs would end within the time that a test has. */
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Pattern } from '../../src/address/pattern.ts';
 import { wildcardSource } from '../../src/address/wildcards.ts';
-import { LarderError } from '../../src/errors.ts';
 import { purge } from '../../src/inventory/purge.ts';
 import { Retention } from '../../src/inventory/retention.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { describeWithheld } from '../../src/mirror/withheld.ts';
 import { Blocks } from '../../src/policy/blocks.ts';
 import { InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
+import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { StoredFiles } from '../../src/storage/stored-files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
@@ -44,7 +45,7 @@ test('thousands of blocks are proposed and lifted at once', async () => {
 }, 15_000);
 
 test('very many versions are withheld for one reason', () => {
-  const refusal = new LarderError('BLOCKED', 'example.test/acme/a is blocked: malware');
+  const refusal = new WithheldError('BLOCKED', 'example.test/acme/a', 'blocked: malware');
   const withheld = Array.from({ length: 200_000 }, (_, index) => ({ version: `1.0.${index}`, refusal }));
   expect(describeWithheld(withheld).map((text) => text.slice(-31))).toEqual([' 1.0.199999 (blocked: malware).']);
 });

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
+import { explainMissingDates } from '../../src/mirror/cooldown.ts';
+import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
+import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { problemOf, syntaxErrorAt } from '../../src/terraform/input.ts';
 import { errorOf, unreachable } from '../../src/upstream/failures.ts';
 
@@ -32,4 +35,21 @@ test('the line of a syntax error survives the copy that a worker thread sends', 
   const copy = structuredClone(syntaxErrorAt(7, 'a block is not closed'));
   expect(problemOf('main.tf', copy)).toEqual({ file: 'main.tf', line: 7, message: 'a block is not closed' });
   expect(problemOf('main.tf', new Error('404: no line'))).toEqual({ file: 'main.tf', message: '404: no line' });
+});
+
+test('a refusal travels along a chain in the sentence that released mirrors read', () => {
+  const refusal = new WithheldError('BLOCKED', 'example.test/acme/widget 1.0.0', 'blocked: it is malware');
+  const warnings = describeWithheld([{ version: '1.0.0', refusal }]);
+  expect(warnings).toEqual(['This mirror does not offer 1.0.0 (blocked: it is malware).']);
+  const inner = readWithheld('example.test/acme/widget', { versions: [], warnings });
+  expect(inner).toMatchObject([{ version: '1.0.0', refusal: { code: 'BLOCKED', message: refusal.message } }]);
+  expect(describeWithheld(inner)).toEqual(warnings);
+});
+
+test('missing dates explain a cooldown, but no block whose reason has the same words', () => {
+  const missingDates = new LarderError('UPSTREAM_UNREACHABLE', 'no dates');
+  const tooNew = new WithheldError('NOT_ALLOWED', 'a 1.0.0', 'new and held back until May', { isCooldown: true });
+  expect(explainMissingDates(tooNew, missingDates)).toMatchObject({ reason: tooNew.reason, hint: 'no dates' });
+  const blocked = new WithheldError('BLOCKED', 'a 1.0.0', 'blocked: held back by security');
+  expect(explainMissingDates(blocked, missingDates).hint).toBeUndefined();
 });
