@@ -4,11 +4,8 @@ import { nextRunOf, SingleFlight, Turns } from '../../src/async.ts';
 
 /** Work whose runs the test ends by hand. */
 function controlled() {
-  const runs: PromiseWithResolvers<string>[] = [];
-  const work = () => {
-    runs.push(Promise.withResolvers());
-    return runs.at(-1).promise;
-  };
+  const runs = [];
+  const work = () => new Promise<string>((resolve, reject) => runs.push({ resolve, reject }));
   return { runs, work };
 }
 
