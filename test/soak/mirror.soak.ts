@@ -94,7 +94,7 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
       `${new Date().toISOString()} ${larder === steady ? 'steady' : 'restarted'} ${path} after ${ms} ms: ${outcome}`,
       `asked ${Math.round(startedAt - until + SETTLE_MS)} ms after the last fault`,
       `the longest stall of the registry in this minute: ${Math.round(stalls.max / 1e6)} ms`,
-      larder.output().slice(-5_000),
+      problems.length < 3 ? larder.output().slice(-5_000) : '',
     ];
     problems.push(evidence.join('\n'));
   }
@@ -253,9 +253,14 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
     // The store fails in minutes of its own, because no replica can start without it. Clients must not notice a bucket.
     const places = minute % 3 === 2 ? (['store'] as const) : (['registry', 'restarted'] as const);
     await Promise.all([...places.map((where) => cause(where, until)), ...clients]);
+    // These logs hold every response with its socket. Collecting so much garbage would stall the registry.
     s3?.requests.splice(0);
+    registry.requests.splice(0);
+    for (const larder of [steady, restarted]) larder.forgetOutput();
     points.push(await measure());
-    console.log(`minute ${minute}: ${JSON.stringify({ ...counts, ...points.at(-1) })} after ${caused.splice(0)}`);
+    const figures = { ...counts, problems: problems.length, ...points.at(-1), stallMs: Math.round(stalls.max / 1e6) };
+    console.log(`minute ${minute}: ${JSON.stringify(figures)} after ${caused.splice(0)}`);
+    if (problems[0]) console.log(problems[0]);
     expect.soft(problems.splice(0), `seed ${seed}`).toEqual([]);
   }
   const middle = (points.length + 1) >> 1;

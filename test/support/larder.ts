@@ -129,6 +129,12 @@ export class Larder {
     return this.earlierOutput + (this.process?.output() ?? '');
   }
 
+  /** For a long run, whose log would otherwise fill the memory of the test. */
+  forgetOutput(): void {
+    this.earlierOutput = '';
+    this.process?.forgetOutput();
+  }
+
   /** Resident memory in bytes: now, and the most since the start. */
   memory(): { now: number; peak: number } {
     const text = readFileSync(`/proc/${this.pid}/status`, 'utf8');

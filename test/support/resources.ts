@@ -58,5 +58,5 @@ export function start(command: string, args: string[], options: SpawnOptions = {
     child.kill('SIGKILL');
     return exited.catch(() => {});
   });
-  return { child, exited, output: () => output.join('') };
+  return { child, exited, output: () => output.join(''), forgetOutput: () => void output.splice(0) };
 }
