@@ -80,6 +80,7 @@ class Import {
       const own = [...paths].filter((path) => transferAt(path) === transfer);
       await transfer.importAll(own, importer);
     }
+    items.sort((a, b) => (a.item < b.item ? -1 : 1));
     const checked = hasStored(items) && !importer.isDryRun ? await this.confirmAll(items) : items;
     for (const path of Object.keys(manifest.earlier ?? {})) {
       if (paths.has(path) || !transferAt(path).isItem(path)) continue;
