@@ -153,7 +153,7 @@ test('where there are no dates, cooldown.undated chooses, and doctor says so', a
   expect(held[OPENTOFU]).toMatch(/^ok: .*no dates.*held back/);
 });
 
-test('an inner mirror gets the dates from the outer one, and a release that is known there passes no door', async () => {
+test('an inner mirror gets the dates from the outer one, and a release that is known there is served in no protocol', async () => {
   const outer = await startLarder({ registry });
   const chained = { url: outer.url, privateNetwork: true };
   const upstreams = { hosts: { [TERRAFORM]: chained, [OPENTOFU]: chained } };

@@ -159,7 +159,7 @@ function askEach(larder: Larder, doors: Door[], promised: string[] = []): Promis
   return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell])));
 }
 
-/** The doors for each part of the table. */
+/** The protocols for each part of the table. */
 let unknown: Door[], known: Door[], stored: Door[];
 /** A store in that state. */
 let data: string;

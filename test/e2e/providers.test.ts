@@ -349,7 +349,7 @@ test('tells clients to wait when a registry says so, but not for longer than the
   expect([code, headers['retry-after']]).toEqual([503, '5']);
 });
 
-test('a version that is published again keeps its first bytes at every door, and the log says so', async () => {
+test('a version that is published again keeps its first bytes in every protocol, and the log says so', async () => {
   const first = registry.provider('acme/again');
   const { name, bytes, sha256 } = first.archive();
   expect((await careful.get(mirror(first, name))).body.equals(bytes)).toBe(true);
@@ -383,7 +383,7 @@ test('an archive that somebody else has put into the store is verified before it
   expect(await read()).toEqual(bytes);
 });
 
-test('with a cooldown all doors hold a new version back until it is old enough', async () => {
+test('with a cooldown all protocols hold a new version back until it is old enough', async () => {
   const publish = (...versions: string[]) => {
     const location = 'https://files.example.test/new.zip';
     registry.module('acme/new/aws', Object.fromEntries(versions.map((version) => [version, location])));
@@ -423,7 +423,7 @@ test('with a cooldown all doors hold a new version back until it is old enough',
   expect((await careful.get(mirror(provider, name))).status).toBe(200);
 });
 
-test('what is excluded is at no door', async () => {
+test('what is excluded is served in no protocol', async () => {
   const provider = registry.provider('excluded/demo');
   const { name } = provider.archive();
   registry.module('excluded/net/aws', { '1.0.0': 'https://files.example.test/net.zip' });
