@@ -19,7 +19,7 @@ import type { Layout } from '../../upstream/repack.ts';
 import { createCounter, findFormat } from '../../upstream/unpack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
-/** Anybody can publish a module there, and name any repository in it. */
+/** Anybody can publish a module there and name any repository as its source, so their modules get no git credentials. */
 const PUBLIC_REGISTRIES = ['registry.terraform.io', 'registry.opentofu.org'];
 const ARCHIVE_NAME = /\.(?:zip|tar|gz|tgz|xz|txz|bz2|tbz2)$/;
 const MAX_PAGES = 10;
@@ -43,7 +43,7 @@ export async function fetchModule(first: ModulePackage, options: FetchOptions): 
   let location = first;
   for (let pages = 0; pages <= MAX_PAGES; pages += 1) {
     const { source, subdir, needsToken } = location;
-    const onlySubdir = pages > 0; // as the CLIs do with what a page names
+    const onlySubdir = pages > 0; // when a web page has named the source, the CLIs install only its subdirectory
     if ('git' in source) {
       const rightsFor = (url: URL): Rights => rightsOf(upstream, hosts, url);
       const trees = await fetchTrees(new URL(source.git), source.ref, { ...options, rightsFor });
@@ -69,7 +69,7 @@ export function nameOf(source: ModuleSource): string {
   return url.host + safePath(url);
 }
 
-/** Returns what a registry's modules may use to reach a repository. */
+/** Returns whether the modules of a registry may use a git host's credentials, and reach private addresses. */
 export function rightsOf(
   { hostname, privateNetwork }: Pick<Upstream, 'hostname' | 'privateNetwork'>,
   hosts: RemoteOptions['hosts'],

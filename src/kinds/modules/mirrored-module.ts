@@ -35,15 +35,22 @@ export interface ModuleParts extends VersionParts {
   readonly gitHosts: Config['git'];
   readonly unsupported: Config['modules']['unsupported'];
   readonly readmes: Readmes;
-  /** The searches for a twin that are under way, by the path of the package, so that clients share them. */
+  /** The searches for a twin that are running, by the path of the package, so that clients wait for the same search. */
   readonly twinSearches: SingleFlight<string>;
-  /** Opens another spelling of an address, for the operator. */
+  /** Opens a twin with the rights of an operator, because the client has been checked for its own spelling. */
   readonly openTwin: (module: Module, view: View) => MirroredModule;
-  /** Is awaited before a stored package is served, and may remove it. */
+  /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
   readonly confirmPackage: (path: string) => Promise<void>;
 }
 
-/** A module. Its origin is not asked about versions whose package is stored. */
+/**
+ * A module, for one request. Clients download each version as a package: a tar.gz file that the mirror makes from the
+ * module's source. The origin is not asked about a version whose package is stored.
+ *
+ * Each version has a record that names its package, and two kinds of modules can name the same one. Modules at the same
+ * revision of one git repository have a *shared* package. An address that differs from another only in the case of its
+ * letters uses the package of that *twin*, if the bytes turn out to be the same.
+ */
 export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> {
   protected readonly listsBlocked = true;
 
@@ -59,8 +66,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /**
-   * Returns the package of a version without making it, with its SHA-256 once it is stored; or `elsewhere`, an address
-   * that cannot be mirrored.
+   * Returns the name of a version's package, with its SHA-256 once it is stored. Does not make the package. For a source
+   * that cannot be mirrored, such as S3, returns `elsewhere`: the address at which clients fetch it themselves.
    * @throws NOT_FOUND, SEALED
    */
   async locate(version: Version) {
@@ -94,9 +101,9 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /**
-   * Returns the path of a version's package that is not stored yet. That is the package of its twin, the spelling of the
-   * address that was fetched first, if both have the same bytes. Registries decide whether the case of letters matters,
-   * so only the bytes can tell.
+   * Chooses the package for a version that is not stored yet, and returns its path: that of the twin if both spellings
+   * have the same bytes, and otherwise its own. Each registry decides whether the case of letters matters, so only the
+   * bytes can tell.
    */
   private choosePackage(version: Version, release: ModuleRelease): Promise<string> {
     const own = `${this.address.path}/${version}`;
@@ -118,7 +125,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return this.parts.twinSearches.run(key, choose);
   }
 
-  /** Stores the version of the spelling that was fetched first, and returns it; undefined if that is this spelling. */
+  /** Stores the twin's package, and returns its record. The twin is the spelling that was fetched first; undefined if that is this one. */
   private async findTwin(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
     const { hostname, path } = this.address;
     const open = (spelling: string): MirroredModule => {
@@ -126,7 +133,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       return this.parts.openTwin(Module.parse(hostname, namespace, name, system), this.view);
     };
     const lowerCase = path.toLowerCase();
-    // Earlier releases have not noted the first spelling.
+    // Earlier releases of Larder did not note which spelling came first, so a stored lower-case one counts as first.
     const findFirst = async (): Promise<string> =>
       lowerCase !== path && (await this.store.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
     const key = `spelling ${hostname}/${lowerCase} ${version}`;
@@ -149,7 +156,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   /**
    * Returns a package by its name in the store.
    * @param name the last part of its path
-   * @param upload its bytes, if another mirror has made it; `importVersion` comes first
+   * @param upload the bytes of the package during an import; call `importVersion` before, which records their hash
    */
   async findPackage(name: string, upload?: Incoming): Promise<Download> {
     if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
@@ -159,7 +166,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return this.openPackage(path, name, upload);
   }
 
-  /** Refuses a shared package while a refused version of this module is in it. */
+  /** Refuses a shared package if the policy refuses any version of this module that uses it. */
   private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.listRecords()) {
       if (record.path !== this.placeOf(path).path) continue;
@@ -180,14 +187,15 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     });
   }
 
-  /** Keeps what the `locate` of another mirror says about a version, unless it is stored. Its package may follow. */
+  /** Writes the record and the hash of an imported version, unless the version is stored. Its package is uploaded afterwards. */
   async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
     if (await this.findStored(version)) return;
     const { artifacts, catalog, files } = this.parts;
     const place = this.placeOf(name);
     await catalog.confirm(place.hashPath);
     if (!(await artifacts.stored.find(place))) {
-      // The new hash would vouch for an unverified copy. One with other bytes is kept aside, because the upload may fail.
+      // A package without a hash file may lie here, and the new hash file would make it count as verified. If it has other
+      // bytes, it is moved to damaged/ and not deleted, because the upload may still fail.
       const copy = await files.open(place.path);
       const actual = copy && (await computeSha256(copy).finally(() => copy.close()));
       if (actual && actual !== sha256) await catalog.setAside(place.path);
@@ -210,7 +218,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
   }
 
-  /** A new version probably has its files where the newest stored one had them. */
+  /** Assumes that a new version has its files at the same host as the newest stored version. */
   protected override async relateFileHost(stored: readonly ListedVersion[]): Promise<string> {
     const newest = stored
       .map(({ version }) => version)
@@ -237,6 +245,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return (await Promise.all(this.recordDirectories().map(read))).flat();
   }
 
+  /** Records with `anyCase` are in the lower-case directory, and count for every spelling of the address. */
   private recordDirectories(): string[] {
     this.parts.catalog.relate(this.directory, this.directory.toLowerCase());
     return [...new Set([this.directory, this.directory.toLowerCase()])];
@@ -266,6 +275,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     }
   }
 
+  /** Returns where the files of a version are and which package it has, from the cache or else from the origin. */
   private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
     const load = async () => {
       const location = await this.askLocation(version);
@@ -278,7 +288,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
         await this.store.writeRecord(this.recordOf(version), release);
       return release;
     };
-    const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // not imported
+    const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // an import has neither
     const question = { record: this.recordOf(version), schema: moduleReleaseSchema, freshMs, load, isComplete };
     return (await this.readRelease(version, question)).value;
   }
@@ -289,13 +299,13 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /**
-   * Returns the path of a version's package. Modules in one repository share a package, so that the mirror fetches the
-   * repository once. The package belongs to the module that was asked for first. Its location is recorded separately,
-   * because that module may have moved when the package is made.
+   * Returns the path of a version's package. Modules at one git revision share a package, so that the mirror fetches the
+   * repository once. That package is in the directory of the module that was asked for first. It has a record of its own,
+   * because the registry may name another source for that module by the time the package is made.
    */
   private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
     const source = 'source' in location && 'git' in location.source ? location.source : undefined;
-    const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // a branch changes
+    const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // else it may be a branch
     if (!isFixed || !this.origin.sharesPackages) return `${this.address.path}/${version}`;
     const id = hash('sha256', JSON.stringify(source), 'base64url');
     const { hostname, path } = this.address;
@@ -344,7 +354,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 }
 
-/** Returns a location without the secrets of configured URLs; undefined when it has none. */
+/** Removes the secret paths of configured URLs from a location, before it is stored. Returns undefined when it has none. */
 function hideLocation(location: ModuleLocation): ModuleLocation | undefined {
   if ('elsewhere' in location) return undefined;
   const { source } = location;

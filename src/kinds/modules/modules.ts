@@ -35,7 +35,7 @@ import { moduleUploadRoutes } from './upload-routes.ts';
 export class Modules implements Kind {
   static readonly layout = moduleLayout;
   static readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
-  /** Registries have providers too, so `doctor` checks them itself. */
+  /** Only of own namespaces. Registries also have providers, so `doctor` checks them itself. */
   static readonly examinations = examineNamespaces;
 
   readonly stored: StoredPackages;
@@ -44,7 +44,7 @@ export class Modules implements Kind {
       text.split('/').length === 4 ? `${this.parts.ownNamespaces.resolve(parseModule(text))}` : undefined,
     open: (address, view) => this.open(parseModule(address), view),
   };
-  /** Is awaited before a stored package is served, and may remove it. */
+  /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
   confirmPackage = async (_path: string): Promise<void> => {};
   private readonly parts: SharedParts & ModuleParts;
   /** Undefined when the settings have no own namespace. */
@@ -105,7 +105,7 @@ export class Modules implements Kind {
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
-    // A package that only lacks its hash may be arriving, and get the hash any moment.
+    // A package without a hash file is left alone: another process may be storing it, and about to write that file.
     if (damage === 'damaged') await this.distrust(file);
     const { module, last } = parseModulePath(file.path);
     await (await this.open(module, this.parts.views.forMaintenance()).findPackage(last)).store();

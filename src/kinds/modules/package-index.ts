@@ -15,7 +15,7 @@ const indexSchema = z.array(z.tuple([z.string(), linkSchema.extend({ tag: z.stri
 
 /**
  * Knows which package each version of a module has, so that one file is read instead of every record. An entry counts
- * only while its record has the same tag, so the file may be old, damaged or missing.
+ * only while the record still has the entry's tag (its ETag), so it does no harm if the file is old, damaged or missing.
  */
 export class PackageIndex {
   /** By the path of the record. */
@@ -50,7 +50,7 @@ export class PackageIndex {
     this.links.delete(record);
   }
 
-  /** Writes what is new. A failure only costs other processes time. */
+  /** Writes the index if it has changed. After a failure, other processes read the records instead. */
   async save(): Promise<void> {
     if (!this.saving) return;
     clearTimeout(this.saving);

@@ -32,7 +32,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     const url = access.origin(req) + (await access.link(res, path));
     const subdir = found.subdir && `//${toHeader(found.subdir)}`;
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
-    // Not all clients read a location in JSON.
+    // As a header, because not all clients read a location from a JSON body.
     res.status(204).set('X-Terraform-Get', `${url}${subdir}${checksum}`).end();
     if (!found.sha256) beginEarly(req, () => module.findVersion(version));
   });
