@@ -14,7 +14,7 @@ const NETWORK = 'platform/terraform-aws-network.git';
 
 const { ca, registry, repositories, startOwn } = await startCompanyGit();
 const deadEnd = await startDeadEnd();
-const larder = await startOwn();
+const larder = await startOwn(); // the last test stops it
 
 function release(version: string): void {
   repositories.commit(NETWORK, { 'main.tf': `output "release" { value = "network ${version}" }` }, `v${version}`);

@@ -28,7 +28,8 @@ const namespaces = {
   together: { repository: `${GIT_HOST}/infra/together.git`, directory: '{name}', system: 'aws', anonymous: 'read' },
   lost: { repository: `${GIT_HOST}/infra/lost.git`, tag: '{name}-{version}', system: 'aws' },
 };
-const larder = await startOwn({ namespaces, warm: { mirrorNames: ['alias.example.test'] } });
+const warm = { mirrorNames: ['alias.example.test'] };
+const larder = await startOwn({ namespaces, warm });
 
 const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
 const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
@@ -167,7 +168,7 @@ describe('the package of a module in a monorepo', () => {
         'modules/leaves/main.tf calls \\"../../../other\\", which is outside the repository',
       ],
       lacks: [call('../nothing'), 'which the commit does not have'],
-      syntax: ['\nmodule "a" {', 'modules/syntax/main.tf:2:'],
+      syntax: ['\nmodule "a" {', /modules\/syntax\/main.tf(?::2)?: Unclosed/],
     };
     for (const [name, [text]] of Object.entries(cases))
       repositories.commit(MONOREPO, { [`modules/${name}/main.tf`]: text }, `modules/${name}/v1.0.0`);
@@ -179,33 +180,34 @@ describe('the package of a module in a monorepo', () => {
 
 describe('a version never changes', () => {
   test('after its tag has moved: not at a replica without the clone, and not after eviction, until it is purged', async () => {
-    const [module, address] = ['platform/moved/aws', `${larder.name}/platform/moved/aws`];
+    const own = await startOwn();
+    const [module, address] = ['platform/moved/aws', `${own.name}/platform/moved/aws`];
     const commit = release('moved', 'v1.0.0', '# first');
-    await listVersions(larder, module);
+    await listVersions(own, module);
     rewrite('moved', 'v1.0.0', '# second');
-    await refresh(module);
+    await refresh(module, own);
     const warning = expect.stringContaining(
       `${address} 1.0.0 stays at commit ${commit.slice(0, 12)}, although its tag v1.0.0 has moved`,
     );
-    expect(await warningsAbout(module)).toEqual([warning]);
-    expect((await larder.admin('GET', `/versions?address=${address}`)).warnings).toEqual([warning]);
-    expect(await larder.admin('GET', `/release?address=${address}&version=1.0.0`)).toMatchObject({
+    expect(await warningsAbout(module, own)).toEqual([warning]);
+    expect((await own.admin('GET', `/versions?address=${address}`)).warnings).toEqual([warning]);
+    expect(await own.admin('GET', `/release?address=${address}&version=1.0.0`)).toMatchObject({
       commit,
       warnings: [warning],
     });
 
-    const first = await download(larder, module, '1.0.0');
+    const first = await download(own, module, '1.0.0');
     expect(first.files).toEqual({ 'main.tf': '# first' });
-    await untilStored(module, '1.0.0');
-    await larder.stop();
-    for (const path of ['git', 'metadata', `modules/${address}`]) rmSync(join(larder.data, path), { recursive: true });
-    await larder.start();
-    expect((await download(larder, module, '1.0.0')).body).toEqual(first.body);
-    await untilStored(module, '1.0.0');
+    await untilStored(module, '1.0.0', own);
+    await own.stop();
+    for (const path of ['git', 'metadata', `modules/${address}`]) rmSync(join(own.data, path), { recursive: true });
+    await own.start();
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', own);
 
-    expect(await larder.command(['purge', `${address} 1.0.0`])).toMatchObject({ exitCode: 0 });
-    expect((await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
-    expect(await warningsAbout(module)).toEqual([]);
+    expect(await own.command(['purge', `${address} 1.0.0`])).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+    expect(await warningsAbout(module, own)).toEqual([]);
   });
 
   test('when its commit is lost everywhere, the download fails', async () => {
@@ -273,7 +275,7 @@ describe('an own namespace never falls through', () => {
       ({ host, path }) => host !== GIT_HOST && /platform|squatted/i.test(decodeURIComponent(path)),
     );
 
-  async function askEverywhere(): Promise<Record<string, number>> {
+  async function askEverywhere(larder): Promise<Record<string, number>> {
     const module = 'platform/squatted/aws';
     const apis = [
       `v1/modules/${module}`,
@@ -305,7 +307,7 @@ describe('an own namespace never falls through', () => {
   }
 
   test('for an unknown name, on any path, while other namespaces are those of the default registry', async () => {
-    expect(Object.entries(await askEverywhere()).filter(([, code]) => code !== 404)).toEqual([]);
+    expect(Object.entries(await askEverywhere(larder)).filter(([, code]) => code !== 404)).toEqual([]);
     const directory = temporaryDirectory();
     writeFileSync(
       join(directory, 'main.tf'),
@@ -324,14 +326,11 @@ describe('an own namespace never falls through', () => {
   });
 
   test.for([401, 503])('while the git host answers %i', async (code) => {
-    const stop = registry.on(` ${GIT_HOST}/`, status(code));
-    await refresh('platform/squatted/aws').catch(() => {});
-    const statuses = await askEverywhere();
+    registry.on(` ${GIT_HOST}/`, status(code));
+    const statuses = await askEverywhere(await startOwn({ warm }));
     expect(statuses['/v1/modules/platform/squatted/aws/versions']).toBe(502);
     expect(new Set(Object.values(statuses))).toEqual(new Set([404, 502]));
     expect(askedPublic()).toEqual([]);
-    stop();
-    await larder.restart(); // so that the next test does not find the host in trouble
   });
 
   test('a repository that should exist is 502 when its host hides it', async () => {

@@ -2,7 +2,7 @@ import { join, posix } from 'node:path';
 import { explain, hasCode } from '../../../errors.ts';
 import { readModule } from '../../../terraform/configuration.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
-import { CLI_NAMES } from '../../../terraform/input.ts';
+import { CLI_NAMES, problemOf } from '../../../terraform/input.ts';
 import { Parser, remember, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
 import { readBlobs } from '../../../upstream/git/blobs.ts';
@@ -80,7 +80,8 @@ async function readCalls(
     await parser.parseFile(file).catch((error) => {
       // A package is kept for good, so a parser that is only past a limit must not make it smaller.
       if (hasCode(error, 'INVALID_REQUEST') || signal.aborted) throw new RangeError(`${file.path}: ${explain(error)}`);
-      report(`${file.path}:${explain(error)}`);
+      const { line, message } = problemOf(file.path, error);
+      report(`${file.path}${line ? `:${line}` : ''}: ${message}`);
     });
   }
   const byName = new Map(files.map((file) => [posix.basename(file.path), file]));
