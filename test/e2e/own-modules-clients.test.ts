@@ -91,7 +91,8 @@ test('a range picks the newest tag, and a new one after the refresh request', as
 test('Terragrunt gets a module of the monorepo by tfr://, and gaps knows that source', async () => {
   const directory = temporaryDirectory();
   writeFileSync(join(directory, 'terragrunt.hcl'), readRecipe('Clients', { 'larder.corp.example': larder.name })[1]);
-  expect(await run(['terragrunt', 'plan', '-no-color'], directory)).toContain('queue 1.1.0');
+  const [settings] = readRecipe('Clients', { 'larder.corp.example': '127.0.0.1' }); // it leaves out the port
+  expect(await run(['terragrunt', 'plan', '-no-color'], directory, larder.name, { settings })).toContain('queue 1.1.0');
   expect(await larder.command(['gaps', directory])).toMatchObject({ exitCode: 0 });
 });
 

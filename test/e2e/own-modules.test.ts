@@ -1,7 +1,6 @@
 /** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { describe, expect } from 'vitest';
 import { parse } from 'yaml';
 import { movedTo } from '../support/git-host.ts';
@@ -79,19 +78,12 @@ describe('versions', () => {
     expect(registry.count('together.git/info/refs')).toBe(2); // `ls-remote`, and the fetch
   });
 
-  test('show within freshness.versions, also when a list was made from the fetch of another module', async () => {
-    const quick = await startOwn({ freshness: { versions: '3s' } });
-    repositories.commit(MONOREPO, { 'modules/early/main.tf': '', 'modules/late/main.tf': '' }, 'modules/early/v1.0.0');
-    git(MONOREPO, ['tag', 'modules/late/v1.0.0']);
-    await listVersions(quick, 'infra/early/aws');
-    git(MONOREPO, ['tag', 'modules/late/v1.1.0']);
-    const due = delay(3_000);
-    await delay(1_500);
-    await listVersions(quick, 'infra/late/aws');
-    await due;
-    const { headers, json } = await askAsReader(quick, 'infra/late/aws/versions');
-    // On a busy machine, git may take so long that the old list stands in, which the answer then says.
-    expect(json().modules[0].versions.length === 2 || headers.warning !== undefined).toBe(true);
+  test('show without a refresh request when the list has expired', async () => {
+    const quick = await startOwn({ freshness: { versions: '1s' } });
+    release('quick', 'v1.0.0');
+    await listVersions(quick, 'platform/quick/aws');
+    release('quick', 'v1.1.0');
+    await expect.poll(() => listVersions(quick, 'platform/quick/aws')).toEqual(['1.0.0', '1.1.0']);
   });
 
   test('count from first sight for a cooldown, whatever date their tag has', async () => {

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Module } from '../../src/address/address.ts';
+import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { LarderError } from '../../src/errors.ts';
 import { Bindings, bind, describeConflicts } from '../../src/kinds/modules/own/bindings.ts';
@@ -9,6 +10,7 @@ import { Refreshes } from '../../src/kinds/modules/own/refreshes.ts';
 import { TagList, TagLists } from '../../src/kinds/modules/own/tag-lists.ts';
 import { Templates } from '../../src/kinds/modules/own/templates.ts';
 import { OwnNamespaces } from '../../src/policy/own-namespaces.ts';
+import { inMemory } from '../../src/storage/documents.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { temporaryDirectory } from '../support/resources.ts';
@@ -144,6 +146,15 @@ describe('tags', () => {
     await here.read();
     await lists.read(repository);
     expect(repository.fetchTags).toHaveBeenCalledTimes(3);
+  });
+
+  test('a list that is made from the fetch of another module expires with that fetch', async () => {
+    const cache = new MetadataCache(inMemory(), { deadlineMs: 5_000, patienceMs: 5_000, absentMs: 0, keepMs: 1e9 });
+    const load = vi.fn(async () => ({ asOf: Date.now() - 200_000 }));
+    for (const freshMs of [300_000, 300_000]) await cache.read('versions a', freshMs, load);
+    expect(load).toHaveBeenCalledTimes(1);
+    await cache.read('versions a', 100_000, load);
+    expect(load).toHaveBeenCalledTimes(2);
   });
 
   test.for([

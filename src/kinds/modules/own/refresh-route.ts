@@ -88,15 +88,18 @@ async function refresh(
   const all = named ?? known.map(({ repository }) => repository);
   const repositories = new Map(all.map((repository) => [repository.address, repository]));
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);
+  const look = (module: Module): Promise<void> =>
+    limit.execute(async () => {
+      await own.originOf(module).versions(undefined); // reports the failures that an old list would hide
+      await list(module);
+    });
   const work = async (): Promise<true> => {
     const fetches = Array.from(repositories.values(), (repository) => limit.execute(() => own.fetch(repository)));
     await Promise.allSettled(fetches);
-    const lists = [
-      ...modules.map((module) => limit.execute(() => list(module))),
-      ...known.map(({ module }) => limit.execute(() => list(module).catch(ignoreNotFound))),
-    ];
-    await Promise.allSettled([...lists, hasSpread]);
-    await Promise.all([...fetches, ...lists]); // only now, so that one failure keeps nothing else from being done
+    // A known module may have lost its last tag, which is no failure of this request.
+    const looks = [...modules.map(look), ...known.map(({ module }) => look(module).catch(ignoreNotFound))];
+    await Promise.allSettled([...looks, hasSpread]);
+    await Promise.all([...looks, ...fetches]); // only now, so that one failure keeps nothing else from being done
     return true;
   };
   return { repositories: repositories.size, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
