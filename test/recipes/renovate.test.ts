@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, vi } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
@@ -13,6 +13,8 @@ const TOKEN = 'token-of-renovate';
 const REGISTRIES = { terraform: 'registry.terraform.io', tofu: 'registry.opentofu.org' };
 const PRIVATE = 'registry.example.test';
 const WITH_PORT = 'registry.example.test:8443';
+const OWN = 'larder.corp.example';
+const GIT = 'git.example.test';
 const FORGE = 'forge.example.test';
 const STATUS = { id: 1, status: 'success', context: 'renovate/stability-days', created_at: '2020-01-02T03:04:05Z' };
 const ca = join(inject('identity'), 'ca.pem');
@@ -21,7 +23,13 @@ const registry = await startRegistry();
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
 const access = { anonymous: 'none', tokens: [{ name: 'renovate', token: TOKEN }] };
-const larder = await startLarder({ registry, config: { access, upstreams: { hosts: { [WITH_PORT]: { ca } } } } });
+registry.on(` ${GIT}/`, repositories.serve);
+const ofOwnModules = {
+  git: { [GIT]: { ca } },
+  modules: { hostname: OWN, namespaces: { platform: `${GIT}/platform/terraform-{system}-{name}.git` } },
+};
+const config = { access, upstreams: { hosts: { [WITH_PORT]: { ca } } }, ...ofOwnModules };
+const larder = await startLarder({ registry, config });
 
 /** Returns the blocks of JSON in the manual's section on Renovate, for this mirror. */
 function readManual() {
@@ -34,6 +42,12 @@ function readManual() {
 
 /** At the public registries, 1.1.0 is old, 1.2.0 is an hour old, and 1.1.5 is of only one of them. */
 function publish() {
+  // The own module has the same versions, and the dates of its commits.
+  vi.stubEnv('GIT_COMMITTER_DATE', '2020-01-02T03:04:05Z');
+  const release = (tag) => repositories.commit('platform/terraform-aws-net.git', { 'main.tf': `# ${tag}` }, tag);
+  for (const tag of ['v1.0.0', 'v1.1.0']) release(tag);
+  vi.unstubAllEnvs();
+  release('v1.2.0');
   const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
   const published = { '1.2.0': new Date(Date.now() - 3_600_000) };
   for (const host of [...Object.values(REGISTRIES), PRIVATE, WITH_PORT]) {
@@ -60,12 +74,13 @@ function configuration(otherRegistry) {
     provider('port', `${WITH_PORT}/acme/port`, '1.0.0'),
     '  }\n}\n',
     ...Object.entries(modules).map(module),
+    module(['own', `${OWN}/`]).replace('acme/', 'platform/'),
   ].join('');
 }
 
 /** Runs `init` with `host` blocks. Returns the lock file. */
 async function init(cli, directory, ...args) {
-  const hosts = [...Object.values(REGISTRIES), PRIVATE, WITH_PORT];
+  const hosts = [...Object.values(REGISTRIES), PRIVATE, WITH_PORT, OWN]; // no DNS leads OWN to the mirror here
   const services = (host) =>
     Object.fromEntries(
       ['providers', 'modules'].map((kind) => [`${kind}.v1`, `${larder.url}/registry/${host}/v1/${kind}/`]),
@@ -185,7 +200,7 @@ testWith(
       const read = (name) => readFileSync(join(directory, name), 'utf8');
       const versionsIn = (text) => Array.from(text.matchAll(/version += "(.*)"/g), ([, version]) => version);
       const providers = [own, '~> 1.1.0', named, '1.1.0', '1.1.0'];
-      expect(versionsIn(read('main.tf')), cli).toEqual([...providers, own, named, '1.1.0', '1.1.0']);
+      expect(versionsIn(read('main.tf')), cli).toEqual([...providers, own, named, '1.1.0', '1.1.0', '1.1.0']);
       const lock = read('.terraform.lock.hcl');
       expect(versionsIn(lock).sort(), cli).toEqual([own, own, named, '1.1.0', '1.1.0'].sort());
       expect(await init(cli, directory, '-lockfile=readonly')).toBe(lock);
