@@ -47,13 +47,14 @@ export class Modules implements Kind {
   /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
   confirmPackage = async (_path: string): Promise<void> => {};
   private readonly parts: SharedParts & ModuleParts;
-  /** Undefined when the settings have no own namespace. */
+  /** Undefined unless the settings have a namespace with a repository. */
   private readonly own: OwnModules | undefined;
 
   /** @param repositories has the clones that own modules are made from */
   constructor(parts: SharedParts, repositories: Repositories) {
-    const { hostname } = parts.ownNamespaces;
-    this.own = hostname ? new OwnModules(parts, repositories, hostname) : undefined;
+    const { hostname, namespaces } = parts.config.modules;
+    const hasOwn = hostname !== null && Object.values(namespaces).some(({ repository }) => repository !== undefined);
+    this.own = hasOwn ? new OwnModules(parts, repositories, hostname) : undefined;
     this.stored = new StoredPackages(parts.catalog, parts.files, this.own);
     this.parts = {
       ...parts,

@@ -35,7 +35,7 @@ export const refreshedSchema = z.object({
 export type Refreshed = Infer<typeof refreshedSchema>;
 
 export interface RefreshParts {
-  /** Undefined when the settings have no own namespace. */
+  /** Undefined unless the settings have a namespace with a repository. */
   readonly own: OwnModules | undefined;
   readonly namespaces: OwnNamespaces;
   readonly isSealed: () => boolean;
@@ -62,7 +62,9 @@ export function refreshRoute(parts: RefreshParts): Route {
     handle: async ({ query, body }) => {
       const { own, namespaces } = parts;
       if (!own)
-        throw new LarderError('INVALID_REQUEST', 'this mirror has no own modules', { hint: 'see modules.namespaces' });
+        throw new LarderError('INVALID_REQUEST', 'this mirror makes no modules from git tags', {
+          hint: 'see modules.namespaces',
+        });
       if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
       const modules = [query.module ?? []].flat().map((text) => parseOwn(text, own, namespaces));
       const named = modules.length > 0 ? modules.map((each) => own.originOf(each).repository) : findInEvent(own, body);
