@@ -144,7 +144,11 @@ export class Browse {
   /** Stores a version of a module, as the client's `init` would. @throws what that would be answered with */
   async fetch(client: Client, address: string, version: Version): Promise<void> {
     const module = await this.openModule(client, address);
-    await module.locate(version);
+    if ('elsewhere' in (await module.locate(version)))
+      throw new LarderError(
+        'NOT_MIRRORED',
+        `${address} ${version} cannot be stored, because clients fetch it from its source`,
+      );
     await (await module.findVersion(version)).store();
   }
 

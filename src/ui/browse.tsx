@@ -1,16 +1,17 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { declaration } from '../connect/snippets.ts';
-import type { VersionRow, Versions } from '../inventory/browse.ts';
-import { json, startJob, useData, withQuery } from './api.ts';
-import { Action, bytes, Choice, Failure, Loading, Snippet } from './components.tsx';
+import type { Dates, VersionRow, Versions } from '../inventory/browse.ts';
+import { isSignedIn, json, startJob, useData, withQuery } from './api.ts';
+import { Action, bytes, Choice, Failure, Loading, Snippet, Time } from './components.tsx';
+import { ModuleVersion } from './module-version.tsx';
 import { type PageProps, useParameters } from './page.ts';
 import { Release } from './release.tsx';
 import { Search } from './search.tsx';
 import { purge } from './stored.tsx';
-import { Pager } from './table.tsx';
 import { ToolRelease } from './tool-release.tsx';
 import { Usage } from './usage.tsx';
+import { VersionList } from './version-list.tsx';
 
 export function Browse(props: PageProps): VNode {
   if (props.id) return <AddressPage {...props} />;
@@ -20,15 +21,26 @@ export function Browse(props: PageProps): VNode {
       <p class="lead">
         The providers, modules and tools that this mirror has stored. It fetches others when they are first used.
       </p>
-      <Search registries={props.connection.registries} />
+      <Search registries={props.connection.registries} isByName />
     </>
   );
 }
 
 /** The page of a provider or a module: its versions, and one of them in detail. */
 function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
-  const [view, change] = useParameters({ version: '', stored: '', offset: '' });
-  const { value, error, reload } = useData<Versions>(withQuery('versions', { ...view, address: id, limit: 15 }));
+  const [view, change] = useParameters({
+    version: '',
+    stored: '',
+    filter: '',
+    offset: '',
+    directory: '',
+    tab: '',
+    client: '',
+  });
+  const { version, stored, filter, offset } = view;
+  const query = { address: id, version, stored, filter, offset, limit: 15 };
+  const { value, error, reload } = useData<Versions>(withQuery('versions', query));
+  const { value: dates } = useData<Dates>(value && withQuery('dates', { address: id }));
   const [hostname, ...path] = id.split('/');
   const heading = (
     <>
@@ -45,10 +57,52 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
       <>
         {heading}
         <Loading error={error} />
+        {error && !isSignedIn() && (
+          <p>
+            <a href={`#/sign-in/${location.hash.slice('#/'.length)}`}>Sign in</a> if this is private.
+          </p>
+        )}
       </>
     );
-  const { address, selected, warnings } = value;
-  const isTool = value.kind === 'tool';
+  const { kind, address, selected, warnings } = value;
+  const published = selected && dates?.dates[selected.version];
+  const describe = ({ version, stored, withheld }: VersionRow): VNode => {
+    const downloads = isAdmin && <Downloads address={address} version={version} />;
+    const release = { address, version };
+    if (withheld)
+      return (
+        <>
+          <p class={`notice ${withheld.isBlocked ? 'bad' : 'warning'}`}>{withheld.reason}</p>
+          {downloads}
+        </>
+      );
+    if (kind === 'module')
+      return (
+        <ModuleVersion
+          key={stored?.bytes}
+          {...release}
+          view={view}
+          downloads={downloads}
+          onChange={change}
+          shownWarnings={warnings}
+          onFetch={reload}
+        />
+      );
+    if (kind === 'tool')
+      return (
+        <>
+          <ToolRelease key={stored?.bytes} {...release} connection={connection} />
+          {downloads}
+        </>
+      );
+    return (
+      <>
+        <Snippet name="declaration" text={declaration(connection, address, version)} />
+        {downloads}
+        <Release key={stored?.bytes} {...release} stored={stored} />
+      </>
+    );
+  };
   return (
     <>
       {heading}
@@ -59,72 +113,27 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
         </p>
       ))}
       <div class="split">
-        <aside aria-label="Versions">
-          <div class="title">
-            <h2>Versions</h2>
-            <Choice
-              name="Show"
-              options={['All', 'Stored']}
-              value={view.stored ? 'Stored' : 'All'}
-              onChange={(name) => change({ stored: name === 'Stored' ? 'true' : '', offset: '' })}
-            />
-          </div>
-          <ul class="versions">
-            {value.items.map((row) => (
-              <li key={row.version}>
-                <button
-                  type="button"
-                  aria-current={row.version === selected?.version}
-                  onClick={() => change({ version: row.version })}
-                >
-                  <span>{row.version}</span> <Tags {...row} />
-                </button>
-              </li>
-            ))}
-          </ul>
-          {value.total === 0 && <p class="empty">None.</p>}
-          <Pager page={value} onChange={(offset) => change({ offset: `${offset}` })} />
-        </aside>
+        <VersionList versions={value} dates={dates} view={view} onChange={change} />
         {selected ? (
           <section key={selected.version}>
             <div class="title">
               <h2>Version {selected.version}</h2>
-              <span class="note">{selected.stored ? `${bytes(selected.stored.bytes)} stored` : 'not stored'}</span>
+              <span class="note">
+                {published && (
+                  <>
+                    published <Time iso={published} />,{' '}
+                  </>
+                )}
+                {selected.stored ? `${bytes(selected.stored.bytes)} stored` : 'not stored'}
+              </span>
               {isAdmin && <Actions {...value} row={selected} registries={connection.registries} onChange={reload} />}
             </div>
-            {selected.withheld ? (
-              <p class={`notice ${selected.withheld.isBlocked ? 'bad' : 'warning'}`}>{selected.withheld.reason}</p>
-            ) : (
-              !isTool && <Snippet name="declaration" text={declaration(connection, address, selected.version)} />
-            )}
-            {!selected.withheld && isTool && (
-              <ToolRelease
-                key={selected.stored?.bytes}
-                connection={connection}
-                address={address}
-                version={selected.version}
-              />
-            )}
-            {isAdmin && <Downloads address={address} version={selected.version} />}
-            {!selected.withheld && !isTool && <Release key={selected.stored?.bytes} address={address} {...selected} />}
+            {describe(selected)}
           </section>
         ) : (
           <p class="empty">{view.version ? `Version ${view.version} is not listed.` : 'No version is listed.'}</p>
         )}
       </div>
-    </>
-  );
-}
-
-function Tags({ stored, withheld }: VersionRow): VNode {
-  return (
-    <>
-      {withheld && (
-        <span class={withheld.isBlocked ? 'tag bad' : 'tag warning'}>
-          {withheld.isBlocked ? 'blocked' : 'held back'}
-        </span>
-      )}{' '}
-      {stored && <span class="tag good">{stored.pinned ? 'pinned' : 'stored'}</span>}
     </>
   );
 }

@@ -2,13 +2,14 @@ import DOMPurify from 'dompurify';
 import { marked } from 'marked';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { highlight } from './highlight.ts';
 
 /** Text and its structure. No forms, styles or IDs, with which a publisher could imitate the application. */
 const TAGS = `h1 h2 h3 h4 h5 h6 p br hr blockquote pre ul ol li details summary
   table thead tbody tr th td a img code kbd em strong i b del sub sup`;
 const ALLOWED = {
   ALLOWED_TAGS: TAGS.split(/\s+/),
-  ALLOWED_ATTR: ['href', 'alt', 'start', 'colspan', 'rowspan'],
+  ALLOWED_ATTR: ['href', 'alt', 'start', 'colspan', 'rowspan', 'class'], // see highlightCode
   ALLOW_DATA_ATTR: false,
   ALLOW_ARIA_ATTR: false,
 };
@@ -27,6 +28,7 @@ export function Markdown({ text, resolve, section }: MarkdownProps): VNode {
   useLayoutEffect(() => {
     const content = DOMPurify.sanitize(marked.parse(text, { async: false }), { ...ALLOWED, RETURN_DOM_FRAGMENT: true });
     if (!content) return;
+    highlightCode(content);
     for (const image of content.querySelectorAll('img')) image.replaceWith(image.alt);
     for (const link of content.querySelectorAll('a')) {
       const written = link.getAttribute('href') ?? '';
@@ -40,6 +42,16 @@ export function Markdown({ text, resolve, section }: MarkdownProps): VNode {
     heading?.scrollIntoView();
   }, [text]);
   return <article class="panel markdown" ref={article} />;
+}
+
+/** Highlights each block of code in the language that its class names. No class of the publisher is left. */
+function highlightCode(content: DocumentFragment): void {
+  for (const element of content.querySelectorAll('[class]')) {
+    const [, language] = /^language-(.+)/.exec(element.className) ?? [];
+    element.removeAttribute('class');
+    if (language && element.matches('pre > code'))
+      element.replaceChildren(...highlight(element.textContent ?? '', language));
+  }
 }
 
 function slugOf({ textContent }: Element): string {

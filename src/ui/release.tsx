@@ -1,18 +1,16 @@
 import type { VNode } from 'preact';
 import type { VersionRow } from '../inventory/browse.ts';
-import type { ModuleDetails } from '../kinds/modules/details.ts';
 import type { ProviderDetails } from '../kinds/providers/details.ts';
 import { useData, withQuery } from './api.ts';
 import { Loading } from './components.tsx';
-import { Markdown } from './markdown.tsx';
 import { type Column, Table } from './table.tsx';
 
-/** Shows what a version consists of. */
+/** Shows the archives of a version of a provider or a CLI. */
 export function Release({ address, version, stored }: VersionRow & { address: string }): VNode {
   const path = withQuery('release', { address, version });
-  const { value, error } = useData<ProviderDetails | ModuleDetails>(path, { isLive: false });
+  const { value, error } = useData<ProviderDetails>(path, { isLive: false });
   if (!value) return <Loading error={error} />;
-  return value.kind === 'module' ? <Package {...value} /> : <Archives {...value} stored={stored?.platforms ?? []} />;
+  return <Archives {...value} stored={stored?.platforms ?? []} />;
 }
 
 function Archives({ archives, signer, stored }: ProviderDetails & { stored: readonly string[] }): VNode {
@@ -47,21 +45,6 @@ function Archives({ archives, signer, stored }: ProviderDetails & { stored: read
         <p class="notice warning">The mirror has not verified a signature of this release.</p>
       )}
       <Table columns={columns} items={archives} keyOf={({ platform }) => platform} />
-    </>
-  );
-}
-
-function Package({ sha256, readme, note }: ModuleDetails): VNode {
-  return (
-    <>
-      <h2>README</h2>
-      {readme && <Markdown text={readme} />}
-      {note && <p class="empty">{note}</p>}
-      {sha256 && (
-        <p class="note">
-          SHA-256 of the package: <code>{sha256}</code>
-        </p>
-      )}
     </>
   );
 }

@@ -1,8 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
-import type { Found } from '../inventory/search.ts';
-import type { Paged } from '../paging.ts';
+import type { Found, SearchResult } from '../inventory/search.ts';
 import { useData, withQuery } from './api.ts';
-import { Address, Choice, Failure, Field, Loading } from './components.tsx';
+import { Address, Choice, Failure, Field, Loading, plural } from './components.tsx';
 import { linkTo, useParameters } from './page.ts';
 import { type Column, Pager, Table } from './table.tsx';
 
@@ -18,14 +17,17 @@ interface SearchProps {
   /** Returns the columns after the common ones. @param reload reads the list again */
   readonly columns?: (reload: () => void) => Column<Found>[];
   readonly registries: readonly string[];
+  /** Whether to search descriptions too, and to show a name once. Otherwise each address has its own row. */
+  readonly isByName?: boolean;
 }
 
 /** Searches, sorts and pages what is stored. */
-export function Search({ columns, registries }: SearchProps): VNode {
+export function Search({ columns, registries, isByName }: SearchProps): VNode {
   const [view, change] = useParameters({ query: '', kind: '', sort: '', order: '', offset: '' });
-  const { value, error, reload } = useData<Paged<Found>>(withQuery('search', view));
+  const byName = isByName && { descriptions: 'true', merge: 'true' };
+  const { value, error, reload } = useData<SearchResult>(withQuery('search', { ...view, ...byName }));
   const common: Column<Found>[] = [
-    { name: 'Name', sort: 'name', cell: ({ kind, address }) => <Address kind={kind} address={address} /> },
+    { name: 'Name', sort: 'name', cell: (found) => <Name {...found} /> },
     { name: 'Kind', sort: 'kind', type: 'short', cell: ({ kind }) => <span class={`tag ${kind}`}>{kind}</span> },
     { name: 'Newest', type: 'number', cell: ({ newest }) => newest },
     { name: 'Versions', sort: 'versions', type: 'number', cell: ({ versions }) => versions || undefined },
@@ -60,11 +62,43 @@ export function Search({ columns, registries }: SearchProps): VNode {
             onSort={(sorting) => change({ ...sorting, offset: '' })}
           />
           <Pager page={value} onChange={(offset) => change({ offset: `${offset}` })} />
+          {value.undescribed ? (
+            <p class="note" role="status">
+              {plural(value.undescribed, 'module')} could be searched by name only, because the README has not been read
+              yet.
+            </p>
+          ) : null}
           {lookUp(view.query.trim(), registries)}
         </>
       ) : (
         <Loading error={error} />
       )}
+    </>
+  );
+}
+
+function Name({ kind, address, alsoAt, description }: Found): VNode {
+  const [hostname, ...path] = address.split('/');
+  const linkToRegistry = (other: string): ComponentChildren => [
+    ', ',
+    <a key={other} href={linkTo(other)}>
+      {other.split('/')[0]}
+    </a>,
+  ];
+  return (
+    <>
+      {alsoAt ? (
+        <span class="address">
+          <a href={linkTo(address)}>{path.join('/')}</a>{' '}
+          <span class="note">
+            {hostname}
+            {alsoAt.map(linkToRegistry)}
+          </span>
+        </span>
+      ) : (
+        <Address kind={kind} address={address} />
+      )}
+      {description && <p class="description">{description}</p>}
     </>
   );
 }

@@ -8,6 +8,7 @@ export const moduleDetailsSchema = z.object({
   sha256: z.string().optional().describe('Of the package, once it is stored'),
   commit: z.string().optional().describe('The commit that the version of an own module is bound to'),
   warnings: z.array(z.string()).optional().describe('The tags of an own module that disagree with that commit'),
+  isElsewhere: z.literal(true).optional().describe('Set when its source cannot be mirrored'),
   readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
   note: z.string().optional().describe('Why there is no README'),
 });

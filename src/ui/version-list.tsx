@@ -1,0 +1,77 @@
+import type { VNode } from 'preact';
+import type { Dates, VersionRow, Versions } from '../inventory/browse.ts';
+import { Choice, Field, Time } from './components.tsx';
+import { Pager } from './table.tsx';
+
+/** The parameters in the URL that choose versions. Each is empty by default. */
+interface ListView {
+  readonly version: string;
+  readonly stored: string;
+  readonly filter: string;
+  readonly offset: string;
+}
+
+interface VersionListProps {
+  readonly versions: Versions;
+  /** Undefined until they have arrived. */
+  readonly dates: Dates | undefined;
+  readonly view: ListView;
+  readonly onChange: (change: Partial<ListView>) => void;
+}
+
+export function VersionList({ versions, dates, view, onChange }: VersionListProps): VNode {
+  const dateOf = ({ version }: VersionRow): string | undefined => dates?.dates[version];
+  const lacksDates = dates?.problem !== undefined && !versions.items.every(dateOf);
+  return (
+    <aside aria-label="Versions">
+      <div class="title">
+        <h2>Versions</h2>
+        <Choice
+          name="Show"
+          options={['All', 'Stored']}
+          value={view.stored ? 'Stored' : 'All'}
+          onChange={(name) => onChange({ stored: name === 'Stored' ? 'true' : '', offset: '' })}
+        />
+      </div>
+      <Field
+        name="Filter versions"
+        type="search"
+        example="Filter, such as 5.1"
+        value={view.filter}
+        onChange={(filter) => onChange({ filter, offset: '' })}
+      />
+      <ul class="versions">
+        {versions.items.map((row) => {
+          const date = dateOf(row);
+          return (
+            <li key={row.version}>
+              <button
+                type="button"
+                aria-current={row.version === versions.selected?.version}
+                onClick={() => onChange({ version: row.version })}
+              >
+                <span>{row.version}</span> <Tags {...row} /> {date && <Time iso={date} />}
+              </button>
+            </li>
+          );
+        })}
+      </ul>
+      {versions.total === 0 && <p class="empty">{view.filter ? 'No version matches.' : 'None.'}</p>}
+      <Pager page={versions} onChange={(offset) => onChange({ offset: `${offset}` })} />
+      {lacksDates && <p class="note">Dates are missing: {dates.problem}</p>}
+    </aside>
+  );
+}
+
+function Tags({ stored, withheld }: VersionRow): VNode {
+  return (
+    <>
+      {withheld && (
+        <span class={withheld.isBlocked ? 'tag bad' : 'tag warning'}>
+          {withheld.isBlocked ? 'blocked' : 'held back'}
+        </span>
+      )}{' '}
+      {stored && <span class="tag good">{stored.pinned ? 'pinned' : 'stored'}</span>}
+    </>
+  );
+}
