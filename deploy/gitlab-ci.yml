@@ -1,5 +1,5 @@
-# Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror in each job that has "extends: .larder", and installs a
-# CLI from it. The job's image needs sh and curl. A job with a before_script of its own begins that with
+# Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror in each job that has "extends: .larder", and installs
+# tools from it. The job's image needs sh and curl. A job with a before_script of its own begins that with
 # "!reference [.larder, before_script]". The masked variable LARDER_TOKEN, if there is one, replaces the job's OIDC token.
 spec:
   inputs:
@@ -7,7 +7,7 @@ spec:
       description: The address of the mirror, such as https://larder.corp.example, without a slash at the end.
       regex: ^https://[^"\\$]*[^"\\$/]$
     install:
-      description: tofu or terraform, with a version such as tofu@1.11.5, or without one for the newest release. By default nothing is installed.
+      description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
       default: ""
     ca-sha256:
       description: With the mirror's own CA, the SHA-256 of its file ca.pem. The page "Connect" has it.
@@ -40,7 +40,7 @@ spec:
         fi
         curl "$@" --output "$larder_directory/setup.sh" "$LARDER_URL/setup.sh"
         set -- --job "$larder_directory/job"
-        if [ -n "${LARDER_INSTALL:-}" ]; then set -- "$@" --install "$LARDER_INSTALL"; fi
+        for wanted in ${LARDER_INSTALL:-}; do set -- "$@" --install "$wanted"; done
         for prefix in ${LARDER_DIRECT:-}; do set -- "$@" --direct "$prefix"; done
         sh "$larder_directory/setup.sh" "$@" >/dev/null
       )

@@ -2,6 +2,7 @@ import { createKinds, KIND_CLASSES } from './kinds/index.ts';
 import type { Kind, SharedParts } from './kinds/kind.ts';
 import { Views } from './mirror/view.ts';
 import { protocols } from './protocols/protocols.ts';
+import { setupTools } from './protocols/setup-tools.ts';
 import { listStoredFiles } from './storage/stored-files.ts';
 import './upgrade/metrics.ts';
 import { existsSync } from 'node:fs';
@@ -323,6 +324,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;
+  app.use(setupTools({ config, mirrors, policy, workers }, access));
   app.use(protocols({ ...parts, kinds, mirrors, access, defaultRegistry }));
   app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
   app.use((req, _res) => {

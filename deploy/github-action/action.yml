@@ -1,12 +1,12 @@
 name: Connect to Larder
-description: Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror for the rest of the job, and installs a CLI from it.
+description: Leads OpenTofu, Terraform, git and Terragrunt to a Larder mirror for the rest of the job, and installs CLIs, tools and tflint's plugins from it.
 
 inputs:
   url:
     description: The address of the mirror, such as https://larder.corp.example.
     required: true
   install:
-    description: tofu or terraform, with a version such as tofu@1.11.5, or without one for the newest release. By default nothing is installed.
+    description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
     default: ""
   token:
     description: 'A token for the mirror. By default the job sends its OIDC token, for which it needs "permissions: id-token: write".'
@@ -47,6 +47,6 @@ runs:
         fi
         curl "${options[@]}" --output "$download/setup.sh" "$url/setup.sh"
         set -f -- --github
-        if [ -n "$LARDER_INSTALL" ]; then set -- "$@" --install "$LARDER_INSTALL"; fi
+        for wanted in $LARDER_INSTALL; do set -- "$@" --install "$wanted"; done
         for prefix in $LARDER_DIRECT; do set -- "$@" --direct "$prefix"; done
         sh "$download/setup.sh" "$@"

@@ -16,6 +16,19 @@ import {
 /** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
 export const CHECK_NAMESPACE = 'larder-setup-check';
 
+/** The files that `--install DIRECTORY` reads. Of two in one directory that name the same tool, the first counts. */
+export const VERSION_FILES = [
+  '.terraform-version',
+  '.opentofu-version',
+  '.terragrunt-version',
+  '.tflint-version',
+  '.packer-version',
+  'mise.local.toml',
+  '.mise.toml',
+  'mise.toml',
+  '.tool-versions',
+];
+
 /** How each language includes a file, and writes a string in which nothing has a meaning. */
 const LANGUAGES = {
   sh: { include: /^\. \.\/(\w+\.sh)$/gm, quote: quoteForSh },
@@ -45,6 +58,7 @@ export function fillTemplate(template: string, language: Language, connection: C
   const values: Record<string, string | readonly string[]> = {
     URL: url,
     NEEDS_TOKEN: needsToken ? 'yes' : '',
+    TAKES_TOKEN: needsToken || connection.hasPrivateModules ? 'yes' : '',
     HAS_LOGIN: hasLogin ? 'yes' : '',
     AUTHORITY: authority.replaceAll('\r', '').trim(),
     REGISTRIES: registries,
@@ -57,6 +71,7 @@ export function fillTemplate(template: string, language: Language, connection: C
     GIT_REWRITES: gitRewrites(connection),
     GIT_SECTION: gitSection(connection),
     VARIABLES: Object.entries(variables(connection)).map(([name, value]) => `${name}=${value}`),
+    VERSION_FILES,
     CHECK_NAMESPACE,
     CHECK_MARK: `${checkMark(url)}`,
   };

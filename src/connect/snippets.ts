@@ -13,8 +13,12 @@ export interface Connection {
   readonly otherServices: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** The hosts whose git repositories it serves. */
   readonly gitHosts: readonly string[];
+  /** Whether it has the releases of Terragrunt. */
+  readonly servesTerragrunt?: boolean;
   /** Whether every client needs a token. */
   readonly needsToken: boolean;
+  /** Whether some of the company's own modules need a token, even if nothing else does. */
+  readonly hasPrivateModules?: boolean;
   /** Whether people can sign in at the company's OIDC provider. */
   readonly hasLogin?: boolean;
   /** The registries that get the client's own token. */
@@ -163,7 +167,9 @@ function terragruntVariables({ url }: Connection): Record<string, string> {
 }
 
 /** tfenv reads the first of these, too. */
-function tenvVariables({ url }: Connection): Record<string, string> {
+function tenvVariables({ url, servesTerragrunt }: Connection): Record<string, string> {
+  const github = `${url}/tools/github.com`;
+  const forTerragrunt = { TG_REMOTE: github, TG_INSTALL_MODE: 'direct', TG_LIST_URL: github, TG_LIST_MODE: 'html' };
   return {
     TFENV_REMOTE: url,
     TFENV_HASHICORP_PGP_KEY: `${url}/terraform/key.asc`,
@@ -172,6 +178,7 @@ function tenvVariables({ url }: Connection): Record<string, string> {
     TOFUENV_LIST_URL: `${url}/tofu/api.json`,
     TOFUENV_URL_TEMPLATE: `${url}/tofu/v{{ .Version }}/{{ .Artifact }}`,
     TOFUENV_OPENTOFU_PGP_KEY: `${url}/tofu/key.asc`,
+    ...(servesTerragrunt && forTerragrunt),
   };
 }
 
@@ -206,11 +213,12 @@ export function tfenv(connection: Connection): string {
   return exportAll({ TFENV_REMOTE: url }) + (needsToken ? login : '');
 }
 
-/** Returns the variables with which tenv installs the CLIs from here. */
+/** Returns the variables with which tenv installs the CLIs and Terragrunt from here. */
 export function tenv(connection: Connection): string {
   const login = (tool: string): string =>
     `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="${tokenOf(connection)}"\n`;
-  return exportAll(tenvVariables(connection)) + (connection.needsToken ? login('TFENV') + login('TOFUENV') : '');
+  const tools = ['TFENV', 'TOFUENV', ...(connection.servesTerragrunt ? ['TG'] : [])];
+  return exportAll(tenvVariables(connection)) + (connection.needsToken ? tools.map(login).join('') : '');
 }
 
 /** Returns what a configuration needs to use a version. For a CLI it is the command that downloads it. */

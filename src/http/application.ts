@@ -6,6 +6,7 @@ import { unlessLate } from '../async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { listClis } from '../settings/clis.ts';
+import { findProgram } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
@@ -71,13 +72,16 @@ export function application(
 }
 
 /** Describes the mirror for its clients, as far as the settings tell. */
-export function connectionTo(url: string, { access, git, tls, upstreams, warm }: Config): Connection {
+export function connectionTo(url: string, config: Config): Connection {
+  const { access, git, tls, upstreams, warm } = config;
   return {
     url,
     registries: Object.keys(upstreams.hosts),
     otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
+    servesTerragrunt: findProgram('terragrunt', config) !== undefined,
     needsToken: access.anonymous === 'none',
+    hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),
     hasLogin: access.login !== null,
     forwarded: Object.keys(upstreams.hosts).filter((host) => upstreams.hosts[host]?.credentials.forward),
     hasOwnAuthority: tls.mode === 'selfsigned',

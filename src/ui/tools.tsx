@@ -109,7 +109,10 @@ function Trivy(): VNode {
 function Tenv(connection: Connection): VNode {
   return (
     <>
-      <p>With these variables, tenv installs OpenTofu and Terraform themselves from here:</p>
+      <p>
+        With these variables, tenv installs OpenTofu{connection.servesTerragrunt && ', Terragrunt'} and Terraform
+        themselves from here:
+      </p>
       <Snippet name="tenv variables" text={tenv(connection)} />
     </>
   );

@@ -137,6 +137,7 @@ function Install-ForUser {
   if (-not $OnWindows) { Write-Line "note: for later sessions, add this to your profile: . $(Format-ForPowerShell (Get-OwnPath env.ps1))"; return }
   $what = "set these variables for your account: $($variables.Keys -join ', ')"
   if (Confirm-Change $what $what) { foreach ($name in $variables.Keys) { Set-UserVariable $name $variables[$name] } }
+  if (Test-Used bin) { Write-Line "note: for later sessions, add $(Get-OwnPath bin) to your PATH" }
   if ($Authority) { Add-Authority }
 }
 

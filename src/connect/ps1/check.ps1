@@ -37,6 +37,14 @@ function Test-Terragrunt {
   if ($env:TG_TF_REGISTRY_TOKEN) { Write-Line 'warning: Terragrunt sends TG_TF_REGISTRY_TOKEN to any registry that a source names' }
 }
 
+function Test-Tenv {
+  if (-not (Find-Program tenv)) { return }
+  foreach ($line in $MirrorVariables -notlike 'TG_TF_*') {
+    $name, $value = $line -split '=', 2
+    if ([Environment]::GetEnvironmentVariable($name) -cne $value) { Add-Problem "$name is not as the set-up has set it, so tenv may go past the mirror. $Remedy" }
+  }
+}
+
 # Runs a client in the scratch directory, and returns its output.
 function Invoke-Client($name, $arguments) {
   $wanted = @{ TF_DATA_DIR = Join-Path $Scratch 'data'; CHECKPOINT_DISABLE = '1'; GIT_TERMINAL_PROMPT = '0'; TF_LOG = $null; TF_LOG_PATH = $null }
@@ -116,6 +124,8 @@ function Test-Setup {
   $WithoutToken = New-Object 'Collections.Generic.List[string]'
   Test-TerragruntBypasses
   Test-Terragrunt
+  Test-Tenv
+  Test-Installed
   $clis = @('tofu', 'terraform' | Where-Object { Find-Program $_ })
   $hadFolder = Test-Exists $CliFolder
   foreach ($cli in $clis) { Test-Cli $cli }

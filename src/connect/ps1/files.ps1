@@ -83,6 +83,7 @@ function Get-Variables {
   if ($UsesBundle) { $all.SSL_CERT_FILE = Get-OwnPath ca-bundle.pem }
   if ($Token) { $all.TFENV_NETRC_PATH = Get-OwnPath netrc }
   if ($Job) { $all.TF_CLI_CONFIG_FILE = Get-OwnPath larder.tfrc }
+  if (Test-Used tflint-plugins) { $all.TFLINT_PLUGIN_DIR = Get-OwnPath tflint-plugins }
   if ($Job -and $GitHosts) {
     $index = [int]$env:GIT_CONFIG_COUNT
     $all["GIT_CONFIG_KEY_$index"] = 'include.path'
@@ -95,10 +96,13 @@ function Get-Variables {
 # Returns a script that sets the variables.
 function Get-VariablesScript($variables) {
   $variables.Keys | ForEach-Object { "`$env:$_ = $(Format-ForPowerShell $variables[$_])" }
+  if (Test-Used bin) { "`$env:PATH = $(Format-ForPowerShell "$(Get-OwnPath bin)$([IO.Path]::PathSeparator)") + `$env:PATH" }
   if (-not $Token) { return }
   '# tenv takes a password from variables only.'
   'if (Get-Command tenv -ErrorAction SilentlyContinue) {'
   '  $env:TFENV_REMOTE_USER = $env:TOFUENV_REMOTE_USER = "token"'
   "  `$env:TFENV_REMOTE_PASSWORD = `$env:TOFUENV_REMOTE_PASSWORD = Get-Content -LiteralPath $(Format-ForPowerShell (Get-OwnPath token))"
+  # tenv sends the password for Terragrunt to GitHub unless TG_REMOTE leads to the mirror.
+  if ($variables.Contains('TG_REMOTE')) { '  $env:TG_REMOTE_USER = "token"; $env:TG_REMOTE_PASSWORD = $env:TFENV_REMOTE_PASSWORD' }
   '}'
 }

@@ -11,6 +11,8 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   -Undo             remove all that this script has written
   -Direct PREFIXES  let git reach these repositories itself, such as github.com/acme; case matters
   -Job DIRECTORY    write only into this directory, and set the variables only for this process
+  -Install TOOLS    install CLIs and tools, such as tofu@1.11.5, tflint; the newest release without a version
+  -Install .        install what the version files of this directory name, and the plugins in its .tflint.hcl
 
   LARDER_TOKEN      the token for the mirror
   LARDER_ID_TOKEN   the OIDC token of a CI job, which is exchanged for a token that lasts for the job
@@ -18,7 +20,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
 It throws when it fails, because exit would close the window in which iex runs it.
 #>
 [CmdletBinding(PositionalBinding = $false)]
-param([switch]$DryRun, [switch]$Check, [switch]$NoCheck, [switch]$Undo, [string[]]$Direct = @(), [string]$Job = '')
+param([switch]$DryRun, [switch]$Check, [switch]$NoCheck, [switch]$Undo, [string[]]$Direct = @(), [string]$Job = '', [string[]]$Install = @())
 
 $ErrorActionPreference = 'Stop'
 $PSNativeCommandUseErrorActionPreference = $false
@@ -28,6 +30,7 @@ $PSNativeCommandUseErrorActionPreference = $false
 # The mirror fills these in. Lists have one item on each line.
 $Url = '@URL@'
 $NeedsToken = '@NEEDS_TOKEN@'
+$TakesToken = '@TAKES_TOKEN@' # also where only the company's own modules need one
 $HasLogin = '@HAS_LOGIN@'
 $Authority = '@AUTHORITY@' # the certificate of the mirror's own CA, if it has one
 $Registries = @(Split-Lines '@REGISTRIES@')
@@ -40,17 +43,21 @@ $GitHosts = @(Split-Lines '@GIT_HOSTS@')
 $GitRewrites = '@GIT_REWRITES@'
 $GitSection = '@GIT_SECTION@' # the header of git's settings for the mirror
 $MirrorVariables = @(Split-Lines '@VARIABLES@') # NAME=VALUE
+$VersionFiles = @(Split-Lines '@VERSION_FILES@') # of two that name one tool, the first counts
 $CheckNamespace = '@CHECK_NAMESPACE@'
 $CheckMark = '@CHECK_MARK@'
 
 . $PSScriptRoot/token.ps1
 . $PSScriptRoot/files.ps1
 . $PSScriptRoot/changes.ps1
+. $PSScriptRoot/wanted.ps1
+. $PSScriptRoot/install.ps1
 . $PSScriptRoot/check.ps1
 
 # The options, and what they ask for
 
 if ($Undo -and ($Check -or $Job)) { throw '-Undo goes with neither -Check nor -Job' }
+if ($Install -and ($Undo -or $Check)) { throw '-Install goes with neither -Check nor -Undo' }
 $OnWindows = [Environment]::OSVersion.Platform -eq 'Win32NT'
 $UsesBundle = $Authority -and -not $OnWindows -and -not $IsMacOS # elsewhere, SSL_CERT_FILE would replace the system's trust
 $CliFolder = if ($OnWindows) { Join-Path $env:APPDATA 'terraform.d' } else { Join-Path $HOME '.terraform.d' }
@@ -59,6 +66,7 @@ if ($Check -and $env:LARDER_SETUP) { $Directory = $env:LARDER_SETUP }
 if ($Job) { $Directory = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($Job) }
 $Problems = New-Object 'Collections.Generic.List[string]'
 $Token = ''
+$Downloads = New-Object 'Collections.Generic.List[object]'
 
 if ($Undo) { Undo-Changes; return }
 
@@ -86,7 +94,9 @@ try {
     if ($Problems.Count) { throw 'nothing was changed, because the token would leave the mirror. Mend this, or use -NoCheck.' }
   }
   if (-not $Token) { $GitHosts = @(Get-GitHostsWithoutToken) }
+  if ($Install) { Find-Downloads }
   if ($Job) { Install-ForJob } else { Install-ForUser }
+  foreach ($download in $Downloads) { Install-Download $download }
   foreach ($registry in $UnknownRegistries) {
     Write-Line "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
   }

@@ -36,6 +36,14 @@ check_terragrunt() {
   if [ -n "${TG_TF_REGISTRY_TOKEN:-}" ]; then say 'warning: Terragrunt sends TG_TF_REGISTRY_TOKEN to any registry that a source names'; fi
 }
 
+check_tenv() {
+  has tenv || return 0
+  for variable in $VARIABLES; do
+    case $variable in TG_TF_*) continue ;; esac
+    is_listed "$(env)" "$variable" || problem "${variable%%=*} is not as the set-up has set it, so tenv may go past the mirror. $remedy"
+  done
+}
+
 # Runs a client in the scratch directory, and sets $output.
 run_client() {
   if has timeout; then set -- timeout 90 "$@"; fi
@@ -129,6 +137,8 @@ check() {
   remedy="Run the set-up, and open a new shell after it."
   check_terragrunt_bypasses
   check_terragrunt
+  check_tenv
+  check_installed
   if [ -n "$AUTHORITY" ] && [ "$system" != darwin ] && [ "${SSL_CERT_FILE:-}" != "$directory/ca-bundle.pem" ]; then
     say "note: SSL_CERT_FILE does not name $directory/ca-bundle.pem, so the system has to trust the mirror's CA"
   fi

@@ -42,6 +42,7 @@ list_variables() {
   if [ -n "$token" ]; then printf '%s\n' "TFENV_NETRC_PATH=$directory/netrc"; fi
   [ -n "$is_job" ] || return 0
   printf '%s\n' "TF_CLI_CONFIG_FILE=$directory/larder.tfrc"
+  if is_used tflint-plugins; then printf '%s\n' "TFLINT_PLUGIN_DIR=$directory/tflint-plugins"; fi
   [ -n "$GIT_HOSTS" ] || return 0
   index=${GIT_CONFIG_COUNT:-0}
   case $index in *[!0-9]*) fail 'GIT_CONFIG_COUNT is no number' ;; esac
@@ -51,13 +52,17 @@ list_variables() {
 print_exports() {
   for variable in $variables; do printf 'export %s=%s\n' "${variable%%=*}" "$(quote_for_sh "${variable#*=}")"; done
   # shellcheck disable=SC2016 # for the shell that reads the file
-  if [ -n "$install" ]; then printf 'export PATH=%s:"$PATH"\n' "$(quote_for_sh "$directory/bin")"; fi
+  if is_used bin; then printf 'export PATH=%s:"$PATH"\n' "$(quote_for_sh "$directory/bin")"; fi
   [ -n "$token" ] || return 0
+  # tenv sends the password for Terragrunt to GitHub unless TG_REMOTE leads to the mirror.
+  for_terragrunt=
+  # shellcheck disable=SC2016
+  if contains "$NEWLINE$VARIABLES" "${NEWLINE}TG_REMOTE="; then for_terragrunt=' TG_REMOTE_USER=token TG_REMOTE_PASSWORD="$TFENV_REMOTE_PASSWORD"'; fi
   cat <<EXPORTS
 # tenv takes a password from variables only. A shell that traces its commands would print it.
 if command -v tenv >/dev/null 2>&1 && [ "\${-#*x}" = "\$-" ]; then
   TFENV_REMOTE_PASSWORD=\$(cat $(quote_for_sh "$directory/token"))
-  export TFENV_REMOTE_USER=token TFENV_REMOTE_PASSWORD TOFUENV_REMOTE_USER=token TOFUENV_REMOTE_PASSWORD="\$TFENV_REMOTE_PASSWORD"
+  export TFENV_REMOTE_USER=token TFENV_REMOTE_PASSWORD TOFUENV_REMOTE_USER=token TOFUENV_REMOTE_PASSWORD="\$TFENV_REMOTE_PASSWORD"$for_terragrunt
 fi
 EXPORTS
 }

@@ -14,7 +14,8 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --direct PREFIX   let git reach these repositories itself, such as github.com/acme; case matters; may be repeated
   --job DIRECTORY   write only into this directory; DIRECTORY/env then has the variables
   --github          the same for a job of GitHub Actions, whose later steps get the variables
-  --install CLI     for a job: install tofu or terraform, such as tofu@1.11.5; the newest release without a version
+  --install TOOL    install a CLI or a tool, such as tofu@1.11.5 or tflint; the newest release without a version; may be repeated
+  --install .       install what the version files of this directory name, and the plugins in its .tflint.hcl
 
   LARDER_TOKEN      the token for the mirror
   LARDER_ID_TOKEN   the OIDC token of a CI job, which is exchanged for a token that lasts for the job
@@ -27,6 +28,7 @@ set +x # a trace would show the token
 # The mirror fills these in. Lists have one item on each line.
 URL='@URL@'
 NEEDS_TOKEN='@NEEDS_TOKEN@'
+TAKES_TOKEN='@TAKES_TOKEN@'               # also where only the company's own modules need one
 HAS_LOGIN='@HAS_LOGIN@'
 AUTHORITY='@AUTHORITY@'                   # the certificate of the mirror's own CA, if it has one
 REGISTRIES='@REGISTRIES@'
@@ -39,6 +41,7 @@ GIT_HOSTS='@GIT_HOSTS@'
 GIT_REWRITES='@GIT_REWRITES@'
 GIT_SECTION='@GIT_SECTION@'               # the header of git's settings for the mirror
 VARIABLES='@VARIABLES@'                   # NAME=VALUE
+VERSION_FILES='@VERSION_FILES@'           # of two that name one tool, the first counts
 CHECK_NAMESPACE='@CHECK_NAMESPACE@'
 CHECK_MARK='@CHECK_MARK@'
 
@@ -54,11 +57,13 @@ END='# Larder: end'
 . ./files.sh
 . ./changes.sh
 . ./job.sh
+. ./wanted.sh
+. ./install.sh
 . ./check.sh
 
 # The options, and what they ask for
 
-action=setup is_dry='' is_job='' is_github='' skips_check='' install='' direct='' token='' terminal='' problems=0
+action=setup is_dry='' is_job='' is_github='' skips_check='' install='' downloads='' direct='' token='' terminal='' problems=0
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
 while [ $# -gt 0 ]; do
@@ -70,13 +75,13 @@ while [ $# -gt 0 ]; do
     --direct) direct=$direct${direct:+$NEWLINE}${2%/}; shift ;;
     --job) is_job=yes directory=${2%/}; shift ;;
     --github) is_job=yes is_github=yes directory=${RUNNER_TEMP:?is not set: --github is for GitHub Actions}/larder ;;
-    --install) install=$2; shift ;;
+    --install) install=$install$2$NEWLINE; shift ;;
     -h | --help) usage; exit ;;
     *) fail "unknown option ${1%%=*}; see --help" ;;
   esac
   shift
 done
-case $is_job:${install%%@*} in *: | yes:tofu | yes:terraform) ;; *) fail '--install takes tofu or terraform, and needs --job' ;; esac
+[ -z "$install" ] || [ "$action" = setup ] || fail "--install does not go with --$action"
 case $action:$is_job in
   undo:yes) fail 'a job needs no --undo: remove its directory' ;;
   check:) directory=${LARDER_SETUP:-$directory} ;;
@@ -125,8 +130,11 @@ if [ -n "$token" ] && [ -z "$skips_check" ]; then
   fi
 fi
 [ -n "$token" ] || leave_git_alone_without_token
+[ -z "$install" ] || plan_downloads
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
+install_downloads
+if [ -n "$is_job" ] && [ -z "$is_dry" ]; then hand_over_variables; fi
 for registry in $UNKNOWN_REGISTRIES; do
   say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
 done

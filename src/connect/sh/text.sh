@@ -36,4 +36,4 @@ ask() {
 
 # Prints a string of the JSON object in $answer, or the first item of a list.
 field() { printf '%s\n' "$answer" | sed -nE 's/.*"'"$1"'": *\[? *"(([^"\\]|\\.)*)".*/\1/p'; }
-reason() { printf '%s %s' "$status" "$(field errors)"; }
+reason() { printf '%s %s' "$status" "$(field errors)" && field hint | sed 's/^/; /'; }

@@ -8,15 +8,18 @@ validate_token() {
 find_token() {
   token=${LARDER_TOKEN:-}
   validate_token LARDER_TOKEN
-  if [ -z "$token" ] && [ -n "$NEEDS_TOKEN" ] && [ -n "$is_job" ]; then exchange_id_token; fi
+  if [ -z "$token" ] && [ -n "$TAKES_TOKEN" ] && [ -n "$is_job" ]; then exchange_id_token; fi
   if [ -z "$token" ] && [ -z "$is_job" ]; then reuse_token; fi
-  if [ -z "$token" ] && [ -n "$NEEDS_TOKEN" ] && [ -z "$is_job" ]; then prompt_for_token; fi
+  if [ -z "$token" ] && [ -n "$TAKES_TOKEN" ] && [ -z "$is_job" ]; then prompt_for_token; fi
+  if [ -z "$token$NEEDS_TOKEN" ] && [ -n "$TAKES_TOKEN" ]; then
+    say "note: without a token, the company's private modules cannot be installed. Run the set-up with LARDER_TOKEN for them."
+  fi
   [ -n "$token" ] || return 0
 
   ask /admin/whoami
   [ "$status" = 200 ] || fail "the mirror refuses the token: $(reason). Nothing was changed."
   contains "$answer" '"isAdmin":true' || return 0
-  if [ -n "$NEEDS_TOKEN" ]; then
+  if [ -n "$TAKES_TOKEN" ]; then
     say "warning: this is an operator's token, and it is kept in plain files. Prefer one that only reads."
   else
     say "note: LARDER_TOKEN is an operator's token. It is not written, because this mirror needs none."
@@ -34,7 +37,9 @@ reuse_token() {
 
 prompt_for_token() {
   [ -t 2 ] && terminal=$(stty -g 2>/dev/null </dev/tty) || return 0
-  printf 'Your token for %s%s: ' "$URL" "${HAS_LOGIN:+ (or nothing, to sign in with the CLI)}" >&2
+  otherwise=${HAS_LOGIN:+ (or nothing, to sign in with the CLI)}
+  [ -n "$NEEDS_TOKEN" ] || otherwise=' (or nothing, if you use no private modules)'
+  printf 'Your token for %s%s: ' "$URL" "$otherwise" >&2
   stty -echo </dev/tty
   read -r token </dev/tty || :
   stty "$terminal" </dev/tty
@@ -52,12 +57,18 @@ exchange_id_token() {
       fail 'GitHub gave the job no OIDC token'
     token=$(field value)
   fi
-  if [ -z "$token" ] && [ -n "$is_github" ]; then
+  if [ -z "$token" ] && [ -n "$is_github" ] && [ -n "$NEEDS_TOKEN" ]; then
     fail 'this mirror needs a token. Give the job "permissions: id-token: write", or a token in LARDER_TOKEN (with the Action, in its input "token").'
   fi
   [ -n "$token" ] || return 0
   validate_token 'the OIDC token'
   ask /setup/token --data ''
+  # GitLab's template always sends an OIDC token, and a job that uses no private modules needs none.
+  if [ "$status" = 401 ] && [ -z "$NEEDS_TOKEN" ]; then
+    say "warning: the mirror refuses the job's OIDC token: $(reason)"
+    token=
+    return
+  fi
   [ "$status" = 200 ] || fail "the mirror refuses the job's OIDC token: $(reason)"
   token=$(field token)
 }

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { appendFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
@@ -8,6 +7,7 @@ import { startNginx } from '../../support/nginx.ts';
 import { freePort, testWith } from '../../support/resources.ts';
 import {
   ca,
+  createBusyBoxPath,
   createMachine,
   createPath,
   EVERYTHING,
@@ -16,11 +16,13 @@ import {
   lineOf,
   locate,
   MAIN_TF,
+  PWSH,
   snapshot,
   startMirror,
   TOKEN,
   takeLeaks,
   upstream,
+  variablesForPwsh,
   WITH_TOKENS,
   writeFiles,
 } from './world.ts';
@@ -47,11 +49,9 @@ describe('setup.sh', () => {
   });
 
   test.for(['dash', 'bash', 'busybox'])('with %s: a dry run, two runs and --undo', async (shell) => {
-    const PATH = createPath(['curl', 'git', 'tofu', 'bash']);
-    // With BusyBox, all other programs are its own, too.
-    const applets = execFileSync('busybox', ['--list'], { encoding: 'utf8' }).trim().split('\n');
-    if (shell === 'busybox') for (const name of applets) symlinkSync(locate('busybox'), join(PATH, name));
-    const machine = withScript(HOMES.used, { PATH: shell === 'busybox' ? PATH : `${PATH}:/usr/bin:/bin` });
+    const programs = ['curl', 'git', 'tofu', 'bash'];
+    const PATH = shell === 'busybox' ? createBusyBoxPath(programs) : `${createPath(programs)}:/usr/bin:/bin`;
+    const machine = withScript(HOMES.used, { PATH });
     const run = (options: string, variables = {}) =>
       machine.run(`${shell === 'busybox' ? 'sh' : shell} -s -- ${options} <../setup.sh`, variables);
     const before = snapshot(machine.home);
@@ -132,7 +132,8 @@ describe('setup.sh', () => {
     ['', { LARDER_TOKEN: 'a"\nurl = "x' }, 'LARDER_TOKEN has a space'],
     ['--token=secret', {}, 'unknown option --token;'],
     ['--job', {}, '--job needs a value'],
-    ['--install tofu', {}, 'needs --job'],
+    ['--check --install tofu', {}, '--install does not go with --check'],
+    ['--install ./absent', WITH_TOKEN, 'there is no such directory'],
     ['--direct gitlab.com/acme', {}, 'does not begin with a git host of this mirror'],
   ])('refuses "%s" with %o, and changes nothing', async ([options, variables, message]) => {
     const machine = withScript();
@@ -335,16 +336,6 @@ describe('addresses and names', () => {
       expect(snapshot(machine.project)).toEqual({});
     },
   );
-});
-
-const PWSH = ['pwsh', '-NoProfile', '-NonInteractive', '-File'];
-/** PowerShell keeps its own files out of the home, and asks nobody. */
-const variablesForPwsh = ({ root }) => ({
-  POWERSHELL_TELEMETRY_OPTOUT: '1',
-  POWERSHELL_UPDATECHECK: 'Off',
-  XDG_CACHE_HOME: join(root, 'cache'),
-  XDG_DATA_HOME: join(root, 'data'),
-  LANG: 'C.UTF-8',
 });
 
 describe('setup.ps1', () => {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import {
   existsSync,
   lstatSync,
@@ -181,3 +182,21 @@ export function locate(program: string): string {
   const paths = `${process.env['PATH']}`.split(':').map((directory) => join(directory, program));
   return paths.find((path) => existsSync(path)) ?? program;
 }
+
+/** Returns a directory for PATH in which all other programs are those of BusyBox. */
+export function createBusyBoxPath(programs: string[]): string {
+  const directory = createPath(programs);
+  const applets = execFileSync('busybox', ['--list'], { encoding: 'utf8' }).trim().split('\n');
+  for (const name of applets) symlinkSync(locate('busybox'), join(directory, name));
+  return directory;
+}
+
+export const PWSH = ['pwsh', '-NoProfile', '-NonInteractive', '-File'];
+/** PowerShell keeps its own files out of the home, and asks nobody. */
+export const variablesForPwsh = ({ root }) => ({
+  POWERSHELL_TELEMETRY_OPTOUT: '1',
+  POWERSHELL_UPDATECHECK: 'Off',
+  XDG_CACHE_HOME: join(root, 'cache'),
+  XDG_DATA_HOME: join(root, 'data'),
+  LANG: 'C.UTF-8',
+});

@@ -1,0 +1,133 @@
+# What -Install asks for. The mirror reads the files and chooses the versions; POST /setup/tools describes its answer.
+
+# Returns the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
+function Get-MiseTools($path) {
+  $table = $name = ''
+  $text = (Read-Text $path) -replace '(?sm)(?:^|[ \t])#[^\n]*|=[ \t]*("""|'''''').*?\1'
+  foreach ($line in Split-Lines $text) {
+    if (-not $name -and $line -match '^\s*\[+([^\]]*)') { $table = ($Matches[1] -replace '[\s"'']') + '.'; continue }
+    if (-not $name -and ($line -replace '^(\s*"[^"[]*)\[[^\]"]*\]', '$1') -match '^([^=]*)=(.*)') {
+      $written, $line = $Matches[1], $Matches[2]
+      $isQuoted = $table -ceq 'tools.' -and $written -match '^\s*["'']'
+      $key = $table + $written -replace '[\s"'']' -creplace '\.version$'
+      if ($key -cmatch '^tools\.[\w.:/-]+$' -and ($isQuoted -or $key -notmatch '\..*\.')) { $name = $key.Substring(6) }
+    }
+    if (-not $name -or $line -match '^[\s[]*$') { continue }
+    if ($line -match '^[\s[]*\{|^[^"'']*[=}]') {
+      if ($line -cmatch '^(?:.*[{,\s])?version\s*=(.*)') { $line = $Matches[1] } elseif ($line -match '\}[\],\s]*$') { $line = '"latest"' } else { continue }
+    }
+    "$name $(if ($line -match '"[^"]*"|\x27[^\x27]*\x27') { $Matches[0] -replace '[\s"'']' } else { '(not-in-quotes)' })"
+    $name = ''
+  }
+}
+
+# Returns a configuration of tflint with empty strings on the lines that do not concern installing: it may have keys for a cloud.
+function Read-WithoutSecrets($path) {
+  $before = if ($path -like '*.json') { ':\s*' }
+  $lines = foreach ($line in (Read-Text $path) -split '\n') {
+    if ($line -cmatch '(^|[\s{"_])(source|version|plugin_dir)"?\s*[=:]|(plugin|rule)\s+"') { $line }
+    else { $line -replace "($before)`"([^`"\\]|\\.)*`"", '$1""' }
+  }
+  $lines -join "`n"
+}
+
+# Returns the lines of what the mirror finds in a text.
+function Request-Tools($origin, $format, $text) {
+  $sent = Join-Path $Scratch 'sent'
+  Write-Text $sent $text
+  $answer = Invoke-Mirror "$Url/setup/tools?format=$format" $Token @('-H', 'Content-Type: application/octet-stream', '--data-binary', "@$sent")
+  if ($answer.Status -eq 200) { Split-Lines $answer.Text } else { Add-Problem "${origin}: $($answer.Reason)" }
+}
+
+# Adds such lines to $Downloads. The first line for a program counts.
+function Add-Downloads($origin, $lines, $pluginDirectory = '') {
+  foreach ($line in $lines) {
+    $kind, $name, $rest = $line -split ' ', 3
+    if ($kind -eq 'plugin-dir') { continue }
+    $folder = if ($kind -eq 'plugin') { $pluginDirectory } else { Get-OwnPath bin }
+    $destination = Join-Path $folder $name
+    if (-not $Destinations.Add($destination)) { continue }
+    if ($kind -eq 'note') { Write-Line "note: ${origin}: $rest"; continue }
+    if ($kind -eq 'error') { Add-Problem "${origin}: $rest"; continue }
+    $version, $address = $rest -split ' '
+    $located = if ($kind -eq 'cli') { Find-Cli $name $version } else { Find-Tool $address $version }
+    if (-not $located) { continue }
+    $version, $digest, $path = $located -split ' '
+    if ($OnWindows) { $destination += '.exe' }
+    $Downloads.Add(@{ Kind = $kind; Version = $version; Digest = $digest; Path = $path; Destination = $destination })
+  }
+}
+
+# Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
+function Read-VersionFiles($folder) {
+  for (; $folder; $folder = [IO.Path]::GetDirectoryName($folder)) {
+    foreach ($format in $VersionFiles) {
+      $file = Join-Path $folder $format
+      if (-not [IO.File]::Exists($file)) { continue }
+      $text = Read-Text $file
+      if ($format -like '*.toml') { $format, $text = '.tool-versions', (@(Get-MiseTools $file) -join "`n") }
+      Add-Downloads $file (Request-Tools $file $format $text)
+    }
+    if (Test-Exists (Join-Path $folder .git)) { return }
+  }
+}
+
+# Returns the configurations of tflint in a directory and below it.
+function Find-TflintFiles($folder) {
+  [IO.Directory]::GetFiles($folder, '.tflint*') -cmatch '\.(hcl|json)$'
+  foreach ($item in Get-ChildItem -LiteralPath $folder -Directory) {
+    if ($item.Name -notmatch '^\.|^node_modules$' -and -not $item.LinkType) { Find-TflintFiles $item.FullName }
+  }
+}
+
+# Returns the directory in which tflint looks for plugins when it runs in a folder; nothing when the set-up may not write there.
+function Get-PluginDirectory($file, $named, $folder, $default) {
+  if ($named -cmatch '^~/\.tflint\.d/plugins/?$') { return Join-Path $HOME '.tflint.d/plugins' }
+  if ($named -match '^[/\\~]|:|(^|[/\\])\.\.([/\\]|$)' -and $named.TrimEnd('/') -cne $env:TFLINT_PLUGIN_DIR) {
+    Add-Problem "${file}: plugin_dir leads out of the directory. To let the set-up write there, set TFLINT_PLUGIN_DIR to the same absolute path."
+    return
+  }
+  $local = Join-Path $folder '.tflint.d/plugins' | Where-Object { Test-Exists $_ }
+  $chosen = $named, $env:TFLINT_PLUGIN_DIR, $local, $default | Where-Object { $_ } | Select-Object -First 1
+  [IO.Path]::GetFullPath([IO.Path]::Combine($folder, $chosen))
+}
+
+function Read-TflintFiles($files, $namedFile, $here) {
+  # TFLINT_PLUGIN_DIR hides all other directories, so a job gets its own only where those have no plugins.
+  $default = Join-Path $HOME '.tflint.d/plugins'
+  $folders = @($HOME) + @($files | ForEach-Object { [IO.Path]::GetDirectoryName($_) })
+  if ($Job -and -not ($folders | Where-Object { Test-Exists (Join-Path $_ '.tflint.d/plugins') })) { $default = Get-OwnPath tflint-plugins }
+  foreach ($file in $files) {
+    if (-not [IO.File]::Exists($file)) { throw "cannot read $file" }
+    $format = if ($file -like '*.json') { '.tflint.json' } else { '.tflint.hcl' }
+    $lines = @(Request-Tools $file $format (Read-WithoutSecrets $file))
+    $plugins = ''
+    if ($lines -like 'plugin *') {
+      $folder = if ($file -eq $namedFile) { $here } else { [IO.Path]::GetDirectoryName($file) }
+      $plugins = Get-PluginDirectory $file "$($lines -like 'plugin-dir *' -replace '^plugin-dir ')" $folder $default
+      if (-not $plugins) { continue }
+    }
+    Add-Downloads $file $lines $plugins
+  }
+}
+
+# Fills $Downloads. Changes nothing.
+function Find-Downloads {
+  $Destinations = New-Object 'Collections.Generic.HashSet[string]'
+  $here = (Get-Location -PSProvider FileSystem).ProviderPath
+  $folders = @(foreach ($wanted in $Install) {
+    if ($wanted -notmatch '^([./\\]|[a-z]:[/\\])') { Add-Downloads "-Install $wanted" (Request-Tools "-Install $wanted" argument $wanted); continue }
+    $folder = [IO.Path]::GetFullPath([IO.Path]::Combine($here, $wanted))
+    if (-not [IO.Directory]::Exists($folder)) { throw "-Install ${wanted}: there is no such directory" }
+    $folder
+  })
+  foreach ($folder in $folders) { Read-VersionFiles $folder }
+  if ($folders -or $Destinations.Contains((Join-Path (Get-OwnPath bin) tflint))) {
+    $named = if ($env:TFLINT_CONFIG_FILE) { [IO.Path]::Combine($here, $env:TFLINT_CONFIG_FILE) }
+    $files = @($named | Where-Object { $_ }) + @($folders | ForEach-Object { Find-TflintFiles $_ })
+    if (-not $folders -and -not $named) { $files = @(Join-Path $here .tflint.hcl | Where-Object { Test-Exists $_ }) }
+    Read-TflintFiles $files $named $here
+  }
+  if ($Problems.Count) { throw 'nothing was changed, because not everything can be installed' }
+  if (-not $Destinations.Count) { Write-Line 'warning: -Install has found no version file and no .tflint.hcl that names something to install' }
+}

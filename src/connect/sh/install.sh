@@ -1,0 +1,114 @@
+# Installs programs and tflint's plugins
+
+print_platform() {
+  case $(uname -m) in x86_64) processor=amd64 ;; aarch64) processor=arm64 ;; armv*) processor=arm ;; i?86) processor=386 ;; *) processor=$(uname -m) ;; esac
+  printf '%s_%s' "$system" "$processor"
+}
+
+print_sha256() { if has sha256sum; then sha256sum; else shasum -a 256; fi <"$1" | cut -d' ' -f1; }
+
+# These two set $located to VERSION SHA256 URL_PATH. Arguments: the name or address, and the version.
+locate_cli() {
+  archive=${1}_${2}_$(print_platform).zip
+  ask "/$1/$2/${1}_${2}_SHA256SUMS"
+  [ "$status" = 200 ] || { problem "cannot install $1 $2: $(reason)"; return 1; }
+  for sum in $answer; do
+    if [ "${sum#*  }" = "$archive" ]; then located="$2 ${sum%% *} /$1/$2/$archive"; return; fi
+  done
+  problem "cannot install $1 $2: it has no release for $(print_platform)"
+  return 1
+}
+
+locate_tool() {
+  ask "/tools/$1/platforms/$(print_platform)/$2"
+  [ "$status" = 200 ] || { problem "cannot install $1 $2: $(reason)"; return 1; }
+  located=$answer
+}
+
+# Prints the program of a name that is in a download. A download that is no archive is the program itself.
+print_program() {
+  case $1 in
+    *.zip)
+      rm -rf "$scratch/unpacked"
+      if has unzip; then unzip -q "$scratch/download" -d "$scratch/unpacked"
+      elif has busybox; then busybox unzip -q "$scratch/download" -d "$scratch/unpacked"
+      elif has python3; then python3 -m zipfile -e "$scratch/download" "$scratch/unpacked"
+      else fail "unpacking $1 needs unzip, busybox or python3"; fi >&2 || fail "cannot unpack $1"
+      set +f
+      set -- "$1" "$2" "$scratch/unpacked/$2" "$scratch/unpacked"/*/"$2" "$scratch/unpacked"/*/bin/"$2"
+      set -f
+      for member in "$3" "$4" "$5"; do
+        if [ -f "$member" ] && [ ! -L "$member" ]; then cat "$member"; return; fi
+      done
+      ;;
+    *.tar.gz | *.tgz | *.tar.xz | *.tar.bz2)
+      case $1 in *gz) compression=-z ;; *xz) compression=-J ;; *) compression=-j ;; esac
+      members=$(tar -t $compression -f "$scratch/download") || fail "cannot unpack $1"
+      for member in $members; do
+        if [ "${member##*/}" = "$2" ]; then tar -xO $compression -f "$scratch/download" -- "$member"; return; fi
+      done
+      ;;
+    *) cat "$scratch/download"; return ;;
+  esac
+  fail "$1 has no program with the name $2"
+}
+
+# Makes a directory and those above it, so that --undo removes them.
+make_directory() {
+  [ ! -d "$1/" ] || return 0
+  make_directory "${1%/*}"
+  record directory "$1"
+  [ -d "$1" ] || mkdir "$1"
+}
+
+# The mirror has compared each file with the publisher's checksums. This verifies the download from the mirror.
+install_downloads() {
+  for line in $downloads; do
+    IFS=' ' read -r kind version digest path destination <<LINE
+$line
+LINE
+    name=${destination##*/}
+    if [ "$kind" = plugin ] && { [ -e "$destination" ] || [ -L "$destination" ]; }; then
+      say "kept $name $version, which is installed already" # as tflint --init does
+      continue
+    fi
+    if [ -n "$is_dry" ]; then say "would install $name $version as $destination"; continue; fi
+    # curl does not pass the token on when a redirect leads to another host, such as the mirror's bucket.
+    status=$(request -L --max-time 900 -o "$scratch/download" -w '%{http_code}' "$URL$path") || fail "cannot download $URL$path"
+    [ "$status" = 200 ] || { answer=$(cat "$scratch/download"); fail "cannot install $name $version: $(reason)"; }
+    [ "$(print_sha256 "$scratch/download")" = "$digest" ] || fail "${path##*/} does not have the SHA-256 that the mirror names"
+    print_program "${path##*/}" "$name" >"$scratch/program"
+    [ -s "$scratch/program" ] || fail "$name in ${path##*/} is empty, or a link"
+    chmod 700 "$scratch/program"
+
+    others=$(list_installed | while IFS= read -r entry; do [ "${entry#* }" = "$destination" ] || printf '%s\n' "$entry"; done)
+    write "$directory/installed" "$others${others:+$NEWLINE}$(print_sha256 "$scratch/program") $destination"
+    make_directory "${destination%/*}"
+    record file "$destination"
+    # A move from another file system is not atomic, and tflint would keep half a plugin.
+    rm -f "$destination.new"
+    mv "$scratch/program" "$destination.new"
+    mv -f "$destination.new" "$destination"
+    say "installed $name $version"
+  done
+}
+
+# Prints SHA256 PATH for each file that has been installed.
+list_installed() { [ ! -f "$directory/installed" ] || cat "$directory/installed"; }
+
+# Whether a directory of the set-up has files from this run or from an earlier one.
+is_used() { contains "$downloads" " $directory/$1/" || [ -d "$directory/$1" ]; }
+
+check_installed() {
+  for entry in $(list_installed); do
+    path=${entry#* }
+    name=${path##*/}
+    if [ ! -x "$path" ] || [ "$(print_sha256 "$path")" != "${entry%% *}" ]; then
+      problem "$path is missing, or has changed since it was installed. Remove it, and run the set-up with --install."
+    elif [ "$path" = "$directory/bin/$name" ] && [ "$(command -v "$name" || :)" != "$path" ]; then
+      problem "PATH does not lead $name to $path. Read $directory/env last."
+    elif contains "$path" "$directory/tflint-plugins/" && [ "${TFLINT_PLUGIN_DIR:-}" != "$directory/tflint-plugins" ]; then
+      problem "tflint does not find $name, because TFLINT_PLUGIN_DIR is not $directory/tflint-plugins. Read $directory/env last."
+    fi
+  done
+}

@@ -1,0 +1,153 @@
+# What --install asks for. The mirror reads the files and chooses the versions; POST /setup/tools describes its answer.
+
+# Prints the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
+print_mise_tools() {
+  LC_ALL=C tr -cd '\t\n -~' <"$1" | awk '
+    function unquote(text) { gsub(/[ \t"\047]/, "", text); return text }
+    closing { if (index($0, closing)) closing = ""; next }
+    { line = $0; sub(/(^|[ \t])#.*/, "", line) }
+    match(line, /=[ \t]*("""|\047\047\047)/) {
+      closing = substr(line, RSTART + RLENGTH - 3, 3)
+      if (index(substr($0, RSTART + RLENGTH), closing)) closing = ""
+      next
+    }
+    !name && line ~ /^[ \t]*\[/ { table = unquote(line); gsub(/^\[+|\].*/, "", table); table = table "."; next }
+    !name && line ~ /=/ {
+      isQuoted = table == "tools." && line ~ /^[ \t]*["\047]/
+      if (isQuoted) sub(/\[[^]"]*\]"/, "\"", line)
+      key = table unquote(substr(line, 1, index(line, "=") - 1))
+      line = substr(line, index(line, "=") + 1)
+      sub(/\.version$/, "", key)
+      if (key ~ /^tools\.[-A-Za-z0-9_.:\/]+$/ && (isQuoted || key !~ /\..*\./)) name = substr(key, 7)
+    }
+    !name || line ~ /^[ \t[]*$/ { next }
+    line ~ /^[ \t[]*[{]/ || line ~ /^[^"\047]*[=}]/ {
+      if (!sub(/^(.*[{, \t])?version[ \t]*=/, "", line)) { if (line !~ /[}][], \t]*$/) next; line = "\"latest\"" }
+    }
+    { print name, (match(line, /"[^"]*"|\047[^\047]*\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(not-in-quotes)"); name = "" }'
+}
+
+# Prints a configuration of tflint with empty strings on the lines that do not concern installing: it may have keys for a cloud.
+print_without_secrets() {
+  case $1 in *.json) before=':[[:space:]]*' ;; *) before='' ;; esac
+  LC_ALL=C sed -E '/(^|[[:space:]{"_])(source|version|plugin_dir)"?[[:space:]]*[=:]|(plugin|rule)[[:space:]]+"/b
+    s/('"$before"' ?)"([^"\\]|\\.)*"/\1""/g' "$1"
+}
+
+# Sets $answer to what the mirror finds in $scratch/sent. Arguments: where that is from, and its format.
+ask_for_tools() {
+  ask "/setup/tools?format=$2" -H 'Content-Type: application/octet-stream' --data-binary "@$scratch/sent"
+  [ "$status" = 200 ] || { problem "$1: $(reason)"; answer=; }
+}
+
+# Adds the lines in $answer to $downloads. The first line for a program counts.
+# Arguments: where they are from, and for plugins the directory in which tflint looks.
+add_downloads() {
+  for line in $answer; do
+    IFS=' ' read -r kind name rest <<LINE
+$line
+LINE
+    case $kind in
+      plugin-dir) continue ;;
+      plugin) destination=$2/$name ;;
+      *) destination=$directory/bin/$name ;;
+    esac
+    if is_listed "$destinations" "$destination"; then continue; fi
+    destinations=$destinations$NEWLINE$destination
+    case $kind in
+      cli) locate_cli "$name" "$rest" || continue ;;
+      tool | plugin) locate_tool "${rest#* }" "${rest%% *}" || continue ;;
+      note) say "note: $1: $rest"; continue ;;
+      *) problem "$1: $rest"; continue ;;
+    esac
+    downloads=$downloads$kind\ $located\ $destination$NEWLINE
+  done
+}
+
+# Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
+read_version_files() {
+  folder=$1
+  while :; do
+    for format in $VERSION_FILES; do
+      file=${folder%/}/$format
+      [ -f "$file" ] || continue
+      [ -r "$file" ] || fail "cannot read $file"
+      case $format in
+        *.toml) format=.tool-versions && print_mise_tools "$file" ;;
+        *) cat "$file" ;;
+      esac >"$scratch/sent"
+      ask_for_tools "$file" "$format"
+      add_downloads "$file"
+    done
+    if [ -e "$folder/.git" ] || [ "$folder" = / ]; then return; fi
+    folder=${folder%/*}
+    folder=${folder:-/}
+  done
+}
+
+# Prints the configurations of tflint in a directory and below it.
+list_tflint_files() {
+  has find || fail 'looking for .tflint.hcl needs find'
+  find "$1/." -name "*$NEWLINE*" -prune -o \( -name '.tflint*.hcl' -o -name '.tflint*.json' \) -print \
+    -o \( -name '.?*' -o -name node_modules \) -prune | sed 's|/\./|/|' | sort
+}
+
+# Sets $plugins to the directory in which tflint looks. Arguments: its configuration file, and its working directory.
+choose_plugin_directory() {
+  plugins=$(printf '%s\n' "$answer" | sed -n 's/^plugin-dir //p')
+  # shellcheck disable=SC2088 # as the file has it
+  case ${plugins%/} in
+    '' | "${TFLINT_PLUGIN_DIR:-}") plugins=${TFLINT_PLUGIN_DIR:-} ;;
+    '~/.tflint.d/plugins') plugins=$HOME/.tflint.d/plugins ;;
+    /* | '~'* | .. | ../* | */.. | */../*)
+      problem "$1: plugin_dir leads out of the directory. To let the set-up write there, set TFLINT_PLUGIN_DIR to the same absolute path."
+      return 1
+      ;;
+  esac
+  if [ -z "$plugins" ] && [ -d "$2/.tflint.d/plugins" ]; then plugins=.tflint.d/plugins; fi
+  case $plugins in '') plugins=$default_plugins ;; /*) ;; *) plugins=$2/${plugins#./} ;; esac
+}
+
+read_tflint_files() {
+  # TFLINT_PLUGIN_DIR hides all other directories, so a job gets its own only where those have no plugins.
+  default_plugins=$HOME/.tflint.d/plugins
+  if [ -n "$is_job" ] && [ ! -d "$default_plugins" ]; then default_plugins=$directory/tflint-plugins; fi
+  for file; do
+    if [ -d "${file%/*}/.tflint.d/plugins" ]; then default_plugins=$HOME/.tflint.d/plugins; fi
+  done
+  for file; do
+    print_without_secrets "$file" >"$scratch/sent" || fail "cannot read $file"
+    case $file in *.json) format=.tflint.json ;; *) format=.tflint.hcl ;; esac
+    ask_for_tools "$file" $format
+    if [ "$file" = "$named_tflint_file" ]; then folder=$PWD; else folder=${file%/*}; fi
+    if contains "$NEWLINE$answer" "${NEWLINE}plugin "; then choose_plugin_directory "$file" "$folder" || continue; fi
+    add_downloads "$file" "${plugins:-}"
+  done
+}
+
+# Sets $downloads, with a line KIND VERSION SHA256 URL_PATH DESTINATION for each file. Changes nothing.
+plan_downloads() {
+  destinations='' tflint_files='' folders='' named_tflint_file=''
+  for wanted in $install; do
+    case $wanted in
+      .* | /*) folders=$folders$(cd -- "$wanted" 2>/dev/null && pwd)$NEWLINE || fail "--install $wanted: there is no such directory" ;;
+      *)
+        printf '%s' "$wanted" >"$scratch/sent"
+        ask_for_tools "--install $wanted" argument
+        add_downloads "--install $wanted"
+        ;;
+    esac
+  done
+  for project in $folders; do
+    read_version_files "$project"
+    tflint_files=$tflint_files$(list_tflint_files "$project")$NEWLINE
+  done
+  if [ -n "$folders" ] || is_listed "$destinations" "$directory/bin/tflint"; then
+    case ${TFLINT_CONFIG_FILE:=} in '') ;; /*) named_tflint_file=$TFLINT_CONFIG_FILE ;; *) named_tflint_file=$PWD/$TFLINT_CONFIG_FILE ;; esac
+    if [ -z "$folders$named_tflint_file" ] && [ -f .tflint.hcl ]; then tflint_files=$PWD/.tflint.hcl; fi
+    # shellcheck disable=SC2086 # lists
+    read_tflint_files $named_tflint_file $tflint_files
+  fi
+  [ "$problems" = 0 ] || fail 'nothing was changed, because not everything can be installed'
+  [ -n "$destinations" ] || say 'warning: --install has found no version file and no .tflint.hcl that names something to install'
+}

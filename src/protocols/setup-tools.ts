@@ -1,0 +1,131 @@
+import express, { type RequestHandler, Router } from 'express';
+import { Cli } from '../address/cli.ts';
+import type { Tool } from '../address/tool.ts';
+import { isVersion, newestOf, type Version } from '../address/version.ts';
+import { explain, LarderError } from '../errors.ts';
+import { type Access, clientOf } from '../http/access.ts';
+import type { Mirror, Mirrors } from '../kinds/mirrors.ts';
+import type { ListedRelease } from '../kinds/tools/release.ts';
+import type { Policy } from '../policy/policy.ts';
+import { findProgram } from '../settings/programs.ts';
+import type { Config } from '../settings/schema.ts';
+import { Parser, type Workers } from '../terraform/parser.ts';
+import type { ToolEntry, ToolFile } from '../terraform/tools/entries.ts';
+import { readToolFile } from '../terraform/tools/read.ts';
+import { readToolVersions } from '../terraform/tools/version-files.ts';
+import { decodeText, printable } from '../text.ts';
+
+const MAX_ENTRIES = 200;
+
+export interface SetupToolsParts {
+  readonly config: Pick<Config, 'clis' | 'tools'>;
+  readonly mirrors: Mirrors;
+  readonly policy: Policy;
+  readonly workers: Workers;
+}
+
+/**
+ * `POST /setup/tools?format=NAME` reads one file for `--install` of the set-up scripts, and chooses the versions. NAME is
+ * that of the file, or `argument` for `TOOL@VERSION`. The answer has these lines, in which only the last field has spaces:
+ *
+ *     cli PROGRAM VERSION
+ *     tool PROGRAM VERSION ADDRESS
+ *     plugin PATH VERSION ADDRESS    PATH is below tflint's directory of plugins
+ *     plugin-dir DIRECTORY           as tflint's configuration has it
+ *     note ID TEXT                   about what is not installed
+ *     error ID TEXT                  ID is the PROGRAM or the PATH, so that a file that goes first can override it
+ */
+export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts, access: Access): Router {
+  const admit: RequestHandler = (_req, res, next) => {
+    const client = clientOf(res);
+    if (policy.admits(client)) return next();
+    if (!client.isAnonymous) throw new LarderError('FORBIDDEN', `${client.name} may not read anything`);
+    const hint = 'run the set-up with LARDER_TOKEN';
+    throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint });
+  };
+  const readBody = express.raw({ type: () => true, limit: '256kb' });
+
+  return Router().post('/setup/tools', access.identify, admit, readBody, async (req, res) => {
+    const path = `${req.query['format']}`;
+    const text = decodeText(req.body ?? Buffer.alloc(0));
+    const isArgument = path === 'argument';
+    const file = isArgument ? readArgument(text) : await readToolFile({ path, text }, new Parser(workers));
+    refuseIfUnreadable(file);
+    const mirror = mirrors.for(clientOf(res));
+    const describe = (entry: ToolEntry) => describeEntry(entry, findProgram(entry.name, config), mirror, isArgument);
+    const lines = [
+      ...(file.pluginDirectory ? [`plugin-dir ${file.pluginDirectory}`] : []),
+      ...file.notes.map((note) => `note ${encodeURIComponent(note)} ${note.replace(`${path}: `, '')}`),
+      ...(await Promise.all(file.entries.map(describe))),
+    ];
+    res.set({ 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' }).type('text/plain');
+    res.send(lines.map((line) => `${printable(line)}\n`).join(''));
+  });
+}
+
+/** Reads `TOOL` or `TOOL@VERSION`. @throws INVALID_REQUEST */
+function readArgument(text: string): ToolFile {
+  const [, name, version] = /^([\w./:-]+)(?:@([^\s#]*))?$/.exec(text) ?? [];
+  if (name === undefined)
+    throw new LarderError('INVALID_REQUEST', 'write a name and an optional version, such as tofu@1.11.5');
+  const path = /^[\w-]+\/[\w.-]+$/.test(name) ? `github.com/${name}` : name;
+  return readToolVersions({ path: 'argument', text: `${path} ${version || 'latest'}` });
+}
+
+/** @throws INVALID_REQUEST */
+function refuseIfUnreadable({ problems: [problem], entries }: ToolFile): void {
+  if (problem)
+    throw new LarderError('INVALID_REQUEST', (problem.line ? `line ${problem.line}: ` : '') + problem.message);
+  if (entries.length > MAX_ENTRIES)
+    throw new LarderError('INVALID_REQUEST', `the file is over the limit of ${MAX_ENTRIES} versions of tools`);
+}
+
+/**
+ * Returns the line of the answer for one entry.
+ * @param program undefined when it is not mirrored here
+ * @param isRequired whether that is an error
+ */
+async function describeEntry(
+  { name, version: written, constraints, plugin }: ToolEntry,
+  program: Cli | Tool | undefined,
+  mirror: Mirror,
+  isRequired: boolean,
+): Promise<string> {
+  const isCli = program instanceof Cli;
+  const isPlugin = plugin !== undefined;
+  if (!program || (isPlugin && (isCli || !/^github\.com\//i.test(name)))) {
+    const text = `${name} is not mirrored here, so it is not installed; an operator can list it in tools.releases or clis`;
+    return `${isRequired ? 'error' : 'note'} ${encodeURIComponent(name)} ${text}`;
+  }
+  // The label becomes the name of a file.
+  if (isPlugin && !/^[\w.-]{1,100}$/.test(plugin))
+    return `error plugin the name of the plugin from ${name} may have only letters, digits, ".", "_" and "-"`;
+  const id = isPlugin ? `${name}/${written}/tflint-ruleset-${plugin}` : program.name;
+  if (constraints === undefined)
+    return `error ${id} ${JSON.stringify(written.slice(0, 60))} is no version of ${name}; name one, such as 1.2.3`;
+  try {
+    const version = await chooseVersion(program, constraints, mirror);
+    return isCli ? `cli ${id} ${version}` : `${isPlugin ? 'plugin' : 'tool'} ${id} ${version} ${program}`;
+  } catch (error) {
+    if (!(error instanceof LarderError)) throw error;
+    return `error ${id} cannot install ${name} ${written}: ${explain(error)}`;
+  }
+}
+
+/** Asks for no list when the version is exact. @throws NOT_FOUND, or why the only versions that fit are withheld */
+async function chooseVersion(program: Cli | Tool, constraints: string, mirror: Mirror): Promise<Version> {
+  const exact = constraints.replace(/^=\s*/, '');
+  if (isVersion(exact)) return exact;
+  const isCli = program instanceof Cli;
+  const { value, stale } = await (isCli ? mirror.openProvider(program) : mirror.openTool(program)).offer();
+  const pick = (listed: readonly Pick<ListedRelease, 'version'>[]): Version | undefined => {
+    // GitHub may mark a release as a prerelease although its version does not show that.
+    const versions = listed.filter((each) => !(each as ListedRelease).isPrerelease).map(({ version }) => version);
+    return isCli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
+  };
+  const chosen = pick(value.versions);
+  if (chosen !== undefined) return chosen;
+  const withheld = pick(value.withheld);
+  const refusal = value.withheld.find(({ version }) => version === withheld)?.refusal;
+  throw refusal ?? stale ?? new LarderError('NOT_FOUND', 'the mirror offers no such version');
+}
