@@ -62,3 +62,38 @@ test('only cli/print.ts writes to a terminal, so that all text of strangers is e
   const writes = (name: string) => name.endsWith('.ts') && /\bconsole[.[]|\bprocess\.std\w+\.write/.test(read(name));
   expect(files.filter((name) => !own.includes(name) && writes(name))).toEqual([]);
 });
+
+/** Lists the strings and regular expressions of a file, without those of comments, imports and the paths of URLs. */
+function literalsOf(name: string): string[] {
+  const others = /\/\*[^'`\n].*?\*\/|(?:^|\s)\/\/ [^\n]*|\bfrom '[^']*'|\bpath: `\$\{[A-Z]+\}.*?`/gs;
+  const code = read(name).replace(others, '');
+  const strings = code.match(/'[^'\n]*'|`[^`]*`/g)?.map((text) => text.slice(1, -1)) ?? [];
+  const expressions = code.match(/(?<=[(=,] ?\/)(?:\\.|\[.*?\]|[^/\n])+(?=\/)/g) ?? [];
+  const plain = expressions.map((text) => text.replace(/\\|\^|\(\?[:!]|\$$/g, ''));
+  return [...strings, ...plain].filter((text) => !text.startsWith('/'));
+}
+
+/** These look like stored paths of a kind, and are none. */
+const LOOKALIKES = [
+  /^kinds\/modules\/package-index\.ts: catalog\//,
+  /^kinds\/modules\/[\w/-]+\.ts: modules\/(?:\{name\})?$/, // a directory within a module
+  /^kinds\/tools\/transfer\.ts: tools\//, // an export has other names than the store
+];
+
+test.for(files.filter((name) => /^kinds\/[^/]+\/layout\.ts$/.test(name)))('only %s spells its paths', (layout) => {
+  const declared = (expression: RegExp) => Array.from(read(layout).matchAll(expression), ([, text = '']) => text);
+  const roots = declared(/const \w*ROOT = '(\w+)'/g);
+  const suffixes = declared(/(?:= '|`\$\{\w+\})(\.[\w.]+)['`]/g);
+  expect([roots.length, suffixes.length]).not.toContain(0);
+
+  const isStoredPath = (name: string, text: string) => {
+    // Many files have these formats, so they count only in the folder of the kind.
+    const counts = (suffix: string) =>
+      name.startsWith(posix.dirname(layout)) || !['.json', '.zip', '.tar.gz'].includes(suffix);
+    return roots.some((root) => text.startsWith(`${root}/`)) || suffixes.filter(counts).some((end) => text.endsWith(end));
+  };
+  const spelled = files
+    .filter((name) => !/\/layout\.ts$|^upgrade\/|format-1\.ts$/.test(name)) // the last two read the files of 0.1
+    .flatMap((name) => literalsOf(name).flatMap((text) => (isStoredPath(name, text) ? `${name}: ${text}` : [])));
+  expect(spelled.filter((line) => !LOOKALIKES.some((lookalike) => lookalike.test(line)))).toEqual([]);
+});
