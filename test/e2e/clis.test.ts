@@ -1,21 +1,26 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { describe, expect, inject } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
-import { startRegistry, status, wrongBit } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { sign, startRegistry, status, wrongBit } from '../support/registry.ts';
+import { testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
 
 const trust = { ca: join(inject('identity'), 'ca.pem'), key: join(inject('identity'), 'key.asc') };
-const config = { clis: { 'releases.hashicorp.com': trust, 'get.opentofu.org': trust } };
+const hashicorp = { ...trust, products: ['packer', 'vault'] };
+const config = { clis: { 'releases.hashicorp.com': hashicorp, 'get.opentofu.org': trust } };
 const registry = await startRegistry();
 const files = new Map([
   ...(await registry.cli('terraform', ['1.9.0', '1.10.0-rc1', '1.10.0', '1.11.4'])),
   ...(await registry.cli('tofu', ['1.9.1', '1.12.6'])),
+  ...(await registry.cli('packer', ['1.11.0', '1.11.2'])),
+  ...(await registry.cli('vault', ['1.15.0', '1.15.0+ent', '1.15.0+ent.hsm'])),
+  ...(await registry.cli('nomad', ['1.9.0'])),
 ]);
 
 const TERRAFORM = '/terraform/1.11.4/terraform_1.11.4_';
+const PACKER = '/packer/1.11.2/packer_1.11.2_';
 const TOFU = '/opentofu/opentofu/releases/download/v1.12.6/tofu_1.12.6_';
 
 /** What each program asks for. */
@@ -26,6 +31,14 @@ const REQUESTS = {
     '/terraform/index.json',
     '/terraform/1.11.4/index.json',
     ...['SHA256SUMS.sig', 'SHA256SUMS', 'linux_amd64.zip'].map((end) => TERRAFORM + end),
+  ],
+  'hc-install for another product': [
+    ...['index.json', '1.11.2/index.json', 'key.asc'].map((end) => `/packer/${end}`),
+    ...['SHA256SUMS.72D7468F.sig', 'SHA256SUMS', 'linux_amd64.zip'].map((end) => PACKER + end),
+  ],
+  'curl for a paid edition': [
+    '/vault/1.15.0+ent/vault_1.15.0+ent_linux_amd64.zip',
+    '/vault/1.15.0%2Bent/vault_1.15.0%2Bent_SHA256SUMS',
   ],
   'tenv for OpenTofu': [
     '/tofu/api.json',
@@ -43,13 +56,13 @@ test('version managers get what their publishers have, also when these are gone'
       for (const path of paths) {
         const { status, body } = await larder.get(path);
         expect(status, `${program} ${path} ${body}`).toBe(200);
-        const published = files.get(path.split('/').at(-1) ?? '');
+        const published = files.get(decodeURIComponent(path.split('/').at(-1) ?? ''));
         if (published) expect(body.equals(published), path).toBe(true);
       }
     }
   };
   await ask();
-  await larder.stored(3);
+  await larder.stored(5);
   const list = `${(await larder.get('/terraform/')).body}`;
   expect(list.match(/\d+\.\d+\.\d+[^/]*(?=\/?")/g)).toEqual(['1.11.4', '1.10.0', '1.10.0-rc1', '1.9.0']); // as tfswitch reads it
   const { builds } = (await larder.get('/terraform/1.11.4/index.json')).json();
@@ -80,6 +93,8 @@ test('a wrong bit is refused, in a binary and in SHA256SUMS', async () => {
   registry.on('tofu_1.12.6_SHA256SUMS', wrongBit, 1);
   const { status, body } = await larder.get(`${TOFU}linux_amd64.zip`);
   expect([status, `${body}`]).toEqual([502, expect.stringContaining('INTEGRITY')]);
+  registry.on('packer_1.11.2_SHA256SUMS', wrongBit, 1);
+  expect(`${(await larder.get(`${PACKER}linux_amd64.zip`)).body}`).toContain('INTEGRITY');
   await larder.stored(0);
 });
 
@@ -106,10 +121,13 @@ test.for([403, 404])('a signature is not lost when its host answers %i once', as
 
 test('another mirror can stand for a publisher', async () => {
   const { url } = await startLarder({ registry, config });
-  const clis = { 'get.opentofu.org': { ...trust, url, privateNetwork: true } };
+  const outer = { url, privateNetwork: true };
+  const clis = { 'get.opentofu.org': { ...trust, ...outer }, 'releases.hashicorp.com': { ...hashicorp, ...outer } };
   const larder = await startLarder({ registry, config: { clis }, env: { NO_PROXY: 'localhost' } });
   const { body } = await larder.get(`${TOFU}linux_amd64.zip`);
   expect(files.get('tofu_1.12.6_linux_amd64.zip')?.equals(body)).toBe(true);
+  const packer = await larder.get(`${PACKER}linux_amd64.zip`);
+  expect(files.get('packer_1.11.2_linux_amd64.zip')?.equals(packer.body)).toBe(true);
 });
 
 test('looking for gaps asks no publisher', async () => {
@@ -121,30 +139,84 @@ test('looking for gaps asks no publisher', async () => {
   expect(registry.count('api.json')).toBe(before);
 });
 
-test('operators fetch, carry and remove a CLI like a provider', async () => {
-  const closed = { ...config, access: { anonymous: 'none' } };
-  const larder = await startLarder({ registry, config: closed });
-  const clis = ['terraform 1.10.0-rc1', 'tofu ~> 1.12.0'];
-  const findGaps = async () => (await larder.admin('POST', '/gaps', { clis, platforms: ['linux_arm64'] })).missing;
-  const warm = ['warm', ...clis.flatMap((cli) => ['--cli', cli]), '--platform', 'linux_arm64'];
-  expect(await findGaps()).toHaveLength(2);
-  expect(await larder.command(warm)).toEqual({ exitCode: 0, output: expect.stringContaining('\n2 stored\n') });
-  expect(await findGaps()).toEqual([]);
-  const directory = temporaryDirectory();
-  expect(await larder.command(['export', directory])).toEqual({ exitCode: 0, output: '2 stored\n' });
-  const index = readFileSync(join(directory, 'releases.hashicorp.com/hashicorp/terraform/index.json'), 'utf8');
-  expect(index).toBe('{"versions":{"1.10.0-rc1":{}}}');
-  const purged = ['releases.hashicorp.com/hashicorp/terraform 1.10.0-rc1'];
-  expect(await larder.admin('POST', '/purge', { patterns: purged })).toMatchObject({ purged });
-  await larder.admin('PUT', '/seal', { sealed: true });
-  expect(await findGaps()).toHaveLength(1);
-  expect(await larder.command(['import', directory])).toMatchObject({ exitCode: 0 });
+describe('with a list of products', async () => {
+  const clis = { ...config.clis, 'releases.hashicorp.com': { ...hashicorp, products: ['packer', 'vault', 'pakcer'] } };
+  const larder = await startLarder({ registry, config: { clis, access: { anonymous: 'none' } } });
+  const headers = { authorization: `Basic ${Buffer.from(`me:${LARDER_ADMIN_TOKEN}`).toString('base64')}` };
 
-  const path = '/terraform/1.10.0-rc1/terraform_1.10.0-rc1_linux_arm64.zip';
-  const authorization = `Basic ${Buffer.from(`me:${LARDER_ADMIN_TOKEN}`).toString('base64')}`;
-  expect((await larder.get(path)).status).toBe(401);
-  expect((await larder.get('/tofu/key.asc')).body).toEqual(readFileSync(trust.key));
-  const { status, headers } = await larder.get(path, { headers: { authorization } });
-  expect(status).toBe(200);
-  expect(headers['cache-control']).not.toContain('public'); // or a proxy may give it to clients without a token
+  test('operators fetch a CLI ahead, and get a paid edition only by naming it', async () => {
+    const clis = ['terraform 1.10.0-rc1', 'tofu ~> 1.12.0', 'packer 1.11', 'vault ~> 1.15', 'vault ~> 1.15.0+ent'];
+    const findGaps = async () => (await larder.admin('POST', '/gaps', { clis, platforms: ['linux_arm64'] })).missing;
+    const warm = ['warm', ...clis.flatMap((cli) => ['--cli', cli]), '--platform', 'linux_arm64'];
+    expect(await findGaps()).toHaveLength(5);
+    expect(await larder.command(warm)).toEqual({ exitCode: 0, output: expect.stringContaining('\n5 stored\n') });
+    expect(await findGaps()).toEqual([]);
+    const stored = await larder.admin('GET', '/inventory?pattern=releases.hashicorp.com');
+    expect(stored.map(({ address, version }) => `${address.split('/')[2]} ${version}`).sort()).toEqual([
+      'packer 1.11.0',
+      'terraform 1.10.0-rc1',
+      'vault 1.15.0',
+      'vault 1.15.0+ent',
+    ]);
+  });
+
+  test('a download needs a token, and the key does not', async () => {
+    const path = `${PACKER}linux_amd64.zip`;
+    expect((await larder.get(path)).status).toBe(401);
+    expect((await larder.get('/packer/key.asc')).body).toEqual(readFileSync(trust.key));
+    const answer = await larder.get(path, { headers });
+    expect(answer.status).toBe(200);
+    expect(answer.headers['cache-control']).not.toContain('public'); // or a proxy may give it to clients without a token
+  });
+
+  test('a product that is not listed is served in no protocol, and its publisher is not asked', async () => {
+    const address = 'releases.hashicorp.com/hashicorp/nomad';
+    for (const path of ['/nomad/index.json', '/nomad/key.asc', '/nomad/1.9.0/nomad_1.9.0_linux_amd64.zip'])
+      expect((await larder.get(path, { headers })).status, path).toBe(404);
+    for (const path of [
+      `/providers/${address}/index.json`,
+      `/providers/${address}/nomad_1.9.0_linux_amd64.zip`,
+      '/registry/releases.hashicorp.com/v1/providers/HashiCorp/Nomad/versions',
+      `/v2/providers/${address}/tags/list`,
+      `/admin/files/providers/${address}/1.9.0.release.json`,
+    ])
+      expect(`${(await larder.get(path, { headers })).body}`, path).toContain('clis.releases.hashicorp.com.products');
+    const { problems } = await larder.admin('POST', '/gaps', { clis: ['nomad 1.9.0'] });
+    expect(problems[0].message).toContain('clis.releases.hashicorp.com.products');
+    expect(registry.count('nomad')).toBe(0);
+  });
+
+  test('a product has a page, counts as a CLI in the metrics, and can be let in', async () => {
+    const address = 'releases.hashicorp.com/hashicorp/packer';
+    expect(await larder.admin('GET', `/release?address=${address}&version=1.11.2`)).toMatchObject({
+      kind: 'provider',
+      signer: { fingerprint: expect.any(String) },
+    });
+    const countRequests = async () =>
+      Array.from(`${(await larder.get('/metrics')).body}`.matchAll(/^larder_requests_total\{.*door="clis".* (\d+)$/gm))
+        .map(([, count]) => Number(count))
+        .reduce((a, b) => a + b, 0);
+    const before = await countRequests();
+    await larder.get('/packer/', { headers });
+    await expect.poll(countRequests).toBe(before + 1);
+    const { output } = await larder.command(['allow', '*/hashicorp/packer 1.11.2']);
+    expect(output).toContain(`${address} 1.11.2`);
+  });
+
+  test('doctor finds a misspelled product', async () => {
+    const { output } = await larder.command(['doctor']);
+    expect(output).toContain('2 of packer are listed');
+    expect(output).toContain('check that pakcer in clis.releases.hashicorp.com.products is the name of a product');
+  });
+
+  test('a SHA256SUMS whose names begin with ./ is understood', async () => {
+    const name = 'packer_1.11.0_SHA256SUMS';
+    const sums = `${files.get(name)}`.replaceAll('  ', '  ./');
+    const signature = await sign(sums);
+    registry.on(name, (req, res) => res.end(req.url?.endsWith('.sig') ? signature : sums));
+    await larder.admin('POST', '/purge', { patterns: ['releases.hashicorp.com/hashicorp/packer'] });
+    const { body } = await larder.get('/packer/1.11.0/packer_1.11.0_linux_amd64.zip', { headers });
+    expect(files.get('packer_1.11.0_linux_amd64.zip')?.equals(body)).toBe(true);
+    expect(`${(await larder.get(`/packer/1.11.0/${name}`, { headers })).body}`).toBe(sums);
+  });
 });

@@ -36,7 +36,7 @@ registry.on(' git.example.test/', repositories.serve);
 
 /** What the entries need. */
 const SETTINGS = {
-  clis: { 'releases.hashicorp.com': { ca, key }, 'get.opentofu.org': { ca, key } },
+  clis: { 'releases.hashicorp.com': { ca, key, products: ['packer'] }, 'get.opentofu.org': { ca, key } },
   git: { 'git.example.test': { ca } },
   tools: toolSettings(['terragrunt']),
 };
@@ -61,6 +61,16 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
       const content = (await registry.cli('tofu', ['1.12.6'])).get(name);
       const fetch = (larder) => download(larder, `/tofu/v1.12.6/${name}`);
       return { address: 'get.opentofu.org/opentofu/tofu', version: '1.12.6', fetch, content };
+    },
+  },
+  {
+    name: 'a product of HashiCorp',
+    kind: 'provider',
+    async publish() {
+      const name = 'packer_1.11.2+ent_linux_amd64.zip';
+      const content = (await registry.cli('packer', ['1.11.2+ent'])).get(name);
+      const fetch = (larder) => download(larder, `/packer/1.11.2+ent/${name}`);
+      return { address: 'releases.hashicorp.com/hashicorp/packer', version: '1.11.2+ent', fetch, content };
     },
   },
   {
@@ -142,9 +152,8 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
   test('is listed, counted and found', async () => {
     const { address, version } = sample;
     const { size } = statSync(join(mirror.data, await findFile()));
-    const { exitCode, output } = await mirror.command(['ls', address, '--json']);
-    expect(exitCode, output).toBe(0);
-    expect(JSON.parse(output)).toMatchObject([{ kind, address, version, bytes: size, pinned: false }]);
+    const entries = await mirror.admin('GET', `/inventory?pattern=${address}`);
+    expect(entries).toMatchObject([{ kind, address, version, bytes: size, pinned: false }]);
     expect((await mirror.admin('GET', '/status')).stored).toMatchObject({ [PLURALS[kind]]: 1, files: 1 });
     expect((await mirror.admin('GET', `/search?kind=${kind}`)).items).toMatchObject([{ kind, address }]);
   });

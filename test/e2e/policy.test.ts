@@ -5,6 +5,7 @@ import { loadConfig } from '../../src/cli/load-config.ts';
 import { createKinds } from '../../src/kinds/index.ts';
 import { Tickets } from '../../src/policy/tickets.ts';
 import { listProtocols } from '../../src/protocols/protocols.ts';
+import { OWN_PATHS } from '../../src/settings/clis.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
@@ -35,7 +36,7 @@ registry.serve(`https://${HOST}/v1/providers/-/widget/versions`, { id: 'acme/wid
 async function publish(...versions) {
   const location = 'git::https://git.example.test/acme/net.git?ref=v2.0.0';
   registry.module('acme/net/aws', Object.fromEntries(versions.map((version) => [version, location])));
-  for (const cli of ['terraform', 'tofu']) await registry.cli(cli, versions);
+  for (const cli of ['terraform', 'tofu', 'packer']) await registry.cli(cli, versions);
   github.remove('acme/deployer', 'v2.0.0');
   for (const version of versions) {
     const published = version === '2.0.0' ? new Date() : undefined;
@@ -91,6 +92,7 @@ const DOORS = {
     '/*path': { version: `${module}/2.0.0` },
   },
   '/terraform': cliRoutes('/terraform', 'terraform'),
+  '/packer': cliRoutes('/packer', 'packer'),
   '/tofu': cliRoutes('/tofu', 'tofu'),
   '/opentofu/opentofu/releases/download': cliRoutes('/opentofu/opentofu/releases/download', 'tofu'),
   '/git/:hostname': {
@@ -123,12 +125,17 @@ const AT_ROOT = { version: '/v1/providers/acme/widget/2.0.0/SHA256SUMS' };
 const ROWS = [...Object.values(DOORS).flatMap(Object.values).filter(Boolean), AT_ROOT];
 
 test('the table has a row for every route of every door', () => {
-  const kinds = createKinds({ config: loadConfig(undefined, {}), catalog: {}, scratch: '', createLocalCache() {} });
+  const config = loadConfig(undefined, {});
+  config.clis['releases.hashicorp.com'].products = ['packer'];
+  const kinds = createKinds({ config, catalog: {}, scratch: '', createLocalCache() {} });
   const mounted = Object.entries(listProtocols({ kinds })).flatMap(([door, { stack }]) =>
     stack.flatMap(({ route }) => [route?.path].flat().map((path) => `${door} ${path}`)),
   );
   const rows = Object.entries(DOORS).flatMap(([door, routes]) => Object.keys(routes).map((path) => `${door} ${path}`));
   expect(rows.sort()).toEqual(mounted.sort());
+  // No product can be listed under a name that a protocol has.
+  const roots = new Set(Object.keys(DOORS).map((door) => door.split('/')[1]));
+  expect([...roots].filter((root) => !OWN_PATHS.includes(root))).toEqual(['terraform', 'packer']);
 });
 
 async function start({ host = {}, serve = ['*'], tools = {}, ...rest }) {
@@ -139,7 +146,10 @@ async function start({ host = {}, serve = ['*'], tools = {}, ...rest }) {
   const config = {
     access: { anonymous: 'none', tokens },
     upstreams: { default: HOST, hosts: { [HOST]: host } },
-    clis: { 'releases.hashicorp.com': { ca, key, ...host }, 'get.opentofu.org': { ca, key, ...host } },
+    clis: {
+      'releases.hashicorp.com': { ca, key, products: ['packer'], ...host },
+      'get.opentofu.org': { ca, key, ...host },
+    },
     git: { 'git.example.test': { ca, serve } },
     tools: { ...toolSettings(['acme/*']), ...tools },
     ...rest,
@@ -192,7 +202,7 @@ const { data } = filled;
 
 test('without a rule, only the right token and its links are served', async () => {
   await expectAnswers(filled, {});
-  await filled.stored(6);
+  await filled.stored(7);
   await expectAnswers(filled, {});
 });
 

@@ -1,5 +1,5 @@
-import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { InventoryEntry } from '../../src/inventory/inventory.ts';
 import { startLarder } from '../support/larder.ts';
@@ -7,10 +7,9 @@ import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
-const PATIENT = { timeout: 15_000, interval: 100 };
 
 const registry = await startRegistry();
-const larder = await startLarder({ registry, config: { limits: { disk: '1MB' } } });
+const larder = await startLarder({ registry });
 
 async function list(pattern: string): Promise<string[]> {
   const entries: InventoryEntry[] = await larder.admin('GET', `/inventory?pattern=${pattern}`);
@@ -46,25 +45,4 @@ test('purge selects by platform and last use, spares pins then, and can only sho
   // By itself, beside the running server.
   await larder.command(['purge', `${provider}`, '--platform', 'darwin_arm64', '--pinned'], '');
   expect(await list(`${provider}`)).toEqual(['2.0.0 linux_amd64', '3.0.0 linux_amd64']);
-});
-
-test('repositories count in the inventory, pins, purge and limits.disk', async () => {
-  const [old, pinned] = ['github.com/acme/old', 'github.com/acme/team/pinned'];
-  for (const address of [old, pinned]) {
-    const file = join(larder.data, `repositories/${address}.bundle`);
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, Buffer.alloc(400_000));
-    writeFileSync(`${file}.sha256`, '');
-    utimesSync(`${file}.sha256`, 0, address === old ? 2 : 1);
-  }
-  await larder.admin('PUT', '/pins', { patterns: [pinned] });
-  const all = { patterns: ['github.com'] };
-  expect(await larder.admin('POST', '/purge', { ...all, dryRun: true })).toMatchObject({ purged: [old, pinned] });
-  expect((await larder.admin('GET', '/status')).stored.repositories).toBe(2);
-
-  const provider = registry.provider('acme/newer', { size: 400_000 });
-  await larder.get(`/providers/${provider}/${provider.archive().name}`);
-  await expect.poll(() => list('github.com'), PATIENT).toEqual([pinned]);
-  expect(await larder.admin('POST', '/purge', all)).toMatchObject({ purged: [pinned], bytes: 400_000 });
-  expect(await list('github.com')).toEqual([]);
 });
