@@ -75,7 +75,8 @@ function literalsOf(name: string): string[] {
 
 /** These look like stored paths of a kind, and are none. */
 const LOOKALIKES = [
-  /^kinds\/modules\/package-index\.ts: catalog\//,
+  /: (?:catalog|state)\//,
+  /^kinds\/modules\/own\/bindings\.ts: \.json$/, // in state/
   /^kinds\/modules\/[\w/-]+\.ts: modules\/(?:\{name\})?$/, // a directory within a module
   /^kinds\/tools\/transfer\.ts: tools\//, // an export has other names than the store
 ];
@@ -90,7 +91,9 @@ test.for(files.filter((name) => /^kinds\/[^/]+\/layout\.ts$/.test(name)))('only 
     // Many files have these formats, so they count only in the folder of the kind.
     const counts = (suffix: string) =>
       name.startsWith(posix.dirname(layout)) || !['.json', '.zip', '.tar.gz'].includes(suffix);
-    return roots.some((root) => text.startsWith(`${root}/`)) || suffixes.filter(counts).some((end) => text.endsWith(end));
+    return (
+      roots.some((root) => text.startsWith(`${root}/`)) || suffixes.filter(counts).some((end) => text.endsWith(end))
+    );
   };
   const spelled = files
     .filter((name) => !/\/layout\.ts$|^upgrade\/|format-1\.ts$/.test(name)) // the last two read the files of 0.1
