@@ -293,7 +293,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
 
   const app = express().disable('x-powered-by').disable('etag');
   const addresses = new ClientAddresses(config.trustedProxies);
-  app.locals.doors = KIND_CLASSES.flatMap(({ doors }) => doors);
+  app.locals.doors = allKinds.flatMap(({ doors }) => doors);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
   jobs.onEnd = (job) => app.locals.audit.recordJob(job);
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);

@@ -71,6 +71,8 @@ export interface Versioned<M extends Mirrored = Mirrored> {
 /** One kind of content in a running server. Operations ask it, so that none of them has a branch for each kind. */
 export interface Kind {
   readonly stored: StoredFiles;
+  /** Recognize the requests of its protocols, for metrics and errors. */
+  readonly doors: readonly Door[];
   /** Undefined for a kind without versions. */
   readonly versioned: Versioned | undefined;
   /** Returns the protocols in which clients get this kind, by the path that each is mounted at. */
@@ -90,7 +92,6 @@ export interface Kind {
 /** What is known of a kind without a server. These are the static members of its class. */
 export interface KindClass {
   readonly layout: Layout;
-  readonly doors: readonly Door[];
   /**
    * Lists the checks of the hosts that only this kind asks.
    * @param targets the addresses and URLs that the operator has named, of all kinds

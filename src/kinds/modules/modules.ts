@@ -34,10 +34,10 @@ import { moduleUploadRoutes } from './upload-routes.ts';
 /** The modules of registries, and the company's own ones. Each version is served as a package that the mirror makes from its source. */
 export class Modules implements Kind {
   static readonly layout = moduleLayout;
-  static readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
   /** Only of own namespaces. Registries also have providers, so `doctor` checks them itself. */
   static readonly examinations = examineNamespaces;
 
+  readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
   readonly stored: StoredPackages;
   readonly versioned: Versioned<MirroredModule> = {
     identify: (text) =>

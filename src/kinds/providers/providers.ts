@@ -62,12 +62,7 @@ export class Providers implements Kind {
       });
   }
 
-  static readonly doors: readonly Door[] = [
-    { label: 'clis', urls: /^\/(?:terraform|tofu|opentofu)\// },
-    { label: 'oci', urls: /^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/, sendError: sendToOci },
-    { label: 'mirror', urls: /^(?:\/get\/[^/]+)?\/providers\// },
-    { label: 'registry', urls: urlsOfService('providers') },
-  ];
+  readonly doors: readonly Door[];
   readonly stored: StoredFiles;
   readonly versioned: Versioned<MirroredProvider> = {
     identify: (text) => (text.split('/').length === 3 ? `${parseProgram(text)}` : undefined),
@@ -81,6 +76,12 @@ export class Providers implements Kind {
     this.parts = { ...parts, nextReleases: new HeadStarts(NEXT_RELEASES) };
     this.stored = new StoredFiles(providerLayout, parts.catalog);
     this.clis = [...new Set([...Object.values(CLIS), ...listClis(parts.config.clis)])];
+    this.doors = [
+      { label: 'clis', urls: new RegExp(`^/(?:opentofu|${this.clis.map(({ name }) => name).join('|')})/`) },
+      { label: 'oci', urls: /^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/, sendError: sendToOci },
+      { label: 'mirror', urls: /^(?:\/get\/[^/]+)?\/providers\// },
+      { label: 'registry', urls: urlsOfService('providers') },
+    ];
   }
 
   /** @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy */

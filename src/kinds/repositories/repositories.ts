@@ -41,9 +41,9 @@ class StoredBundles extends StoredFiles {
 /** Git repositories, which clients clone through the mirror. */
 export class Repositories implements Kind {
   static readonly layout = repositoryLayout;
-  static readonly doors: readonly Door[] = [{ label: 'git', urls: /^\/git\//, sendError: sendToGit }];
   static readonly examinations = examineGitHosts;
 
+  readonly doors: readonly Door[] = [{ label: 'git', urls: /^\/git\//, sendError: sendToGit }];
   readonly stored: StoredFiles;
   readonly versioned = undefined;
   readonly clones: Clones;

@@ -27,9 +27,9 @@ const RATIONED_FRESHNESS = 6;
 /** The release files of the GitHub repositories that an operator has listed. */
 export class Tools implements Kind {
   static readonly layout = toolLayout;
-  static readonly doors: readonly Door[] = [{ label: 'tools', urls: /^(?:\/get\/[^/]+)?\/tools\// }];
   static readonly examinations = examineGitHub;
 
+  readonly doors: readonly Door[] = [{ label: 'tools', urls: /^(?:\/get\/[^/]+)?\/tools\// }];
   readonly stored: StoredFiles;
   readonly versioned: Versioned<MirroredTool> = {
     identify: (text) => (isToolAddress(text) ? `${Tool.parse(text)}` : undefined),
