@@ -1,4 +1,5 @@
-import { CLIS } from '../address/address.ts';
+import { archiveName } from '../address/archive.ts';
+import { Cli } from '../address/cli.ts';
 import { shellWord } from '../text.ts';
 
 /** How clients reach the mirror. */
@@ -224,9 +225,11 @@ export function tenv(connection: Connection): string {
 /** Returns what a configuration needs to use a version. For a CLI it is the command that downloads it. */
 export function declaration({ url, needsToken }: Connection, address: string, version: string): string {
   const [, , name, system] = address.split('/');
-  const curl = `curl -fO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${name}`;
-  if (address === `${CLIS.terraform}`) return `${curl}/${version}/${name}_${version}_linux_amd64.zip\n`;
-  if (address === `${CLIS.tofu}`) return `${curl}/v${version}/${name}_${version}_linux_amd64.zip\n`;
+  const cli = Cli.at(address);
+  if (cli) {
+    const file = archiveName({ program: cli, version, build: 'linux_amd64' });
+    return `curl -fO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${cli.name}/${cli.directoryOf(version)}/${file}\n`;
+  }
   if (system) return `module "${name}" {\n  source  = "${address}"\n  version = "${version}"\n}\n`;
   return `terraform {
   required_providers {

@@ -3,6 +3,7 @@ import { Provider } from '../../src/address/address.ts';
 import { archiveName, parseArchiveName, parseProgram } from '../../src/address/archive.ts';
 import { Cli } from '../../src/address/cli.ts';
 import { formatOf, platformOf } from '../../src/address/format.ts';
+import { declaration } from '../../src/connect/snippets.ts';
 import { listClis, productsSchema } from '../../src/settings/clis.ts';
 
 test.for([
@@ -65,4 +66,12 @@ test('each CLI is mirrored once, and only with its publisher', () => {
   const namesOf = (publishers) => listClis(publishers).map(({ name }) => name);
   expect(namesOf({ 'releases.hashicorp.com': { products } })).toEqual(['terraform', 'packer']);
   expect(namesOf({ 'get.opentofu.org': {} })).toEqual(['tofu']);
+});
+
+test.for([
+  ['get.opentofu.org/opentofu/tofu', '/tofu/v1.2.3/tofu_1.2.3_linux_amd64.zip'],
+  ['releases.hashicorp.com/hashicorp/packer', '/packer/1.2.3/packer_1.2.3_linux_amd64.zip'],
+])('the page of %s shows the command that downloads it', ([address, path]) => {
+  const url = 'https://larder.example';
+  expect(declaration({ url, needsToken: false }, address, '1.2.3')).toBe(`curl -fO ${url}${path}\n`);
 });
