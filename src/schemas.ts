@@ -11,3 +11,4 @@ export type Infer<Schema extends z.ZodType> = DeepReadonly<z.output<Schema>>;
 
 export const time = z.iso.datetime();
 export const kind = z.enum(KIND_NAMES);
+export const patterns = z.array(z.string()).describe('Such as "registry.terraform.io/hashicorp/aws ~> 5.0"');

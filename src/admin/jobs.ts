@@ -2,11 +2,15 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Response } from 'express';
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
-import { startedJob } from '../http/schemas.ts';
 import { type Job, type JobSummary, type Jobs, jobSchema, jobSummarySchema } from '../jobs/jobs.ts';
+import type { Infer } from '../schemas.ts';
 
 /** How often the events of a job tell what has changed. */
 const EVENTS_EVERY_MS = 500;
+
+/** The answer of a route that starts a job. */
+export const startedJobSchema = z.object({ job: z.string().describe('The ID of the job') });
+export type StartedJob = Infer<typeof startedJobSchema>;
 
 export function jobRoutes(jobs: Jobs): Route[] {
   return [
@@ -33,7 +37,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
       isChange: true,
       role: 'admin',
       status: 202,
-      answer: startedJob,
+      answer: startedJobSchema,
       handle: async ({ params }) => {
         await jobs.retry(params.id);
         return { job: params.id };
@@ -46,7 +50,7 @@ export function jobRoutes(jobs: Jobs): Route[] {
       isChange: true,
       role: 'admin',
       status: 202,
-      answer: startedJob,
+      answer: startedJobSchema,
       handle: async ({ params }) => {
         await jobs.cancel(params.id);
         return { job: params.id };

@@ -2,13 +2,13 @@ import { bulkhead } from 'cockatiel';
 import type { Response } from 'express';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { startedJob } from '../http/schemas.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
 import type { Planning } from '../needs/plan.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { needsSchema } from '../terraform/needs.ts';
+import { startedJobSchema } from './jobs.ts';
 import { keepAlive, writeNow } from './keep-alive.ts';
 
 /** Further requests for gaps wait in a queue. */
@@ -28,7 +28,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       role: 'admin',
       body: needsSchema,
       status: 202,
-      answer: startedJob,
+      answer: startedJobSchema,
       handle: async ({ body }) => ({ job: await jobs.start('warm', body) }),
     }),
     route({

@@ -1,8 +1,7 @@
 import * as z from 'zod';
 import { Pattern, parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
-import { patterns } from '../http/schemas.ts';
-import type { Infer } from '../schemas.ts';
+import { type Infer, patterns } from '../schemas.ts';
 import type { State } from '../storage/state.ts';
 
 const pinList = z.strictObject({ patterns });

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { patterns } from '../http/schemas.ts';
 import { proposalSchema } from '../policy/other-registries.ts';
+import { patterns } from '../schemas.ts';
 
 /**
  * The query of the routes that list blocks and allowances. For each pattern in it, they also say at which other

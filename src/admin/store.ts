@@ -1,13 +1,13 @@
 import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
-import { startedJob } from '../http/schemas.ts';
 import { inventoryEntrySchema, listInventory, type Store } from '../inventory/inventory.ts';
 import { purge, purgedSchema, purgeRequestSchema } from '../inventory/purge.ts';
 import { damagedFileSchema, listDamaged } from '../inventory/verify.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Files } from '../storage/files.ts';
 import type { State } from '../storage/state.ts';
+import { startedJobSchema } from './jobs.ts';
 
 export function storeRoutes(files: Files, store: Store, pins: State<readonly string[]>, jobs: Jobs): Route[] {
   return [
@@ -53,7 +53,7 @@ export function storeRoutes(files: Files, store: Store, pins: State<readonly str
       role: 'admin',
       status: 202,
       body: z.object({ heal: z.boolean().default(true).describe('Replace what is damaged') }).prefault({}),
-      answer: startedJob,
+      answer: startedJobSchema,
       handle: async ({ body }) => ({ job: await jobs.start('verify', {}, body.heal) }),
     }),
   ];

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { type Failures, recentFailuresSchema } from '../activity/failures.ts';
 import { type Usage, usageReportSchema } from '../activity/usage.ts';
 import { type Route, route } from '../http/route.ts';
-import { patterns } from '../http/schemas.ts';
 import { pagingSchema } from '../paging.ts';
+import { patterns } from '../schemas.ts';
 
 export function usageRoutes(usage: Usage, failures: Failures): Route[] {
   return [

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import type { StartedJob } from '../admin/jobs.ts';
 import type { Job } from '../jobs/jobs.ts';
 import type { Server } from './admin-client.ts';
 import { hasStored, type Report, reportItems } from './command.ts';
@@ -9,7 +10,7 @@ const LOOK_EVERY_MS = 500;
 
 /** Starts a job and waits until it has ended. */
 export async function runJob(server: Server, path: string, request?: unknown): Promise<Report> {
-  const { job: id } = await server.json<{ job: string }>(path, 'POST', request);
+  const { job: id } = await server.json<StartedJob>(path, 'POST', request);
   for (;;) {
     const job = await server.json<Job>(`/admin/jobs/${id}`);
     const { state, items } = job;

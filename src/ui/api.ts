@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { StartedJob } from '../admin/jobs.ts';
 import { explain } from '../errors.ts';
 
 /** Mirrors below two paths of one host share the local storage. */
@@ -48,7 +49,7 @@ export function withQuery(path: string, parameters: Record<string, string | numb
 
 /** Starts a job and goes to its page. */
 export async function startJob(operation: 'warm' | 'verify', needs?: unknown): Promise<void> {
-  const { job } = await json<{ job: string }>('POST', operation, needs);
+  const { job } = await json<StartedJob>('POST', operation, needs);
   location.hash = `#/jobs/${job}`;
 }
 
