@@ -5,7 +5,7 @@ import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Gaps } from '../needs/gaps.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { Server } from './admin-client.ts';
-import { type ItemVersion, parseItemName } from './earlier-gaps.ts';
+import { type ItemVersion, parseItemName } from './earlier-server.ts';
 import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
 
@@ -54,9 +54,9 @@ async function selectNeeded(
   const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(platformOf)))];
   const needs = await readNeeds(paths, { ...options, platform });
   const { presentItems, there, missing, problems } = await askForGaps(server, needs);
-  const hasFields = presentItems !== undefined; // false for a server of 0.3
-  const present = hasFields ? presentItems : there.map(parseItemName);
-  const keyOf = ({ address, version }: Omit<ItemVersion, 'item'>): string => `${address} ${version}`.toLowerCase();
+  // A server of 0.3 answers with names alone.
+  const present = presentItems?.map(({ subject }) => subject) ?? there.map(parseItemName);
+  const keyOf = ({ address, version }: ItemVersion): string => `${address} ${version}`.toLowerCase();
   const versions = new Set(present.map(keyOf));
   const addresses = new Set(present.map(({ address }) => address));
   // Submodules are repositories of their own, and no item names them.
@@ -64,9 +64,7 @@ async function selectNeeded(
   return {
     entries: stored.filter((entry) => (entry.kind === 'repository' ? needsGit : versions.has(keyOf(entry)))),
     // Without --platform, a version is complete with the platforms that are stored.
-    missing: missing.filter(
-      (gap) => options.platform || !versions.has(keyOf(hasFields ? gap : parseItemName(gap.item))),
-    ),
+    missing: missing.filter((gap) => options.platform || !versions.has(keyOf(gap.subject ?? parseItemName(gap.item)))),
     problems,
   };
 }

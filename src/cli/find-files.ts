@@ -3,8 +3,8 @@ import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse, relative, sep } from 'node:path';
 import { escapeRegExp, wildcardSource } from '../address/wildcards.ts';
 import { LarderError } from '../errors.ts';
-import { isCache, kindOf } from '../terraform/file-kinds.ts';
-import { type ChosenFile, isWanted } from '../terraform/request.ts';
+import { isCache, kindOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
+import { type ChosenFile, hasWantedName } from '../terraform/request.ts';
 import { decodeText } from '../text.ts';
 
 /**
@@ -18,7 +18,7 @@ export async function findFiles(paths: readonly string[], excluded: readonly str
   for (const pattern of paths) {
     const found = await expand(pattern);
     if (found.length === 0) {
-      const hint = 'name a file or a directory, or use --provider, --module or --cli';
+      const hint = 'name a file or a directory, or use --provider, --module, --cli or --tool';
       throw new LarderError('INVALID_REQUEST', `${pattern} cannot be read: ENOENT`, { hint });
     }
     for (const path of found) await walk.visit(path, true);
@@ -34,8 +34,9 @@ function requestPath(path: string): string {
 /** Reads a file. What the CLIs themselves read has to be UTF-8. */
 async function readText(location: string): Promise<string> {
   const bytes = await readFile(location);
-  const kind = kindOf(basename(location));
-  return kind === undefined || kind === 'cliVersion' || kind === 'variables' ? decodeText(bytes) : bytes.toString();
+  const kind = kindOf(requestPath(location));
+  const isForOthers = kind === undefined || kind === 'variables' || TOOL_FILE_KINDS.includes(kind);
+  return isForOthers ? decodeText(bytes) : bytes.toString();
 }
 
 /** Visits each real directory once, however many links lead to it. */
@@ -49,7 +50,7 @@ class Walk {
   async visit(location: string, isNamed = false): Promise<void> {
     const path = requestPath(location);
     if (this.isExcluded(location) || this.files.get(path)?.isNamed) return;
-    let isNeeded = isNamed || isWanted(basename(location));
+    let isNeeded = isNamed || hasWantedName(path);
     try {
       const found = await stat(location);
       isNeeded ||= found.isDirectory();
@@ -73,7 +74,8 @@ class Walk {
     for (const entry of entries.sort((a, b) => (a.name < b.name ? -1 : 1))) {
       const inner = join(directory, entry.name);
       if (kindOf(entry.name) === 'repository') this.addEntry(inner);
-      else if (entry.isFile() ? isWanted(entry.name) : !isCache(entry.name)) await this.visit(inner);
+      else if (entry.isFile() ? hasWantedName(inner.replaceAll(sep, '/')) : !isCache(entry.name))
+        await this.visit(inner);
     }
   }
 

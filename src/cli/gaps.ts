@@ -4,7 +4,15 @@ import type { Gaps } from '../needs/gaps.ts';
 import { shellWord } from '../text.ts';
 import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
-import { describeCoverage, describeUnchecked, type NeedOptions, readNeeds, withNeeds } from './needs.ts';
+import { fitToServer } from './earlier-server.ts';
+import {
+  describeCoverage,
+  describeUnchecked,
+  type NeedOptions,
+  type NeedsRequest,
+  readNeeds,
+  withNeeds,
+} from './needs.ts';
 import { printError, showProgress } from './print.ts';
 import { findTerragruntBypass } from './terragrunt-cache.ts';
 
@@ -19,14 +27,15 @@ export const gapsCommand = withNeeds(
     async (server, paths, options) => {
       const needs = await readNeeds(paths, options);
       const gaps = await askForGaps(server, needs);
-      const { problems, notes } = await findTerragruntBypass(needs.files as readonly { path: string }[]);
+      const { problems, notes } = await findTerragruntBypass(needs.files ?? []);
       return reportGaps({ ...gaps, problems: [...gaps.problems, ...problems], notes: [...gaps.notes, ...notes] });
     },
   ),
 );
 
 /** Shows the progress until the answer comes. @throws UPSTREAM_UNREACHABLE when none does */
-export async function askForGaps(server: Server, needs: unknown): Promise<Gaps> {
+export async function askForGaps(server: Server, request: NeedsRequest): Promise<Gaps> {
+  const { needs, notes } = await fitToServer(server, request);
   const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
   const { body } = await server.send('/admin/gaps', { method: 'POST', headers, body: JSON.stringify(needs) });
   let loggedAt = performance.now();
@@ -35,7 +44,7 @@ export async function askForGaps(server: Server, needs: unknown): Promise<Gaps> 
     for await (const line of createInterface({ input: body })) {
       if (!line.startsWith('data: ')) continue;
       const event: { progress: string } | { gaps: Gaps } = JSON.parse(line.slice('data: '.length));
-      if ('gaps' in event) return event.gaps;
+      if ('gaps' in event) return { ...event.gaps, notes: [...event.gaps.notes, ...notes] };
       showProgress(event.progress);
       if (process.stderr.isTTY || performance.now() - loggedAt < LOG_EVERY_MS) continue;
       printError([event.progress]);

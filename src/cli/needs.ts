@@ -13,11 +13,15 @@ export interface NeedOptions {
   readonly provider?: string[];
   readonly module?: string[];
   readonly cli?: string[];
+  readonly tool?: string[];
   readonly platform?: string[];
   readonly client?: string;
   readonly exclude?: string[];
   readonly stdinName?: string;
 }
+
+/** Needs whose options the server has not validated yet. */
+export type NeedsRequest = Omit<Needs, 'client'> & { readonly client?: string | undefined };
 
 /** The platform that this command runs on, in the names of Go. */
 const THIS_PLATFORM = `${process.platform}_${process.arch}`
@@ -31,6 +35,7 @@ export function withNeeds(command: Command): Command {
     .option('--provider <source>', 'such as "hashicorp/aws ~> 5.0"; may be repeated', collect)
     .option('--module <source>', 'such as terraform-aws-modules/vpc/aws; may be repeated', collect)
     .option('--cli <version>', 'such as "terraform 1.11.4", "tofu 1.12.6" or "packer 1.11.2"; may be repeated', collect)
+    .option('--tool <version>', 'such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0"; may be repeated', collect)
     .option('--client <name>', 'terraform or opentofu; by default warm.client, what the files tell, or else both')
     .option('--exclude <path>', 'leave out a file or a directory; may be repeated', collect)
     .option('--stdin-name <name>', 'the file name of standard input, which the path - reads');
@@ -45,16 +50,26 @@ export function collect(value: string, earlier: string[] = []): string[] {
   return [...earlier, value];
 }
 
-/** Reads what is needed: the configurations and lock files below the paths, and what the options list. */
-export async function readNeeds(paths: string[], options: NeedOptions): Promise<Record<keyof Needs, unknown>> {
-  const { provider: providers, module: modules, cli: clis, platform: platforms, client, exclude = [] } = options;
-  const roots = paths.length === 0 && !providers && !modules && !clis ? ['.'] : paths.filter((path) => path !== '-');
+/** Reads what is needed: the configurations, lock files and version files below the paths, and what the options list. */
+export async function readNeeds(paths: string[], options: NeedOptions): Promise<NeedsRequest> {
+  const {
+    provider: providers,
+    module: modules,
+    cli: clis,
+    tool: tools,
+    platform: platforms,
+    client,
+    exclude = [],
+  } = options;
+  const lists = { providers, modules, clis, tools };
+  const roots =
+    paths.length === 0 && !Object.values(lists).some(Boolean) ? ['.'] : paths.filter((path) => path !== '-');
   const files = await findFiles(roots, exclude);
   if (paths.includes('-')) {
     const text = decodeText(await buffer(process.stdin));
     files.push({ path: options.stdinName ?? guessName(text), text, isNamed: true });
   }
-  return { files: prepareFiles(files), providers, modules, clis, platforms, ownPlatform: THIS_PLATFORM, client };
+  return { files: prepareFiles(files), ...lists, platforms, ownPlatform: THIS_PLATFORM, client };
 }
 
 /** Says for whom an answer holds, such as `linux_amd64 with Terraform and OpenTofu`. */

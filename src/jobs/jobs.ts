@@ -9,13 +9,13 @@ import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
+import { withoutToolSecrets } from '../terraform/request.ts';
 
 /** An operation replaces the fields of its job while it runs. */
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-/** Only warm jobs since 0.4 have all fields. The items of a verify job are the paths of stored files. */
-export const itemProgressSchema = itemSchema.partial().extend({
-  item: itemSchema.shape.item,
+/** Only the items of warm jobs since 0.4 have a subject. The items of a verify job are the paths of stored files. */
+export const itemProgressSchema = itemSchema.partial({ subject: true }).extend({
   state: z.enum(['waiting', 'present', 'stored', 'failed']),
   reason: z.string().optional(),
 });
@@ -100,7 +100,9 @@ export class Jobs {
   async start(operation: Job['operation'], needs: Needs, heal?: boolean): Promise<string> {
     const startedAt = new Date().toISOString();
     const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // IDs sort by time
-    await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify(needs));
+    // Schedules and scripts pass files as they are, and their secrets must not get into the store.
+    const files = needs.files?.map(withoutToolSecrets);
+    await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify({ ...needs, files }));
     await this.run({ id, operation, heal, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
     await this.removeOld().catch((error) => this.logger.warn('old jobs cannot be removed', { error }));
     return id;
@@ -249,8 +251,9 @@ function nameOf({ operation, state, items }: Job): string {
   return names.length <= 3 ? names.join(', ') : `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`;
 }
 
-/** Leaves out the hostname and the platform. An item that 0.3 has stored has no fields, and keeps its whole name. */
-function shortNameOf({ item, address, version, constraints = [], ref }: ItemProgress): string {
-  if (address === undefined) return item;
+/** Leaves out the hostname and the platform. An item that 0.3 has stored has no subject, and keeps its whole name. */
+function shortNameOf({ item, subject }: ItemProgress): string {
+  if (!subject) return item;
+  const { address, version, constraints = [], ref } = subject;
   return [address.slice(address.indexOf('/') + 1), version, ...constraints, ref].filter(Boolean).join(' ');
 }

@@ -1,12 +1,13 @@
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { basename } from 'node:path';
+import { basename, sep } from 'node:path';
 import { Cron } from 'croner';
 import { ignoreNotFound } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Config } from '../settings/schema.ts';
 import { updateText } from '../storage/file-lock.ts';
 import type { Files } from '../storage/files.ts';
+import { kindOf } from '../terraform/file-kinds.ts';
 import { decodeText } from '../text.ts';
 import type { Jobs } from './jobs.ts';
 
@@ -46,7 +47,7 @@ export class Schedules {
     const last = lastId ? await this.jobs.get(lastId).catch(ignoreNotFound) : undefined;
     if (last?.state === 'running')
       return void this.logger.warn('a scheduled job is skipped: the last one still runs', { file });
-    const id = await this.jobs.start('warm', { files: [{ path: basename(file), text }], platforms });
+    const id = await this.jobs.start('warm', { files: [{ path: nameOf(file), text }], platforms });
     await this.files.writeText(`${directory}/job`, id);
   }
 
@@ -60,4 +61,10 @@ export class Schedules {
     });
     return isFirst;
   }
+}
+
+/** Returns the name under which a file is read. mise's `config.toml` would not be recognized without its directory. */
+function nameOf(file: string): string {
+  const name = basename(file);
+  return kindOf(file.replaceAll(sep, '/')) === 'mise' && kindOf(name) !== 'mise' ? `mise.${name}` : name;
 }

@@ -1,6 +1,6 @@
 import type { Download } from '../mirror/download.ts';
 import type { Problem } from '../terraform/input.ts';
-import { type ItemFields, type NamedItem, nameItem } from '../terraform/needs.ts';
+import { type ItemSubject, type NamedItem, nameItem } from '../terraform/needs.ts';
 import { remember } from '../terraform/parser.ts';
 
 /** Something that clients download, such as the archive of a provider for one platform. */
@@ -23,6 +23,7 @@ export type OnItem = (item: Item, neededBy: ReadonlySet<string>) => void;
 const LISTED_ROOTS = 10;
 const LISTED_UNITS = 3;
 const LISTED_PROBLEMS = 10_000;
+const LISTED_NOTES = 100;
 const MAX_ITEMS = 50_000;
 
 /** Collects the items, problems and notes of a plan, without duplicates. */
@@ -61,6 +62,11 @@ export class Findings {
     } else this.report([{ file: '.', message: 'the request is over the limit of 50,000 items; split it' }]);
   }
 
+  /** Adds a note about a single file. A large repository may have thousands, so only the first are kept. */
+  note(text: string): void {
+    this.notes.add(this.notes.size < LISTED_NOTES ? text : `only the first ${LISTED_NOTES} notes are listed`);
+  }
+
   /** @param unit the directory of a Terragrunt unit, when the problems are in a file that the unit includes */
   report(problems: readonly Problem[], unit?: string): void {
     for (const found of problems) {
@@ -74,6 +80,6 @@ export class Findings {
 }
 
 /** Returns an item that the mirror cannot serve. */
-export function unavailable(fields: ItemFields, error: unknown): Item {
-  return { fields: nameItem(fields), find: () => Promise.reject(error) };
+export function unavailable(subject: ItemSubject, error: unknown): Item {
+  return { fields: nameItem(subject), find: () => Promise.reject(error) };
 }

@@ -77,7 +77,11 @@ export class Follower {
       const next = await this.resume(attempt);
       if (next !== attempt) await note(version, next);
     }
-    const newcomers = value.newcomers.filter((version) => this.covers(use.address, version));
+    // GitHub may mark a release of a tool as a prerelease although its version does not show that.
+    const marked = value.versions.filter((listed) => 'isPrerelease' in listed && listed.isPrerelease);
+    const newcomers = value.newcomers.filter(
+      (version) => this.covers(use.address, version) && !marked.some((listed) => listed.version === version),
+    );
     for (const version of selectWanted(use.address, { stored: value.stored, newcomers })) {
       const needs = !attempts[version] && needsOf(use, version, value);
       if (!needs) continue;
@@ -120,14 +124,15 @@ function selectWanted(address: string, news: News): Version[] {
   );
 }
 
-/** Returns undefined for a provider's release that has none of the platforms that are stored of other versions. */
+/** Returns undefined for a release that is built for none of the platforms for which other versions are stored. */
 function needsOf({ kind, address }: ListUse, version: Version, { versions, stored }: Offer & News): Needs | undefined {
   const release = `${address} ${version}`;
   if (kind === 'module') return { modules: [release] };
   const inUse = new Set(stored.flatMap(({ platforms }) => platforms));
   const listed = versions.find((each) => each.version === version)?.platforms ?? [];
   const platforms = [...inUse].filter((platform) => listed.length === 0 || listed.includes(platform));
-  return platforms.length > 0 ? { providers: [release], platforms } : undefined;
+  if (platforms.length === 0) return undefined;
+  return kind === 'tool' ? { tools: [release], platforms } : { providers: [release], platforms };
 }
 
 /** A job that somebody has cancelled has not failed. */

@@ -17,7 +17,7 @@ export type Gap = Infer<typeof gapSchema>;
 export const gapsSchema = coverageSchema.extend({
   missing: z.array(gapSchema),
   there: z.array(z.string()).describe('The names of the items that are there'),
-  presentItems: z.array(itemSchema).describe('The items that are there, with their fields'),
+  presentItems: z.array(itemSchema).describe('The items that are there, each with its subject'),
   present: z
     .object({ archives: z.number(), packages: z.number() })
     .describe('How many items are there. Modules and repositories count as packages, all others as archives'),
@@ -49,7 +49,7 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
     if (cause) missing.push({ ...item.fields, ...cause, neededBy: [...neededBy] });
     else presentItems.push(item.fields);
   }
-  const packages = presentItems.filter(({ kind }) => kind === 'module' || kind === 'repository').length;
+  const packages = presentItems.filter(({ subject: { kind } }) => kind === 'module' || kind === 'repository').length;
   const present = { archives: presentItems.length - packages, packages };
   return { missing, there: presentItems.map(({ item }) => item), presentItems, present, ...coverage };
 }

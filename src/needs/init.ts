@@ -25,8 +25,8 @@ export interface InitContext {
   readonly findings: Findings;
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
-  /** Whether the hashes in lock files are compared with those of the stored archives. */
   readonly ownNamespaces: OwnNamespaces;
+  /** Whether the hashes in lock files are compared with those of the stored archives. */
   readonly comparesHashes: boolean;
   /** Collects the directories of the modules that any run has read. */
   readonly reached: Set<string>;

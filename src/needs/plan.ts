@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
 import type { Platform } from '../address/address.ts';
 import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
+import { Tool } from '../address/tool.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
@@ -12,19 +13,20 @@ import type { CliName, ConfigFile } from '../terraform/input.ts';
 import { CLI_NAMES, problemOf } from '../terraform/input.ts';
 import type { Coverage, Needs } from '../terraform/needs.ts';
 import { Parser, type Workers } from '../terraform/parser.ts';
-import { readCliVersion } from '../terraform/root-files.ts';
 import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
 import { generateStacks } from '../terraform/terragrunt-stack.ts';
-import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
+import { parseConstraints } from '../terraform/tools/version-files.ts';
+import { isWarmList, LIST_KINDS, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
 import { Findings, type OnItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
+import { Programs } from './programs.ts';
 import { Resolver } from './resolver.ts';
 
 /** The parts of the server that every plan needs. */
 export interface Planning {
   readonly workers: Workers;
-  readonly config: Pick<Config, 'warm' | 'modules' | 'upstreams' | 'clis' | 'publicUrl'>;
+  readonly config: Pick<Config, 'warm' | 'modules' | 'upstreams' | 'clis' | 'tools' | 'publicUrl'>;
 }
 
 export interface PlanOptions extends Planning {
@@ -36,11 +38,13 @@ export interface PlanOptions extends Planning {
   readonly onProgress?: (text: string) => void;
 }
 
+const CLI_OF_CLIENT = { terraform: Cli.TERRAFORM, opentofu: Cli.TOFU };
+
 const NOT_SEEN = 'remote state, -var and TF_VAR_ are not seen; a lock file covers the providers of a remote state';
 const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client or warm.client names one';
 
 /**
- * Finds what `init` would download, in the versions that it would choose. Fetches modules, to read what they need.
+ * Finds what a job would download, in the versions that `init` and version managers would choose. Fetches modules, to read what they need.
  * @param onItem is called for each item as soon as it is known
  * @throws the reason of the signal
  */
@@ -64,7 +68,7 @@ export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): 
 
 /** Reads the entries in the request's own fields, and the warm lists among its files. */
 async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promise<(WarmList & { path?: string })[]> {
-  const entries = (['providers', 'modules', 'clis'] as const).flatMap((kind) =>
+  const entries = LIST_KINDS.flatMap((kind) =>
     (needs[kind] ?? []).map((text, index) => ({ kind, text: normalizeEntry(text), file: kind, line: index + 1 })),
   );
   const own: WarmList = { entries, platforms: [], problems: [] };
@@ -84,6 +88,7 @@ class Planner {
   private readonly clients = new Set<CliName>();
   private readonly platforms: readonly Platform[];
   private readonly context: InitContext;
+  private readonly programs: Programs;
 
   constructor(
     private readonly needs: Needs,
@@ -104,6 +109,7 @@ class Planner {
       ownNamespaces: new OwnNamespaces(config),
       reached: new Set(),
     };
+    this.programs = new Programs(this.context, config);
   }
 
   /** Adds what root modules, units and stacks need. Returns the files that Terragrunt would open. */
@@ -115,7 +121,10 @@ class Planner {
       new Init(context, 'opentofu', directory).fetchForStack(address),
     );
     findings.report(stacks.problems);
-    const roots = await findRoots(tree, context.parser, stacks, onDirectory);
+    await this.programs.read(tree);
+    const roots = await findRoots(tree, context.parser, stacks, onDirectory, (cli, directory) =>
+      this.programs.isChosen(CLI_OF_CLIENT[cli], directory),
+    );
     for (const [index, { directory, clients, unit, isChild }] of roots.entries()) {
       onProgress?.(`${index} of ${roots.length} modules followed`);
       if (isChild && context.reached.has(directory)) continue;
@@ -127,7 +136,7 @@ class Planner {
     return opened;
   }
 
-  /** Adds the needs of version files, and of lock files with another name than `.terraform.lock.hcl`. */
+  /** Adds the needs of version files, of tflint's configurations, and of lock files with another name than `.terraform.lock.hcl`. */
   async addSingleFiles(tree: FileTree): Promise<void> {
     for (const files of tree.directories.values()) {
       await this.context.parser.pause();
@@ -135,15 +144,8 @@ class Planner {
         const told = CLI_NAMES.filter((cli) => file.text.includes(DEFAULT_HOSTS[cli]));
         for (const cli of this.chooseClients(told)) await new Init(this.context, cli, file.path).addLocked(file, true);
       }
-      for (const file of filesOf(files, 'cliVersion')) {
-        try {
-          const { cli, constraints } = readCliVersion(file);
-          await this.addCli(cli, constraints, file.path);
-        } catch (error) {
-          this.findings.report([problemOf(file.path, error)]);
-        }
-      }
     }
+    await this.programs.addWanted();
   }
 
   /** Adds what operators list themselves. */
@@ -152,7 +154,8 @@ class Planner {
       await this.context.parser.pause();
       const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
       try {
-        if (kind === 'clis') await this.addCli(parseCli(source, this.options.config), constraints);
+        if (kind === 'clis') await this.programs.add(parseCli(source, this.options.config), constraints);
+        else if (kind === 'tools') await this.programs.add(Tool.parse(source), toolConstraints(constraints));
         else await this.addListed(kind, source, constraints);
       } catch (error) {
         this.findings.report([{ file, line, message: explain(error) }]);
@@ -161,10 +164,13 @@ class Planner {
   }
 
   finish(): Coverage {
-    const { findings, platforms } = this;
+    const { findings, platforms, programs } = this;
     // A request that needs nothing probably names the wrong files.
-    if (findings.isEmpty)
+    if (findings.isEmpty && !programs.hasFiles)
       findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
+    // The answer names a CLI as a client only if it has no other: the configurations were not checked for that CLI.
+    const installed = CLI_NAMES.filter((cli) => programs.clis.has(CLI_OF_CLIENT[cli].name));
+    if (this.clients.size === 0) for (const cli of installed) this.clients.add(cli);
     if (this.clients.size === 0) this.chooseClients([]);
     const clients = CLI_NAMES.filter((cli) => this.clients.has(cli));
     return { clients, platforms, problems: findings.problems, notes: [...findings.notes] };
@@ -178,13 +184,6 @@ class Planner {
       if (provider) await init.addProvider(provider, constraints);
       if (kind === 'modules') await init.addModule(source, constraints);
     }
-  }
-
-  private async addCli(cli: Cli, constraints: string, file?: string): Promise<void> {
-    const client = cli === Cli.TOFU ? 'opentofu' : 'terraform';
-    // The answer names this CLI as a client only if it has no other: the configurations were not checked for it.
-    if (this.clients.size === 0 && Object.values(CLIS).includes(cli)) this.clients.add(client);
-    await new Init(this.context, client, file).addProvider(cli, constraints);
   }
 
   /** Returns the clients to cover, and records them for the answer. @param told the clients that the files point to */
@@ -218,4 +217,9 @@ function parseCli(name: string, { clis }: Planning['config']): Cli {
       hint: `an operator can add a product of HashiCorp to clis.${HASHICORP}.products`,
     },
   );
+}
+
+/** Also reads `latest` and `v1.2.3`, which is how people know the versions of tools. Leaves a mistake as it is. */
+function toolConstraints(text: string): string {
+  return text === 'latest' ? '' : (parseConstraints(text) ?? text);
 }

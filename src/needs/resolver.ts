@@ -1,17 +1,19 @@
 import type { Module, Platform } from '../address/address.ts';
 import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
-import type { Version } from '../address/version.ts';
+import type { Tool } from '../address/tool.ts';
+import { isVersion, newestOf, type Version } from '../address/version.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
+import type { ListedRelease } from '../kinds/tools/release.ts';
 import type { Download } from '../mirror/download.ts';
 import type { Offer } from '../mirror/offer.ts';
 import { FileTree } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
 import type { LockEntry } from '../terraform/lock-file.ts';
-import { type ItemFields, nameItem } from '../terraform/needs.ts';
+import { type ItemSubject, nameItem } from '../terraform/needs.ts';
 import { type Parser, remember } from '../terraform/parser.ts';
-import { newestModule, parseProviderAddress } from '../terraform/sources.ts';
+import { newestModule } from '../terraform/sources.ts';
 import { shellWord } from '../text.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
 import { parseLocation } from '../upstream/module-source.ts';
@@ -49,14 +51,14 @@ export class Resolver {
   constructor(
     private readonly mirror: Mirror,
     private readonly parser: Parser,
-    private readonly platforms: readonly Platform[],
+    readonly platforms: readonly Platform[],
     private readonly signal: AbortSignal,
   ) {}
 
   /** Returns the archive of a provider or a CLI for each platform. @throws why no version can be chosen */
   async archives(provider: Program, constraints: readonly string[]): Promise<Item[]> {
     // An opened provider has the deadline of one client's request, so it is opened again for each question.
-    const open = () => this.mirror.openProvider(parseProviderAddress(`${provider}`));
+    const open = () => this.mirror.openProvider(provider);
     const pick = (versions: Version[]): Version | undefined =>
       newestVersion(identifyProgram(provider), versions, constraints);
     const version = await this.choose(
@@ -71,6 +73,29 @@ export class Resolver {
         const mirrored = open();
         await mirrored.release(version, platform); // clients ask for the release before its archive
         return mirrored.findArchive(version, platform);
+      },
+    }));
+  }
+
+  /** Returns an item for each platform, with all files that installing a tool needs. @throws why no version can be chosen */
+  async releaseFiles(tool: Tool, constraints: string): Promise<Item[]> {
+    const open = () => this.mirror.openTool(tool);
+    const list = async (suffices?: (versions: Version[]) => boolean): Promise<{ value: Offer }> => {
+      const { value } = await open().versions(suffices);
+      // GitHub may mark a release as a prerelease although its version does not show that.
+      const versions = (value.versions as readonly ListedRelease[]).filter(({ isPrerelease }) => !isPrerelease);
+      return { value: { ...value, versions } };
+    };
+    // An exact version needs no list, which may cost ten requests of GitHub's rate limit.
+    const exact = constraints.replace(/^=\s*/, '');
+    const version = isVersion(exact)
+      ? exact
+      : await this.choose(`${tool}`, constraints, list, (versions) => newestOf(versions, [constraints]));
+    return this.platforms.map((platform) => ({
+      fields: nameItem({ kind: 'tool', address: `${tool}`, version, platform }),
+      find: async () => {
+        const names = await open().filesFor(version, platform);
+        return joinDownloads(await Promise.all(names.map((name) => open().findFile(version, name))));
       },
     }));
   }
@@ -102,36 +127,36 @@ export class Resolver {
     const open = () => this.mirror.openModule(module);
     const pick = (versions: Version[]): Version | undefined => newestModule(versions, constraints);
     pick([]); // throws when the constraints cannot be read
-    const subject = { kind: 'module', address: `${module}` } as const;
-    let fields: ItemFields = { ...subject, constraints: constraints.trim() ? [constraints.trim()] : [] };
+    const base = { kind: 'module', address: `${module}` } as const;
+    let subject: ItemSubject = { ...base, constraints: constraints.trim() ? [constraints.trim()] : [] };
     try {
       const version = await this.choose(`${module}`, constraints, (suffices) => open().versions(suffices), pick);
-      fields = { ...subject, version };
-      const { item: name } = nameItem(fields);
+      subject = { ...base, version };
+      const { item: name } = nameItem(subject);
       return await remember(this.packages, `module ${name}`, async () => {
         const found = await open().locate(version);
         if ('elsewhere' in found) throw new LarderError('NOT_ALLOWED', `no mirror can hold ${name}; clients fetch it`);
         const find = () => open().findVersion(version);
-        return { ...(await this.fetch(fields, find, `${module.hostname}/${found.package}`)), subdir: found.subdir };
+        return { ...(await this.fetch(subject, find, `${module.hostname}/${found.package}`)), subdir: found.subdir };
       });
     } catch (error) {
-      return { item: unavailable(fields, error), subdir: '' };
+      return { item: unavailable(subject, error), subdir: '' };
     }
   }
 
   /** Fetches a module in a git repository. @throws INVALID_ADDRESS for what clients fetch without the mirror */
   async repository(source: string): Promise<Package> {
     const { url, ref, subdir } = parseGitSource(source);
-    const fieldsOf = (address: string): ItemFields => ({ kind: 'repository', address, ref });
+    const subjectAt = (address: string): ItemSubject => ({ kind: 'repository', address, ref });
     try {
       const repository = this.mirror.openRepository(url);
-      const fields = fieldsOf(repository.address);
+      const subject = subjectAt(repository.address);
       const find = () => repository.find(ref, this.signal, this.checkedRepositories);
-      const key = `repository ${nameItem(fields).item}`;
-      return { ...(await remember(this.packages, key, () => this.fetch(fields, find, key))), subdir };
+      const key = `repository ${nameItem(subject).item}`;
+      return { ...(await remember(this.packages, key, () => this.fetch(subject, find, key))), subdir };
     } catch (error) {
       if (hasCode(error, 'NOT_ALLOWED', 'INVALID_ADDRESS')) throw notMirrored(source, error.hint);
-      return { item: unavailable(fieldsOf(url.host + url.pathname.replace(/\.git$/, '')), error), subdir };
+      return { item: unavailable(subjectAt(url.host + url.pathname.replace(/\.git$/, '')), error), subdir };
     }
   }
 
@@ -162,8 +187,8 @@ export class Resolver {
   }
 
   /** Stores a package, so that its files can be read. @param id the same for all modules that share the package */
-  private async fetch(fields: ItemFields, find: () => Promise<Download | Checkout>, id: string): Promise<Package> {
-    const named = nameItem(fields);
+  private async fetch(subject: ItemSubject, find: () => Promise<Download | Checkout>, id: string): Promise<Package> {
+    const named = nameItem(subject);
     const name = named.item;
     try {
       const download = await find();
@@ -180,9 +205,20 @@ export class Resolver {
         read,
       };
     } catch (error) {
-      return { item: unavailable(fields, error), subdir: '' };
+      return { item: unavailable(subject, error), subdir: '' };
     }
   }
+}
+
+/** Returns a download that is stored when all of the given ones are. */
+function joinDownloads(downloads: readonly Download[]): Pick<Download, 'size' | 'store'> {
+  const isStored = downloads.every(({ size }) => size !== undefined);
+  return {
+    size: isStored ? downloads.reduce((sum, { size = 0 }) => sum + size, 0) : undefined,
+    store: async () => {
+      for (const download of downloads) await download.store();
+    },
+  };
 }
 
 /** @throws INVALID_ADDRESS unless the source is the address of a git repository */

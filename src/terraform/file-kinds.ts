@@ -1,10 +1,11 @@
-/** What a file says about the needs of `init`, by its name. The first that matches counts. */
+/** What a file says about the needs of a job, by its name. The first pattern that matches counts. */
 const KINDS = [
   ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
   ['cliVersion', /^\.(?:terraform|opentofu)-version$/],
   ['toolVersion', /^\.(?:terragrunt|tflint|packer)-version$/],
   ['toolVersions', /^\.tool-versions$/],
+  ['mise', /^\.?mise(?:\.[\w.-]+)?\.(?:toml|lock)$/], // also `mise.local.toml` and `mise.ENVIRONMENT.toml`
   ['tflint', /^\.tflint(?:[._-].*)?\.(?:hcl|json)$/], // other names than `.tflint.hcl` are given to `--config`
   ['repository', /^\.git$/], // an empty entry that marks the top of a repository
   ['module', /\.(?:tf|tofu)(?:\.json)?$/],
@@ -20,16 +21,25 @@ const KINDS = [
 export type FileKind = (typeof KINDS)[number][0];
 
 /** The files that name programs: those of version managers, and tflint's configuration. */
-export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion', 'toolVersions', 'tflint'];
+export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion', 'toolVersions', 'mise', 'tflint'];
 
 export const LOCK_FILE = '.terraform.lock.hcl';
+
+/** The files of mise that only their directory tells from those of other programs. */
+const IN_MISE_DIRECTORY = /(?:^|\/)\.?mise\/(?:config(?:\.[\w.-]+)?\.(?:toml|lock)|conf\.d\/[^/]+\.toml)$/;
 
 /** Directories that hold what tools have fetched. */
 const CACHES = new Set(['.git', '.terraform', '.terragrunt-cache', '.external_modules', '.infracost', 'node_modules']);
 
 export function kindOf(path: string): FileKind | undefined {
   const name = path.slice(path.lastIndexOf('/') + 1);
-  return KINDS.find(([, pattern]) => pattern.test(name))?.[0];
+  return KINDS.find(([, pattern]) => pattern.test(name))?.[0] ?? (IN_MISE_DIRECTORY.test(path) ? 'mise' : undefined);
+}
+
+/** Returns the directory for which a tool file holds: that of the file, or the one that has `.config/` or `mise/`. */
+export function scopeOf(path: string): string {
+  const inner = kindOf(path) === 'mise' ? /(?:^|\/)(?:\.config\/)?(?:\.?mise\/(?:conf\.d\/)?)?[^/]+$/ : /\/?[^/]+$/;
+  return path.replace(inner, '') || '.';
 }
 
 export function isCache(directoryName: string): boolean {

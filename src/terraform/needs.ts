@@ -22,6 +22,7 @@ export const needsSchema = z.strictObject({
   providers: entries.describe('SOURCE or SOURCE CONSTRAINTS, such as "hashicorp/aws ~> 5.0"'),
   modules: entries.describe('Such as "terraform-aws-modules/vpc/aws 5.1.0"'),
   clis: entries.describe('Such as "terraform 1.11.4" or "tofu ~> 1.12.0"'),
+  tools: entries.describe('Such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0"'),
   platforms: z.array(platformSchema).max(100).optional(),
   ownPlatform: platformSchema.optional().describe('Counts when neither platforms nor warm.platforms names one'),
   client: z
@@ -40,9 +41,8 @@ export const coverageSchema = z.object({
 });
 export type Coverage = Infer<typeof coverageSchema>;
 
-/** One thing that clients download. Programs read the fields; the name in `item` is for people. */
-export const itemSchema = z.object({
-  item: z.string().describe('The name of the item, such as "registry.terraform.io/hashicorp/aws 5.1.0 linux_amd64"'),
+/** What an item is. Programs read these fields; the item's name is for people. */
+const subjectSchema = z.object({
   kind,
   address: z.string(),
   version: z.string().optional().describe('Absent for a git repository, and when no version could be chosen'),
@@ -51,12 +51,17 @@ export const itemSchema = z.object({
   platform: z.string().optional(),
   lockFile: z.string().optional().describe('The lock file whose hashes do not fit the stored archive'),
 });
-export type NamedItem = Infer<typeof itemSchema>;
-export type ItemFields = Omit<NamedItem, 'item'>;
+export type ItemSubject = Infer<typeof subjectSchema>;
 
-/** Returns the fields of an item together with its name. */
-export function nameItem(fields: ItemFields): NamedItem {
-  const { address, version, constraints = [], ref, platform, lockFile } = fields;
+/** One thing that clients download. */
+export const itemSchema = z.object({
+  item: z.string().describe('The name of the item, such as "registry.terraform.io/hashicorp/aws 5.1.0 linux_amd64"'),
+  subject: subjectSchema,
+});
+export type NamedItem = Infer<typeof itemSchema>;
+
+export function nameItem(subject: ItemSubject): NamedItem {
+  const { address, version, constraints = [], ref, platform, lockFile } = subject;
   const words = [address, version, ...constraints, ref, platform, lockFile && `in ${lockFile}`];
-  return { item: words.filter(Boolean).join(' '), ...fields };
+  return { item: words.filter(Boolean).join(' '), subject };
 }

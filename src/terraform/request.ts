@@ -3,6 +3,7 @@
 import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
 import type { ConfigFile } from './input.ts';
 import { providersInState } from './state.ts';
+import { withoutMiseSecrets } from './tools/mise.ts';
 import { withoutTflintSecrets } from './tools/tflint-secrets.ts';
 
 export interface ChosenFile extends ConfigFile {
@@ -12,9 +13,22 @@ export interface ChosenFile extends ConfigFile {
 
 /** Returns whether a file that was found in a directory may say what is needed. */
 export function isWanted(path: string): boolean {
+  return hasWantedName(path) && !path.split('/').slice(0, -1).some(isCache);
+}
+
+/** Like `isWanted`, for a caller that skips the directories of caches itself. */
+export function hasWantedName(path: string): boolean {
   const kind = kindOf(path);
-  if (kind === undefined || kind === 'ignored' || path.split('/').slice(0, -1).some(isCache)) return false;
+  if (kind === undefined || kind === 'ignored') return false;
   return kind !== 'variables' || isLoadedAutomatically(path);
+}
+
+/** Returns the configuration of mise or tflint without its secrets, and any other file as it is. */
+export function withoutToolSecrets(file: ConfigFile): ConfigFile {
+  if (file.link !== undefined || file.error !== undefined) return file;
+  const kind = kindOf(file.path);
+  if (kind === 'mise') return withoutMiseSecrets(file);
+  return kind === 'tflint' ? withoutTflintSecrets(file) : file;
 }
 
 /** Leaves out what may be secret and is not needed: the resources of states, values, and the files of other tools. */
@@ -30,14 +44,15 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
         return [{ ...file, text: '', error: 'init does not read a file of this name' }];
       case 'state':
         return [withoutResources(file)];
-      case 'tflint':
-        return [withoutTflintSecrets(file)];
       case 'variables':
         return [isNamed ? file : withoutValues(file, variables)];
       case 'shared':
         return isNamed || hasUnits || hasTerragruntNeeds(file.text) ? [file] : [];
+      case undefined:
+        // It may be a configuration of mise under another name. Only Terragrunt's `file()` could need its text.
+        return [file.path.endsWith('.toml') && !hasUnits ? { ...file, text: '' } : file];
       default:
-        return [file];
+        return [withoutToolSecrets(file)];
     }
   });
 }

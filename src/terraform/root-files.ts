@@ -1,8 +1,6 @@
-/** What counts only where `init` runs: files of variables, the state, the lock file, and the version of the CLI. */
+/** What counts only where `init` runs: files of variables, the state and the lock file. */
 import { Provider } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
-import { CLIS, type Cli } from '../address/cli.ts';
-import { satisfies } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { Inputs } from './configuration.ts';
 import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
@@ -96,28 +94,4 @@ export function rootInputs(files: Directory, parser: Parser, unit: Unit | undefi
     }
     return unit?.inputs?.(name);
   };
-}
-
-/** Reads `.terraform-version` or `.opentofu-version`. @throws INVALID_ADDRESS */
-export function readCliVersion({ path, text }: ConfigFile): { cli: Cli; constraints: string } {
-  const name = path.endsWith('.terraform-version') ? 'terraform' : 'tofu';
-  const wanted = text.replace(/#.*/g, '').trim().replace(/^v/, '');
-  if (/^latest(?:-stable)?$/.test(wanted)) return { cli: CLIS[name], constraints: '' };
-  if (!isConstraint(wanted)) {
-    throw new LarderError('INVALID_ADDRESS', 'it does not hold a version, a constraint or "latest" in UTF-8', {
-      hint: `name the version with --cli '${name} VERSION', and leave this file out with --exclude`,
-    });
-  }
-  // Version managers take `1.11` for its newest patch.
-  return { cli: CLIS[name], constraints: /^\d+(?:\.\d+)?$/.test(wanted) ? `~> ${wanted}.0` : wanted };
-}
-
-function isConstraint(text: string): boolean {
-  if (!/^.{1,200}$/.test(text)) return false;
-  try {
-    satisfies('0.0.0', text);
-    return true;
-  } catch {
-    return false;
-  }
 }

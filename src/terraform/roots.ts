@@ -22,12 +22,16 @@ export interface Root {
   readonly isChild: boolean;
 }
 
+/** Returns whether a version file in or above a directory chooses a version of a CLI. */
+type IsChosen = (cli: CliName, directory: string) => boolean;
+
 /** Lists the directories with a configuration, children last. @param onDirectory is called before each is read */
 export async function findRoots(
   tree: FileTree,
   parser: Parser,
   stacks: Stacks,
   onDirectory: (index: number) => void,
+  isChosen: IsChosen,
 ): Promise<Root[]> {
   const units = new Map<string, Unit>();
   const called = new Set<string>();
@@ -65,7 +69,7 @@ export async function findRoots(
     if (templates.has(directory)) continue;
     if (!unit && !files.has(LOCK_FILE) && filesOf(files, 'module', 'test', 'state').length === 0) continue;
     const isChild = !unit && called.has(directory) && !standalone.has(directory);
-    roots.push({ directory, clients: clientsOf(tree, directory, unit), unit, isChild });
+    roots.push({ directory, clients: clientsOf(tree, directory, unit, isChosen), unit, isChild });
   }
   return roots.sort((a, b) => Number(a.isChild) - Number(b.isChild));
 }
@@ -78,7 +82,9 @@ export function findUnread(tree: FileTree, roots: readonly Root[], opened: Reado
     if (file.error !== undefined || opened.has(file)) return file.error;
     switch (kindOf(file.path)) {
       case undefined:
-        return isWarmList(file) ? undefined : 'it is no configuration, lock file, state or Terragrunt file';
+        return isWarmList(file)
+          ? undefined
+          : 'it is no configuration, lock file, state, version file or Terragrunt file';
       case 'component':
         return 'Terraform Stacks are not read; name their needs with --provider and --module, and leave this file out with --exclude';
       case 'shared':
@@ -100,14 +106,14 @@ export function filesOf(files: Directory, ...kinds: (FileKind | undefined)[]): C
 }
 
 /** Returns the CLIs that the lock file, the names of files and the nearest version files tell of. */
-function clientsOf(tree: FileTree, directory: string, unit: Unit | undefined): CliName[] {
+function clientsOf(tree: FileTree, directory: string, unit: Unit | undefined, isChosen: IsChosen): CliName[] {
   if (unit?.cli) return [unit.cli];
   const files = tree.filesIn(directory);
   const hasTofuFiles = [...files.keys()].some((name) => /\.tofu(?:|\.json|test\.\w+)$/.test(name));
   const told = CLI_NAMES.filter(
     (cli) =>
       files.get(LOCK_FILE)?.text.includes(`"${DEFAULT_HOSTS[cli]}/`) ||
-      tree.findNearest(directory, `.${cli}-version`) ||
+      isChosen(cli, directory) ||
       (cli === 'opentofu' && hasTofuFiles),
   );
   // Terragrunt runs OpenTofu wherever that is installed.

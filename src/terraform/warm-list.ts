@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
 import { WELL_KNOWN_CLIS } from '../address/cli.ts';
+import { isToolAddress, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { explain } from '../errors.ts';
 import { kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
@@ -12,8 +13,11 @@ export interface WarmList {
   readonly problems: Problem[];
 }
 
+/** The sections of a list that name something to fetch. A request has fields with the same names. */
+export const LIST_KINDS = ['providers', 'modules', 'clis', 'tools'] as const;
+
 export interface ListEntry {
-  readonly kind: 'providers' | 'modules' | 'clis';
+  readonly kind: (typeof LIST_KINDS)[number];
   /** `SOURCE` or `SOURCE CONSTRAINTS`. */
   readonly text: string;
   readonly file: string;
@@ -38,7 +42,10 @@ export function isWarmList({ path, link, error }: ConfigFile): boolean {
 /** Returns a file name for a text that has none, by what it holds. */
 export function guessName(text: string): string {
   if (/^\s*\{/.test(text))
-    return /^\s*\{\s*"(?:providers|modules|clis|platforms)"/.test(text) ? 'list.json' : 'main.tf.json';
+    return /^\s*\{\s*"(?:providers|modules|clis|tools|platforms)"/.test(text) ? 'list.json' : 'main.tf.json';
+  // These two may hold secrets, which are removed only from files of their kinds.
+  if (/^[ \t]*\[\[?(?:tools|env|vars|tasks|settings)[\].]/m.test(text)) return 'mise.toml';
+  if (/^(?:plugin[ \t]+[\w"-]+|tflint)[ \t]*\{/m.test(text)) return '.tflint.hcl';
   if (/^provider +"[^"/\n]+\//m.test(text)) return '.terraform.lock.hcl';
   return /^[ \t]*\w[\w \t"-]*\{/m.test(text) ? 'main.tf' : 'list.txt';
 }
@@ -65,10 +72,11 @@ function readSections({ path: file, text }: ConfigFile, { entries, platforms, pr
   problems.push(...yaml.problems);
   if (typeof yaml.value === 'string')
     problems.push({ file, message: 'this is no YAML or JSON; comments begin with #' });
-  for (const [kind, items = []] of Object.entries(isTree(yaml.value) ? yaml.value : {})) {
-    if (kind !== 'providers' && kind !== 'modules' && kind !== 'clis' && kind !== 'platforms') {
-      const message = `${JSON.stringify(kind)} is unknown; a list has providers, modules, clis and platforms`;
-      problems.push({ file, line: yaml.findLine([kind]), message });
+  for (const [section, items = []] of Object.entries(isTree(yaml.value) ? yaml.value : {})) {
+    const kind = [...LIST_KINDS, 'platforms' as const].find((known) => known === section);
+    if (!kind) {
+      const message = `${JSON.stringify(section)} is unknown; a list has ${LIST_KINDS.join(', ')} and platforms`;
+      problems.push({ file, line: yaml.findLine([section]), message });
       continue;
     }
     for (const [index, item] of [items].flat().entries()) {
@@ -93,12 +101,17 @@ function readLines({ path: file, text: lines }: ConfigFile, { entries, problems 
     const kind = guessKind(text);
     if (kind) entries.push({ kind, text, file, line });
     else
-      problems.push({ file, line, message: 'write NAMESPACE/TYPE or NAMESPACE/NAME/SYSTEM, then perhaps a version' });
+      problems.push({
+        file,
+        line,
+        message: 'write NAMESPACE/TYPE, NAMESPACE/NAME/SYSTEM or github.com/OWNER/REPO, then perhaps a version',
+      });
   }
 }
 
 function guessKind(text: string): ListEntry['kind'] | undefined {
   const [address = ''] = text.split(/\s|\/\//, 1);
+  if (isToolAddress(address) || WELL_KNOWN_TOOLS.has(address)) return 'tools';
   const [first = '', ...rest] = address.split('/');
   const parts = /[.:]/.test(first) ? rest.length : rest.length + 1; // without the hostname
   if (parts === 2) return 'providers';

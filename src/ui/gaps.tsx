@@ -43,7 +43,8 @@ export function Gaps({ isAdmin }: PageProps): VNode {
   const check = async (files: readonly ConfigFile[]): Promise<void> => {
     const number = ++checks.current;
     setFiles(files);
-    if (files.length === 0) return setResult({ error: 'None of these files is a configuration or a lock file.' });
+    if (files.length === 0)
+      return setResult({ error: 'None of these files is a configuration, a lock file or a version file.' });
     setResult(undefined);
     const needs = { files, platforms: parsePlatforms(platforms), client: CLIENTS[client] };
     const outcome = await json<Answer>('POST', 'gaps', needs).then(
@@ -58,7 +59,8 @@ export function Gaps({ isAdmin }: PageProps): VNode {
     <>
       <h1>Gaps</h1>
       <p class="lead">
-        What would fail if every registry were unreachable now? Configurations and lock files say what is needed.
+        What would fail if every registry were unreachable now? Configurations, lock files and version files say what is
+        needed.
       </p>
       <div class="panel">
         <div class="bar">

@@ -1,13 +1,11 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ItemProgress, Job } from '../jobs/jobs.ts';
+import type { ItemProgress, Job, JobSummary } from '../jobs/jobs.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from './components.tsx';
 import { parsePlatforms, Scope } from './gaps.tsx';
 import type { PageProps } from './page.ts';
 import { type Column, FilteredTable } from './table.tsx';
-
-type Summary = Omit<Job, 'items' | 'problems'> & { size: number; failures: number };
 
 /** In the order in which items are listed, with the class of their tag. */
 const ITEM_STATES = { failed: 'bad', waiting: '', stored: 'good', present: '' };
@@ -17,12 +15,13 @@ const KINDS = {
   Provider: { field: 'providers', example: 'hashicorp/aws ~> 5.0' },
   Module: { field: 'modules', example: 'terraform-aws-modules/vpc/aws 5.1.0' },
   CLI: { field: 'clis', example: 'tofu 1.11.5' },
+  Tool: { field: 'tools', example: 'terragrunt 1.0.6' },
 };
 
 const titleOf = ({ operation, name }: Pick<Job, 'operation' | 'name'>): string =>
   `${operation === 'warm' ? 'Warm' : 'Verify'} ${name ?? 'job'}`;
 
-const JOB_COLUMNS: Column<Summary>[] = [
+const JOB_COLUMNS: Column<JobSummary>[] = [
   { name: 'Job', cell: (job) => <a href={`#/jobs/${job.id}`}>{titleOf(job)}</a> },
   { name: 'State', type: 'short', cell: (job) => <State {...job} /> },
   { name: 'Items', type: 'number', cell: ({ size }) => size.toLocaleString() },
@@ -43,7 +42,7 @@ const ITEM_COLUMNS: Column<ItemProgress>[] = [
 ];
 
 export function Jobs({ id }: PageProps): VNode {
-  const { value: jobs, error } = useData<Summary[]>(id ? undefined : 'jobs');
+  const { value: jobs, error } = useData<JobSummary[]>(id ? undefined : 'jobs');
   if (id) return <JobPage id={encodeURIComponent(id)} />;
   return (
     <>
@@ -77,7 +76,7 @@ function WarmByName(): VNode {
         action="Warm"
         run={() => startJob('warm', { [field]: [name.trim()], platforms: parsePlatforms(platforms) })}
       >
-        <Choice name="Kind" options={['Provider', 'Module', 'CLI']} value={kind} onChange={setKind} />
+        <Choice name="Kind" options={['Provider', 'Module', 'CLI', 'Tool']} value={kind} onChange={setKind} />
         <Field name="Name and version" example={example} value={name} onChange={setName} isWide isRequired />
         <Field name="Platforms" example="as configured" value={platforms} onChange={setPlatforms} />
       </Form>

@@ -61,7 +61,8 @@ export function describeGaps({ missing, problems, clients }: Gaps): Infer<typeof
 }
 
 function describeGap(missing: Gap): Infer<typeof gap> {
-  const { address, version, constraints = [], ref, platform, reason, neededBy } = missing;
+  const { address, version, constraints = [], ref, platform } = missing.subject;
+  const { reason, neededBy } = missing;
   const wanted = version ?? ref ?? constraints.join(' ');
   return {
     kind: kindOfGap(missing),
@@ -74,7 +75,7 @@ function describeGap(missing: Gap): Infer<typeof gap> {
 }
 
 /** 0.1 knew only providers and modules. A git repository holds a module, and the files of later kinds are archives. */
-function kindOfGap({ kind, platform, code }: Gap): Infer<typeof gap>['kind'] {
+function kindOfGap({ subject: { kind, platform }, code }: Gap): Infer<typeof gap>['kind'] {
   if (code !== 'SEALED') return 'refused';
   if (kind === 'module' || kind === 'repository') return 'module';
   return kind === 'provider' && platform === undefined ? 'provider' : 'archive';

@@ -28,7 +28,8 @@ async function end(larder: Larder, id: string) {
   const { body } = await larder.get(`/admin/jobs/${id}/events`, { headers });
   const job: Job = await larder.admin('GET', `/jobs/${id}`);
   const events = Array.from(`${body}`.matchAll(/^data: (.*)$/gm), ([, data = '']) => JSON.parse(data));
-  for (const item of job.items) expect(events).toContainEqual(item);
+  for (const { item, subject, state, reason } of job.items)
+    expect(events).toContainEqual({ item, subject, state, reason });
   return { ...job, states: Object.fromEntries(job.items.map(({ item, state }) => [item, state])) };
 }
 
@@ -97,9 +98,7 @@ test('after warming, two configurations can be used while every upstream is away
   const before = await larder.admin('POST', '/gaps', request);
   expect(before.missing).toContainEqual({
     item: 'registry.terraform.io/acme/listed ~> 1.0',
-    kind: 'provider',
-    address: 'registry.terraform.io/acme/listed',
-    constraints: ['~> 1.0'],
+    subject: { kind: 'provider', address: 'registry.terraform.io/acme/listed', constraints: ['~> 1.0'] },
     code: 'SEALED',
     neededBy: ['json'],
     reason: 'it is not stored',

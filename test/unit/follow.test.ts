@@ -69,3 +69,31 @@ test('the job of a release that is no longer offered is not tried again', async 
   await lookAfter(60);
   expect(jobs.retry).not.toHaveBeenCalled();
 });
+
+test('the new release of a tool is fetched, and not a later one that GitHub marks as a prerelease', async () => {
+  const tool = 'github.com/acme/deployer';
+  const versions = [OLD, NEW, { version: '1.2.0', platforms, isPrerelease: true }];
+  const open = () => ({
+    versions: async () => ({ value: { versions, stored: [OLD], newcomers: ['1.1.0', '1.2.0'] } }),
+  });
+  const jobs = { start: vi.fn(async () => 'job') };
+  const logger = { info: vi.fn(), warn: expect.unreachable };
+  const follower = new Follower([tool], { open, jobs, documents: inMemory(), logger } as never);
+  follower.follow({ kind: 'tool', address: tool, count: 1, lastAt: Date.now() });
+  await pass(0);
+  expect(jobs.start.mock.calls).toEqual([['warm', { tools: [`${tool} 1.1.0`], platforms }]]);
+});
+
+test('of a CLI, only the editions that are stored are followed', async () => {
+  const vault = 'releases.hashicorp.com/hashicorp/vault';
+  const newcomers = ['1.1.0', '1.1.0+ent', '1.1.0+ent.hsm'];
+  const stored = [OLD, { ...OLD, version: '1.0.0+ent' }];
+  const list = { versions: [...stored, ...newcomers.map((version) => ({ version, platforms }))], stored, newcomers };
+  const start = vi.fn(async () => 'job');
+  const open = () => ({ versions: async () => ({ value: list }) });
+  const logger = { info: vi.fn(), warn: expect.unreachable };
+  const follower = new Follower([vault], { open, jobs: { start }, documents: inMemory(), logger } as never);
+  follower.follow({ kind: 'provider', address: vault, count: 1, lastAt: Date.now() });
+  await pass(0);
+  expect(start.mock.calls.flatMap(([, { providers }]) => providers)).toEqual([`${vault} 1.1.0`, `${vault} 1.1.0+ent`]);
+});

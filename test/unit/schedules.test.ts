@@ -1,5 +1,5 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Jobs } from '../../src/jobs/jobs.ts';
 import { Schedules } from '../../src/jobs/schedules.ts';
@@ -23,4 +23,21 @@ test('one of two replicas starts a scheduled job, and a sealed mirror starts non
   writeFileSync(file, 'acme/widget');
   await expect.poll(() => jobs.list(), { timeout: 20_000, interval: 500 }).toMatchObject([{ state: 'done' }]);
   expect(warmed).toEqual([{ files: [{ path: 'list.txt', text: 'acme/widget' }], platforms: ['linux_arm64'] }]);
+});
+
+test("a schedule reads mise's config.toml, without its secrets", async () => {
+  vi.useFakeTimers({ now: new Date(2030, 0, 1, 2, 29, 59), toFake: ['Date'], shouldAdvanceTime: true });
+  atEnd(() => vi.useRealTimers());
+  const files = new DiskFiles(temporaryDirectory(), temporaryDirectory());
+  const file = join(temporaryDirectory(), 'mise/config.toml');
+  mkdirSync(dirname(file));
+  writeFileSync(file, '[env]\nTOKEN = "hunter2"\n[tools]\ntflint = "0.61.0"');
+  const warm = vi.fn(async () => {});
+  const schedules = new Schedules(files, new Jobs(files, console, { warm, verify: warm }), () => false, console);
+  schedules.start([{ file, cron: '30 2 * * *' }]);
+  atEnd(() => schedules.close());
+  await vi.waitFor(() => expect(warm).toHaveBeenCalled(), 20_000);
+  expect(warm.mock.calls[0][0].files).toEqual([
+    { path: 'mise.config.toml', text: '[[tools.tflint]]\nversion = "0.61.0"\n' },
+  ]);
 });

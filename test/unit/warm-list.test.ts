@@ -29,6 +29,8 @@ test.for([
   ['acme/widget@1.0.0', 'list.txt'],
   ['provider "registry.example/acme/widget" {\n}', '.terraform.lock.hcl'],
   ['provider "widget" {\n}', 'main.tf'],
+  ['[env]\nTOKEN = "a"', 'mise.toml'],
+  ['plugin "aws" {\n}', '.tflint.hcl'],
   ['{"terraform": {}}', 'main.tf.json'],
 ] as const)('standard input is told by what it holds: %j', ([text, name]) => {
   expect(guessName(text)).toBe(name);

@@ -2,6 +2,7 @@ import { kindOf } from '../file-kinds.ts';
 import { type ConfigFile, problemOf } from '../input.ts';
 import type { Parser } from '../parser.ts';
 import type { ToolFile } from './entries.ts';
+import { readMise } from './mise.ts';
 import { readTflintConfig } from './tflint.ts';
 import { withoutTflintSecrets } from './tflint-secrets.ts';
 import { readToolVersions, readVersionFile } from './version-files.ts';
@@ -24,8 +25,13 @@ export async function readToolFile(file: ConfigFile, parser: Pick<Parser, 'parse
         return readVersionFile(plain);
       case 'toolVersions':
         return readToolVersions(plain);
-      case 'tflint':
-        return readTflintConfig(file.path, (await parser.parseFile(withoutTflintSecrets(plain))).body);
+      case 'mise':
+        return readMise(plain);
+      case 'tflint': {
+        const redacted = withoutTflintSecrets(plain);
+        if (redacted.error !== undefined) throw new Error(redacted.error);
+        return readTflintConfig(file.path, (await parser.parseFile(redacted)).body);
+      }
       default:
         throw new Error('it is no version file and no configuration of tflint');
     }

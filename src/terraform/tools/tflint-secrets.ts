@@ -2,12 +2,14 @@
 import type { ConfigFile } from '../input.ts';
 
 const KEPT = ['source', 'version', 'required_version', 'plugin_dir'];
+const PLACEHOLDER = '"(not sent)"';
 
 /** Comments, heredocs and strings. Each may lack its end, so that a damaged file does not give them away. */
 const TEXTS =
-  /(?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$)|<<-?([\w-]+)(?=\r?\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\r?\n|$))|$)|"(?:[^"\\\n]|\\.)*"?/g;
+  /(?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$)|<<-?([\w-]+)(?=\r?\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\r?\n|$))|$)|"(?:\$\{[^}\n]{0,200}\}|[^"\\\n]|\\.)*"?/g;
 /** What precedes a string that stays: the type of a block, or one of the `KEPT` arguments. */
 const BEFORE_KEPT = new RegExp(`(?:(?:^|[\\s{])(?:${KEPT.join('|')})\\s*=[\\s(]*|(?:^|\\n)\\s*(?:plugin|rule)\\s*)$`);
+const BEFORE_KEPT_IN_JSON = new RegExp(`"(?:${KEPT.join('|')})"\\s*:\\s*$`);
 
 /** Returns the file without comments, and with a placeholder for each text that says nothing about downloads. */
 export function withoutTflintSecrets({ path, text }: ConfigFile): ConfigFile {
@@ -22,16 +24,18 @@ function redactNative(text: string): string {
     if (found.startsWith('/*')) return `/*${lineEnds}${found.endsWith('*/') ? '*/' : ''}`;
     if (!found.startsWith('"')) return '';
     if (BEFORE_KEPT.test(text.slice(Math.max(0, offset - 80), offset))) return found;
-    return found.length > 1 && found.endsWith('"') ? '"(not sent)"' : '"';
+    return found.length > 1 && found.endsWith('"') ? PLACEHOLDER : '"';
   });
 }
 
+/** Works on the text, because a block may occur several times in one object. */
 function redactJson(path: string, text: string): ConfigFile {
-  const redact = (key: string, value: unknown): unknown =>
-    typeof value === 'string' && !KEPT.includes(key) ? '(not sent)' : value;
   try {
-    return { path, text: JSON.stringify(JSON.parse(text, redact)) };
+    JSON.parse(text);
   } catch {
     return { path, text: '', error: 'it is not valid JSON' }; // the parser's message would quote the text
   }
+  const redact = (found: string, colon: string | undefined, offset: number): string =>
+    colon || BEFORE_KEPT_IN_JSON.test(text.slice(Math.max(0, offset - 80), offset)) ? found : PLACEHOLDER;
+  return { path, text: text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?/g, redact) };
 }
