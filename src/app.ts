@@ -1,3 +1,4 @@
+import { listAdminRoutes } from './admin/routes.ts';
 import { createKinds, KIND_CLASSES } from './kinds/index.ts';
 import type { Kind, SharedParts } from './kinds/kind.ts';
 import { Views } from './mirror/view.ts';
@@ -15,27 +16,12 @@ import { Failures } from './activity/failures.ts';
 import { Traffic } from './activity/traffic.ts';
 import { Usage } from './activity/usage.ts';
 import { admin } from './admin/admin.ts';
-import { allowanceRoutes } from './admin/allowances.ts';
-import { blockRoutes } from './admin/blocks.ts';
-import { browseRoutes } from './admin/browse.ts';
-import { doctorRoutes } from './admin/doctor.ts';
-import { jobRoutes } from './admin/jobs.ts';
-import { linkRoutes } from './admin/links.ts';
-import { lockRoutes } from './admin/lock.ts';
-import { needsRoutes } from './admin/needs.ts';
 import { withOpenApi } from './admin/openapi.ts';
-import { pinRoutes } from './admin/pins.ts';
-import { sealRoutes } from './admin/seal.ts';
-import { statusRoutes } from './admin/status.ts';
-import { storeRoutes } from './admin/store.ts';
-import { tokenRoutes } from './admin/tokens.ts';
-import { usageRoutes } from './admin/usage.ts';
 import type { Background } from './background.ts';
 import { createBase, upstreamDeadline } from './base.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import { doctorProbe } from './doctor/probe.ts';
-import { readStatus } from './doctor/status.ts';
 import { LarderError } from './errors.ts';
 import { Access } from './http/access.ts';
 import { AnswerCache } from './http/answer-cache.ts';
@@ -115,7 +101,7 @@ export interface App {
 /** Creates every part, from the storage up to the server. */
 export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
   const base = await createBase(config, version, logger);
-  const { scratch, local, files, redis, sealState, seal, isSealed, workers, upstreams, signIn } = base;
+  const { scratch, local, files, redis, sealState, isSealed, workers, upstreams, signIn } = base;
   const { background, store, requireData, client: upstreamClient } = base;
   await store.prove();
   await prepareScratch(scratch, join(config.data, 'state'), logger);
@@ -299,28 +285,23 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);
   const { router: healthRoutes, leave } = health(store, config, isSealed, background);
   app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
-  const listWarnings = async (): Promise<string[]> => [
-    ...background.failures(),
-    ...(await Promise.all(allKinds.map((kind) => kind.listWarnings()))).flat(),
-  ];
-  const getStatus = () => readStatus(inventory, traffic, base, listWarnings);
-  const adminRoutes = [
-    ...needsRoutes(jobs, mirrors, catalog, { workers, config }),
-    ...lockRoutes(mirror),
-    ...jobRoutes(jobs),
-    ...statusRoutes(getStatus),
-    ...doctorRoutes(base),
-    ...storeRoutes(files, inventory, pins, jobs),
-    ...browseRoutes(browse),
-    ...usageRoutes(usage, failures),
-    ...sealRoutes(seal),
-    ...tokenRoutes(issued, config),
-    ...linkRoutes(tickets),
-    ...blockRoutes(policy.blocks, access),
-    ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
-    ...pinRoutes(pins),
-    ...allKinds.flatMap((kind) => kind.adminRoutes()),
-  ];
+  const adminRoutes = listAdminRoutes({
+    base,
+    kinds: allKinds,
+    mirrors,
+    inventory,
+    pins,
+    browse,
+    jobs,
+    traffic,
+    usage,
+    failures,
+    issued,
+    tickets,
+    access,
+    blocks: policy.blocks,
+    allowances,
+  });
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;

@@ -1,0 +1,83 @@
+import type { Failures } from '../activity/failures.ts';
+import type { Traffic } from '../activity/traffic.ts';
+import type { Usage } from '../activity/usage.ts';
+import type { Background } from '../background.ts';
+import type { Dependencies } from '../doctor/doctor.ts';
+import { readStatus } from '../doctor/status.ts';
+import type { Access } from '../http/access.ts';
+import type { Route } from '../http/route.ts';
+import type { Browse } from '../inventory/browse.ts';
+import type { Store } from '../inventory/inventory.ts';
+import type { Jobs } from '../jobs/jobs.ts';
+import type { Kind } from '../kinds/kind.ts';
+import type { Mirrors } from '../kinds/mirrors.ts';
+import type { Allowances } from '../policy/allowances.ts';
+import type { Blocks } from '../policy/blocks.ts';
+import { OPERATOR } from '../policy/client.ts';
+import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import type { Seal } from '../policy/seal.ts';
+import type { Tickets } from '../policy/tickets.ts';
+import type { State } from '../storage/state.ts';
+import type { Workers } from '../terraform/parser.ts';
+import { allowanceRoutes } from './allowances.ts';
+import { blockRoutes } from './blocks.ts';
+import { browseRoutes } from './browse.ts';
+import { doctorRoutes } from './doctor.ts';
+import { jobRoutes } from './jobs.ts';
+import { linkRoutes } from './links.ts';
+import { lockRoutes } from './lock.ts';
+import { needsRoutes } from './needs.ts';
+import { pinRoutes } from './pins.ts';
+import { sealRoutes } from './seal.ts';
+import { statusRoutes } from './status.ts';
+import { storeRoutes } from './store.ts';
+import { tokenRoutes } from './tokens.ts';
+import { usageRoutes } from './usage.ts';
+
+/** What the admin API works on. Each group of routes gets only the parts that it names. */
+interface AdminParts {
+  readonly base: Dependencies & { readonly background: Background; readonly seal: Seal; readonly workers: Workers };
+  readonly kinds: readonly Kind[];
+  readonly mirrors: Mirrors;
+  readonly inventory: Store;
+  readonly pins: State<readonly string[]>;
+  readonly browse: Browse;
+  readonly jobs: Jobs;
+  readonly traffic: Traffic;
+  readonly usage: Usage;
+  readonly failures: Failures;
+  readonly issued: IssuedTokens;
+  readonly tickets: Tickets;
+  readonly access: Access;
+  readonly blocks: Blocks;
+  readonly allowances: Allowances;
+}
+
+/** Lists the routes of the admin API, in the order of the OpenAPI document. `upgrade/` adds those of earlier releases. */
+export function listAdminRoutes(parts: AdminParts): Route[] {
+  const { base, kinds, mirrors, inventory, pins, browse, jobs, traffic, usage, failures } = parts;
+  const { issued, tickets, access, blocks, allowances } = parts;
+  const { config, files, background, seal, workers } = base;
+  const listWarnings = async (): Promise<string[]> => [
+    ...background.failures(),
+    ...(await Promise.all(kinds.map((kind) => kind.listWarnings()))).flat(),
+  ];
+  const getStatus = () => readStatus(inventory, traffic, base, listWarnings);
+  return [
+    ...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }),
+    ...lockRoutes(mirrors.for(OPERATOR)),
+    ...jobRoutes(jobs),
+    ...statusRoutes(getStatus),
+    ...doctorRoutes(base),
+    ...storeRoutes(files, inventory, pins, jobs),
+    ...browseRoutes(browse),
+    ...usageRoutes(usage, failures),
+    ...sealRoutes(seal),
+    ...tokenRoutes(issued, config),
+    ...linkRoutes(tickets),
+    ...blockRoutes(blocks, access),
+    ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
+    ...pinRoutes(pins),
+    ...kinds.flatMap((kind) => kind.adminRoutes()),
+  ];
+}
