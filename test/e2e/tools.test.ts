@@ -126,6 +126,16 @@ describe('clients', () => {
     expect(await text(larder, fileOf('acme/mixed', 'other', '1.1.0'))).toMatch(/^404 .*has no file/);
   });
 
+  test('find a file as tenv does in its API mode, by URLs that all lead to the mirror', async () => {
+    const files = await github.tool('terragrunt', '0.9.0');
+    const follow = (url: string) => larder.get(url.replace(larder.url, ''));
+    const { assets_url } = (await larder.get(apiOf('gruntwork-io/terragrunt', '/tags/v0.9.0'))).json();
+    const assets = (await follow(`${assets_url}?page=1`)).json();
+    expect(assets.map(({ name }) => name)).toEqual([...files.keys()]);
+    expect((await follow(assets[0].browser_download_url)).body).toEqual(files.get(assets[0].name));
+    expect((await follow(`${assets_url}?page=2`)).json()).toEqual([]);
+  });
+
   test('read all pages of a long list, whose refresh takes one request', async () => {
     for (let patch = 0; patch < 250; patch += 1) await github.release('acme/long', `v1.0.${patch}`, { a: 'a' });
     const requests = () =>

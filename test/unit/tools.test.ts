@@ -97,6 +97,16 @@ test.for([
   expect((await Checksums.read('t 1.0.0', { files }, {})).find('t.zip')).toBe(sha256);
 });
 
+test.for([
+  ['', 'the key is no public OpenPGP key'],
+  ['-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmQINBé\n-----END PGP PUBLIC KEY BLOCK-----\n', 'the key is damaged'],
+])('the key file %j is blamed instead of the release', async ([text, message]) => {
+  const key = join(temporaryDirectory(), 'key.asc');
+  writeFileSync(key, text);
+  const files = ['SHA256SUMS', 'SHA256SUMS.sig'].map((name) => ({ name, size: 1, content: 'YQ==' }));
+  await expect(Checksums.read('t 1.0.0', { files }, { key })).rejects.toThrow(message);
+});
+
 test('a tag is a version with or without v or the name of the tool', () => {
   const tags = ['v1.2.3', '1.2.3', 'jq-1.8.1', 'v1.2', 'v1.0.0-rc1', 'nightly', 'cli/v1.2.3', 'other-1.2.3'];
   const versions = ['1.2.3', '1.2.3', '1.8.1', '1.2.0', '1.0.0-rc1', undefined, undefined, undefined];

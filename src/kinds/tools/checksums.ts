@@ -19,6 +19,7 @@ const MAX_DOCUMENTS = 64;
 /** `.sig` may also be by cosign, so each is tried. */
 const OPENPGP_ENDINGS = ['.gpgsig', '.sig', '.asc', '.gpg'];
 const ARMORED_KEY = /-----BEGIN PGP PUBLIC KEY BLOCK-----.*?-----END PGP PUBLIC KEY BLOCK-----/gs;
+const KEY_HINT = 'key in tools.releases has to name a file of `gpg --armor --export`';
 
 /** By the hash of the key, the checksums and the signature. Each download asks. */
 const signers = new LRUCache<string, Signer>({ max: 1_000 });
@@ -84,14 +85,21 @@ export function contentOf({ content = '' }: ReleaseFile): Buffer {
 }
 
 /** Returns the keys in a file. It may have several, such as those before and after a change. @throws INTEGRITY */
-export async function readKeys(file: string): Promise<string[]> {
-  const hint = 'key in tools.releases has to name a file of `gpg --armor --export`';
+async function readKeys(file: string): Promise<string[]> {
   const bytes = await readFile(file).catch((cause) => {
-    throw new LarderError('INTEGRITY', 'the key cannot be read', { hint, cause });
+    throw new LarderError('INTEGRITY', 'the key cannot be read', { hint: KEY_HINT, cause });
   });
   const keys = decodeText(bytes).match(ARMORED_KEY);
   if (keys) return keys;
-  throw new LarderError('INTEGRITY', 'the key is no public OpenPGP key in ASCII armor', { hint });
+  throw new LarderError('INTEGRITY', 'the key is no public OpenPGP key in ASCII armor', { hint: KEY_HINT });
+}
+
+/** Blames the key file instead of the release. @throws INTEGRITY */
+async function refuseDamaged(keys: readonly string[]): Promise<void> {
+  const openpgp = await import('openpgp'); // loaded late, for a faster start
+  await Promise.all(keys.map((armoredKeys) => openpgp.readKeys({ armoredKeys }))).catch((cause) => {
+    throw new LarderError('INTEGRITY', 'the key is damaged', { hint: KEY_HINT, cause });
+  });
 }
 
 function isWanted(name: string, { checksums }: ToolChecks): boolean {
@@ -136,6 +144,7 @@ async function selectSigned(
     }
   }
   if (signer) return { signed, signer };
+  await refuseDamaged(keys);
   const message = problem ? explain(problem) : `${subject} has no OpenPGP signature of ${lists[0]?.name}`;
   const hint = 'check key in tools.releases; its entry can be limited to the versions that this key has signed';
   throw new LarderError('INTEGRITY', message, { hint });
