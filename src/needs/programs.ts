@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { Cli } from '../address/cli.ts';
-import type { Tool } from '../address/tool.ts';
+import { Tool } from '../address/tool.ts';
 import { findProgram } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
@@ -15,6 +15,10 @@ import type { InitContext } from './init.ts';
 
 /** How many of the programs that are not mirrored the note names. */
 const LISTED_NAMES = 20;
+
+/** mise installs OpenTofu through GitHub's API, so it needs that repository as a tool. Other installers need the CLI. */
+const TOFU_AT_GITHUB = 'github:opentofu/opentofu';
+const TOFU_FOR_MISE = 'mise itself installs OpenTofu from this mirror only if tools.releases lists opentofu/opentofu';
 
 /** A version of a mirrored program that a file asks for. */
 interface Wanted extends ToolEntry {
@@ -102,16 +106,24 @@ export class Programs {
 
   private addEntry(entry: ToolEntry, file: string): void {
     const { name, isRequirement } = entry;
-    const find = () => ({ program: findProgram(name, this.config) });
+    const kind = kindOf(file);
     // The CLI of `.terraform-version` or `.opentofu-version` is a gap even where it is not mirrored, as it was in 0.3.
     const ownCli = name === 'terraform' ? Cli.TERRAFORM : Cli.TOFU;
-    const program = kindOf(file) === 'cliVersion' ? ownCli : remember(this.byName, name, find).program;
+    const program = kind === 'cliVersion' ? ownCli : this.find(name);
     if (!program) {
       remember(this.notMirrored, name, () => file);
       return;
     }
     this.wanted.push({ ...entry, program, file });
     if (!isRequirement) remember(this.chosenIn, `${program}`, () => new Set<string>()).add(scopeOf(file));
+    if (program !== Cli.TOFU || kind === 'cliVersion') return;
+    const atGitHub = this.find(TOFU_AT_GITHUB);
+    if (atGitHub instanceof Tool) this.wanted.push({ ...entry, program: atGitHub, file });
+    else if (kind === 'mise') this.context.findings.notes.add(TOFU_FOR_MISE);
+  }
+
+  private find(name: string): Cli | Tool | undefined {
+    return remember(this.byName, name, () => ({ program: findProgram(name, this.config) })).program;
   }
 }
 

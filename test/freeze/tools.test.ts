@@ -141,3 +141,14 @@ test('the secrets of a mise.toml that a script sends as it is are not stored wit
   expect(stored).toContain('9.9.9');
   expect(stored + larder.output()).not.toContain('hunter2');
 });
+
+test('OpenTofu is also needed as a tool where that is listed, because mise asks GitHub for it', async () => {
+  const needs = await needsIn(writeFiles({ 'mise.toml': 'tools.opentofu = "1.11.5"' }));
+  expect((await gaps(larder, needs)).notes).toEqual([expect.stringContaining('lists opentofu/opentofu')]);
+  const listing = await startLarder({ registry, config: { ...config, tools: toolSettings(['opentofu/opentofu']) } });
+  const { missing, notes } = await gaps(listing, needs);
+  expect([missing.map(({ subject }) => subject.address), notes]).toEqual([
+    ['get.opentofu.org/opentofu/tofu', 'github.com/opentofu/opentofu'],
+    [],
+  ]);
+});
