@@ -29,6 +29,7 @@ export function Markdown({ text, resolve, section }: MarkdownProps): VNode {
     const content = DOMPurify.sanitize(marked.parse(text, { async: false }), { ...ALLOWED, RETURN_DOM_FRAGMENT: true });
     if (!content) return;
     highlightCode(content);
+    for (const paragraph of content.querySelectorAll('blockquote > p:first-child')) labelAlert(paragraph);
     for (const image of content.querySelectorAll('img')) image.replaceWith(image.alt);
     for (const link of content.querySelectorAll('a')) {
       const written = link.getAttribute('href') ?? '';
@@ -52,6 +53,18 @@ function highlightCode(content: DocumentFragment): void {
     if (language && element.matches('pre > code'))
       element.replaceChildren(...highlight(element.textContent ?? '', language));
   }
+}
+
+/** Turns the `[!WARNING]` at the start of one of GitHub's alerts into a label. */
+function labelAlert(paragraph: Element): void {
+  const text = paragraph.firstChild;
+  if (!(text instanceof Text)) return;
+  const [marker, name] = /^\[!(NOTE|TIP|IMPORTANT|WARNING|CAUTION)\]/.exec(text.data) ?? [];
+  if (!marker || !name) return;
+  const label = document.createElement('strong');
+  label.textContent = `${name[0]}${name.slice(1).toLowerCase()}:`;
+  text.deleteData(0, marker.length);
+  paragraph.prepend(label);
 }
 
 function slugOf({ textContent }: Element): string {

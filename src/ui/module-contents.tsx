@@ -38,10 +38,8 @@ export function ModuleContents(props: ContentsProps): VNode {
   const path = withQuery('contents', { address, version, directory, client });
   const { value, error } = useData<Contents>(path, { isLive: false });
   const heading = directory && (
-    <div class="title">
-      <h2>
-        <code>{directory}</code>
-      </h2>
+    <div class="title directory">
+      <h2>{directory}</h2>
       <a href={linkTo(address, version)}>Back to the module</a>
     </div>
   );
@@ -173,9 +171,7 @@ function Files({ files }: Pick<Contents, 'files'>): VNode {
         .toSorted((a, b) => isMain(b) - isMain(a))
         .map(({ name, text }) => (
           <section key={name}>
-            <h3>
-              <code>{name}</code>
-            </h3>
+            <h3 class="file">{name}</h3>
             {text ? (
               <Code text={text} language={name.endsWith('.json') ? 'json' : 'hcl'} />
             ) : (

@@ -33,9 +33,8 @@ export function ModuleVersion({ shownWarnings, onFetch, ...props }: VersionProps
   };
   const offer = (
     <div class="empty">
-      <p>
-        This version is not stored, so its README and its inputs are not known. The snippet may lack required inputs.
-      </p>
+      <p>This version is not stored, so its README and its inputs are not known.</p>
+      <p>The snippet may lack required inputs.</p>
       <Action name="Fetch this version" run={fetchPackage} isMain />
     </div>
   );
