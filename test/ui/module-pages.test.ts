@@ -70,7 +70,7 @@ test("a developer finds a module by its description and reads it, and the publis
 
   await expectText(`name = "${MARKUP}"`);
   expect(await page.locator('article .token-string').textContent()).toBe(`"${MARKUP}"`);
-  expect(await page.locator('blockquote').innerText()).toBe('Warning: It is old.');
+  expect(await page.locator('blockquote p').textContent()).toBe('Warning:\nIt is old.');
   expect(await page.locator('article .notice').count()).toBe(0);
   expect(await page.locator('article a').allTextContents()).toEqual(['the peer']);
   expect(await page.locator('.snippet pre').textContent()).toContain('name = ""');
