@@ -3,9 +3,13 @@ import * as z from 'zod';
 import { type Dependencies, diagnose } from '../doctor/doctor.ts';
 import type { Arrival } from '../doctor/public-url.ts';
 import { type Route, route } from '../http/route.ts';
+import type { Infer } from '../schemas.ts';
 import { checkSchema } from '../upstream/examination.ts';
 
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
+
+const diagnosisSchema = z.object({ checks: z.array(checkSchema) });
+export type Diagnosis = Infer<typeof diagnosisSchema>;
 
 export function doctorRoutes(dependencies: Dependencies): Route[] {
   const targets = z.array(z.string()).max(100).describe('Private addresses and URLs of repositories, for credentials');
@@ -16,7 +20,7 @@ export function doctorRoutes(dependencies: Dependencies): Route[] {
       summary: 'Check upstreams, sign-in, git, Redis, the store, the audit log, the certificate and publicUrl',
       role: 'admin',
       body: z.strictObject({ targets: targets.default([]) }).prefault({}),
-      answer: z.object({ checks: z.array(checkSchema) }),
+      answer: diagnosisSchema,
       handle: async ({ body, req }) => ({ checks: await diagnose(dependencies, body.targets, arrivalOf(req)) }),
     }),
   ];

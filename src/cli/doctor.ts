@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import type { Diagnosis } from '../admin/doctor.ts';
 import type { Check } from '../upstream/examination.ts';
 import { type Report, serverCommand } from './command.ts';
 
@@ -8,7 +9,7 @@ export const doctorCommand: Command = serverCommand(
   'larder doctor registry.corp.example/platform/vault https://git.corp.example/platform/net.git',
   async (server, targets) => {
     const headers = { 'larder-url': server.url }; // a proxy on the way may change the Host header and the path
-    return report((await server.json<{ checks: Check[] }>('/admin/doctor', 'POST', { targets }, headers)).checks);
+    return report((await server.json<Diagnosis>('/admin/doctor', 'POST', { targets }, headers)).checks);
   },
   async (targets, { config }, version) => {
     const { diagnoseAlone } = await import('./alone.ts');

@@ -1,3 +1,4 @@
+import type { StartedJob } from '../admin/jobs.ts';
 import { LarderError } from '../errors.ts';
 import { serverCommand } from './command.ts';
 import { fitToServer } from './earlier-server.ts';
@@ -14,7 +15,7 @@ export const warmCommand = withNeeds(
         throw new LarderError('INVALID_REQUEST', '--detach needs --server, or the job would end with this command');
       const { needs, notes } = await fitToServer(server, await readNeeds(paths, options));
       if (!options.detach) return { ...(await runJob(server, '/admin/warm', needs)), notes };
-      const value = await server.json<{ job: string }>('/admin/warm', 'POST', needs);
+      const value = await server.json<StartedJob>('/admin/warm', 'POST', needs);
       return { value, rows: [[value.job]], notes, isChanged: true };
     },
   ),

@@ -1,4 +1,4 @@
-/** Chooses what the command line and the application send to the server. Runs in browsers, too. */
+/** Chooses the files that the commands and the web UI send to the server. Runs in browsers, too. */
 
 import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
 import type { ConfigFile } from './input.ts';
@@ -72,7 +72,10 @@ export const NOT_SENT = '(not sent)';
 /** Stands in such a file for the variables that no file of the request uses. A remote module may use them. */
 export const OTHER_VARIABLES = '__others__';
 
-/** Keeps only which of the variables a file may set. What looks like another name may be a part of a secret. */
+/**
+ * Reduces a file of variables to the names of the known variables that it may set. Any other word that looks like a
+ * name is left out, because it may be a part of a secret.
+ */
 function withoutValues({ path, text }: ConfigFile, variables: ReadonlySet<string>): ConfigFile {
   const assigned = new Set(text.match(/(?<![\p{L}\d_-])[\p{L}_][\p{L}\d_-]*(?="?\s*[=:])/gu));
   const names = [...new Set([...assigned].map((name) => (variables.has(name) ? name : OTHER_VARIABLES)))];

@@ -60,7 +60,7 @@ const toolApi = '/tools/api.github.com/repos/acme/deployer';
 const module = `/registry/${HOST}/v1/modules/acme/net/aws`;
 
 /**
- * A request for each route of each door: for a `list` of versions, for `version` 2.0.0, for a
+ * A request for each route of each protocol: for a `list` of versions, for `version` 2.0.0, for a
  * `repository`, or for a `name`. A route that is null serves nothing of any address.
  */
 const DOORS = {
@@ -124,7 +124,7 @@ const DOORS = {
 const AT_ROOT = { version: '/v1/providers/acme/widget/2.0.0/SHA256SUMS' };
 const ROWS = [...Object.values(DOORS).flatMap(Object.values).filter(Boolean), AT_ROOT];
 
-test('the table has a row for every route of every door', () => {
+test('the table has a row for every route of every protocol', () => {
   const config = loadConfig(undefined, {});
   config.clis['releases.hashicorp.com'].products = ['packer'];
   const kinds = createKinds({ config, catalog: {}, scratch: '', createLocalCache() {} });
@@ -234,11 +234,11 @@ test.for([
   ],
   ['policy.block', { policy: { block: [{ pattern: '* 2.0.0', reason: 'it is bad' }] } }, { version: 410 }],
   ['forward to a registry that is open', { host: { credentials: { forward: true } } }, {}],
-])('%s holds at every door, for what is stored', async ([, rules, refusals]) => {
+])('%s holds in every protocol, for what is stored', async ([, rules, refusals]) => {
   await expectAnswers(await start({ ...rules, data }), refusals);
 });
 
-test('a cooldown holds at every door', async () => {
+test('a cooldown holds in every protocol', async () => {
   await publish('1.0.0');
   const larder = await start({ cooldown: '7d', freshness: { versions: '0s' } });
   for (const { list } of ROWS) if (list) await larder.get(list, { headers: { authorization: 'Bearer right' } });

@@ -7,7 +7,7 @@ import type { Files } from '../../../storage/files.ts';
 
 const FILE = 'catalog/descriptions.json';
 /** How long a search waits for descriptions that have to be read from packages. */
-const PATIENCE_MS = 1_000;
+const DESCRIPTIONS_WAIT_MS = 1_000;
 const RETRY_AFTER_MS = 300_000;
 const SAVE_EVERY = 200;
 
@@ -50,7 +50,7 @@ export class DescriptionIndex {
     if (all.some((module) => this.isDue(keyOf(module)))) {
       const updating = this.update(all);
       // Only the searches in the first second of a long update wait for it.
-      await unlessLate(this.startedAt + PATIENCE_MS - performance.now(), updating);
+      await unlessLate(this.startedAt + DESCRIPTIONS_WAIT_MS - performance.now(), updating);
     }
     const found = new Map<string, string>();
     for (const module of all) {
@@ -79,7 +79,7 @@ export class DescriptionIndex {
   /** Saves what has been read. */
   async close(): Promise<void> {
     this.isClosed = true;
-    await unlessLate(PATIENCE_MS, Promise.resolve(this.updating));
+    await unlessLate(DESCRIPTIONS_WAIT_MS, Promise.resolve(this.updating));
   }
 
   private isDue(key: string): boolean {
