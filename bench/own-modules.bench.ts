@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { download, GIT_HOST, listVersions, READER_TOKEN, startCompanyGit } from '../test/support/own-modules.ts';
 import { recordUnder, repeat, report, time } from './figures.ts';
 import { load, pin } from './load.ts';
@@ -9,7 +9,7 @@ import { load, pin } from './load.ts';
 recordUnder('Own modules');
 
 const TAGS_OF_ONE = 25;
-const { registry, repositories, startOwn } = await startCompanyGit();
+const { registry, repositories, git, startOwn } = await startCompanyGit();
 
 /** Creates a monorepo in which each release of a module is a commit with a tag. Returns its settings and its modules. */
 function createMonorepo(tags: number) {
@@ -25,7 +25,8 @@ function createMonorepo(tags: number) {
     ].join('');
   });
   const cwd = join(repositories.root, `mono-${tags}.git`);
-  mkdirSync(cwd, { recursive: true });
+  rmSync(cwd, { recursive: true, force: true });
+  mkdirSync(cwd);
   execFileSync('git', ['init', '--quiet', '--bare', '--initial-branch=main'], { cwd });
   execFileSync('git', ['fast-import', '--quiet', '--force'], { cwd, input: commits.join('') });
   execFileSync('git', ['pack-refs', '--all'], { cwd });
@@ -38,13 +39,19 @@ function createMonorepo(tags: number) {
   return { namespaces: { mono }, modules: Array.from({ length: count }, (_, index) => `mono/m${index}/aws`) };
 }
 
+/** On a slow machine, the first fetch takes longer than a client is kept waiting. */
+function listPatiently(larder, module: string): Promise<string[]> {
+  return vi.waitFor(() => listVersions(larder, module), 120_000);
+}
+
 test('time and memory by the number of tags', async () => {
   for (const tags of [500, 1_500, 5_000]) {
     const { namespaces, modules } = createMonorepo(tags);
+    let rounds = 0;
     const figures = await repeat(3, async () => {
       const larder = await startOwn({ namespaces });
       const [idle, asked] = [larder.memory().now, registry.count(`mono-${tags}.git/info/refs`)];
-      const first = await time(() => listVersions(larder, modules[0]));
+      const first = await time(() => listPatiently(larder, modules[0]));
       const others = await time(async () => {
         for (const module of modules.slice(1)) expect(await listVersions(larder, module)).toHaveLength(TAGS_OF_ONE);
       });
@@ -53,14 +60,24 @@ test('time and memory by the number of tags', async () => {
       // One fetch asks for the refs twice: with `ls-remote`, and with `fetch`.
       const fetches = (registry.count(`mono-${tags}.git/info/refs`) - asked) / 2;
       expect(fetches).toBe(1);
+
+      // Another replica has the bundle and no clone, and then has to store a new tag.
       await larder.stop();
-      return { first, all: first + others, pack, megabytes, fetches };
+      for (const name of ['git', 'metadata']) rmSync(join(larder.data, name), { recursive: true });
+      const tag = `m0-2.${rounds++}.0`;
+      git(`mono-${tags}.git`, ['tag', tag, 'main']);
+      await larder.start();
+      const isListed = async () => expect(await listVersions(larder, modules[0])).toContain(tag.slice(3));
+      const restored = await time(() => vi.waitFor(isListed, 120_000));
+      await larder.stop();
+      return { first, restored, all: first + others, pack, megabytes, fetches };
     });
     const work = `a monorepo with ${modules.length} modules and ${tags.toLocaleString('en')} tags`;
     report(`${work}: fetches for all lists and one package`, figures.fetches);
     report('the same, the first list, ms', figures.first);
     report('the same, all lists, ms', figures.all);
     report('the same, the first package, ms', figures.pack);
+    report('the same, a new tag at a replica without the clone, ms', figures.restored);
     report("the same, growth of the server's peak memory for all lists, MB", figures.megabytes);
   }
 });
@@ -68,7 +85,7 @@ test('time and memory by the number of tags', async () => {
 test('a warm list against that of a mirrored module', async () => {
   const { namespaces, modules } = createMonorepo(5_000);
   const larder = await startOwn({ namespaces, freshness: { versions: '1h' } });
-  const versions = await listVersions(larder, modules[0]);
+  const versions = await listPatiently(larder, modules[0]);
   const locations = Object.fromEntries(versions.map((version) => [version, 'https://files.example.test/unused.zip']));
   const mirrored = modules.map((module) => module.replace('mono', 'acme'));
   for (const module of mirrored) registry.module(`registry.opentofu.org/${module}`, locations);

@@ -419,10 +419,11 @@ describe('the refresh request', async () => {
 
   test('covers all known modules when it names none, and is refused while the mirror is sealed', async () => {
     const own = await startOwn();
+    repositories.commit(MONOREPO, { 'modules/all/main.tf': '' });
     release('all', 'v1.0.0');
     await listVersions(own, 'platform/all/aws');
     release('all', 'v1.1.0');
-    expect(await own.command(['refresh'])).toEqual({ exitCode: 0, output: 'fetched 1 repository\n' });
+    expect(await own.command(['refresh'])).toEqual({ exitCode: 0, output: 'fetched 2 repositories\n' });
     expect(await listVersions(own, 'platform/all/aws')).toEqual(['1.0.0', '1.1.0']);
     await expect(refresh('acme/net/aws', own)).rejects.toThrow('does not make acme/net/aws from git tags');
     await own.admin('PUT', '/seal', { sealed: true });

@@ -2,6 +2,11 @@ import { hash } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { findObjects, runGit } from './process.ts';
 
+/** The refs that a bundle has, below `refs/`. */
+const PREFIXES = ['heads', 'tags', 'commits', 'lfs'];
+const REF_LINE = new RegExp(`^(\\w+) (HEAD|refs/(?:${PREFIXES.join('|')})/[^ \\n]+)`, 'gm');
+const FROM_FILE = { GIT_ALLOW_PROTOCOL: 'file' };
+
 /** The object of each ref. HEAD comes first and the default branch second: a bundle has no other way to name that. */
 export type Refs = ReadonlyMap<string, string>;
 
@@ -33,8 +38,8 @@ export async function checkBundle(file: string): Promise<void> {
   const directory = `${file}.git`;
   try {
     await mkdir(directory);
-    await runGit(directory, ['init', '--quiet', '--template=']);
-    await readBundle(directory, file, true);
+    // Unlike a fetch, a clone writes all refs into one file.
+    await runGit(directory, ['clone', '--quiet', '--mirror', '--template=', file, 'copy'], { env: FROM_FILE });
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
@@ -48,15 +53,23 @@ export async function checkBundle(file: string): Promise<void> {
 export async function readBundle(directory: string, file: string, isNewer: boolean): Promise<Refs> {
   const theirs = parseRefs(await runGit(directory, ['bundle', 'list-heads', file]));
   const ours = await listRefs(directory);
-  const wanted: string[] = [];
-  for (const [name, object] of theirs) {
+  const differing = [...theirs].filter(([name, object]) => name !== 'HEAD' && ours.get(name) !== object);
+  const kept: string[] = [];
+  for (const [name, object] of isNewer ? [] : differing) {
     const own = ours.get(name);
-    if (name === 'HEAD' || own === object) continue;
-    if (isNewer || !own || !(await isAncestor(directory, object, own))) wanted.push(`${name}:${name}`);
+    if (own && (await isAncestor(directory, object, own))) kept.push(name);
   }
-  const input = `${[...wanted, ...(isNewer ? ['refs/heads/*:refs/heads/*'] : [])].join('\n')}\n`;
-  const args = ['fetch', '--quiet', '--force', '--no-tags', '--prune', '--stdin', file];
-  if (input.trim()) await runGit(directory, args, { input, env: { GIT_ALLOW_PROTOCOL: 'file' } });
+  const deleted = [...ours.keys()].filter((name) => isNewer && name.startsWith('refs/heads/') && !theirs.has(name));
+  if (deleted.length > 0)
+    await runGit(directory, ['update-ref', '--stdin'], { input: deleted.map((name) => `delete ${name}\n`).join('') });
+  // With patterns, because git compares each refspec with each ref: one for each of 5,000 tags takes 40 s.
+  const refspecs = [
+    ...PREFIXES.map((prefix) => `refs/${prefix}/*:refs/${prefix}/*`),
+    ...kept.map((name) => `^${name}`),
+  ];
+  const args = ['fetch', '--quiet', '--force', '--no-tags', '--stdin', file];
+  if (differing.length > kept.length)
+    await runGit(directory, args, { input: `${refspecs.join('\n')}\n`, env: FROM_FILE });
   const [head] =
     [...theirs].find(([name, object]) => name.startsWith('refs/heads/') && object === theirs.get('HEAD')) ?? [];
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
@@ -69,6 +82,6 @@ async function isAncestor(directory: string, object: string, other: string): Pro
 }
 
 function parseRefs(listing: string): Refs {
-  const lines = listing.matchAll(/^(\w+) (HEAD|refs\/(?:heads|tags|commits|lfs)\/[^ \n]+)/gm);
+  const lines = listing.matchAll(REF_LINE);
   return new Map(Array.from(lines, ([, object = '', name = '']) => [name, object]));
 }

@@ -32,5 +32,7 @@ export async function keepTaggedCommits(directory: string): Promise<void> {
   const unkept = await runGit(directory, ['rev-list', '--children', '--tags', '--not', '--glob=refs/commits/*']);
   const childless = unkept.match(/^\w+$/gm) ?? [];
   const input = childless.map((commit) => `update refs/commits/${commit} ${commit}\n`).join('');
-  if (input) await runGit(directory, ['update-ref', '--stdin'], { input });
+  if (!input) return;
+  await runGit(directory, ['update-ref', '--stdin'], { input });
+  await runGit(directory, ['pack-refs', '--all']); // or each later command reads a file for each tag
 }

@@ -69,6 +69,12 @@ export class OwnModules {
     return found.flat().map((each) => this.open(each));
   }
 
+  /** Lists the repositories that have all modules of a namespace. */
+  listMonorepos(): MirroredRepository[] {
+    const all = [...this.templates.values()].filter(({ hasOneRepository }) => hasOneRepository);
+    return all.map((templates) => this.open(templates.repositoryOf({ name: '', system: '' })));
+  }
+
   /**
    * Makes all replicas fetch repositories again before they list a module in them.
    * @param repositories their addresses; by default all

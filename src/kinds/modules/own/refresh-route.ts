@@ -87,7 +87,7 @@ async function refresh(
   await own.expire(addresses);
   const hasSpread = delay(ALL_REPLICAS_MS);
   const known = (await own.listKnown()).filter(({ repository }) => addresses?.includes(repository.address) ?? true);
-  const all = named ?? known.map(({ repository }) => repository);
+  const all = named ?? [...own.listMonorepos(), ...known.map(({ repository }) => repository)];
   const repositories = new Map(all.map((repository) => [repository.address, repository]));
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);
   const look = (module: Module): Promise<void> =>
