@@ -6,7 +6,6 @@ const DEFAULT_REGISTRIES = { terraform: 'registry.terraform.io', tofu: 'registry
 export type Cli = keyof typeof DEFAULT_REGISTRIES;
 
 const KINDS = ['provider', 'module'] as const;
-const DATASOURCES = KINDS.map((kind) => `terraform-${kind}`);
 
 /** Returns a `renovate.json` for repositories that use a CLI. */
 export function renovate({ url }: Connection, cli: Cli): string {
@@ -15,8 +14,8 @@ export function renovate({ url }: Connection, cli: Cli): string {
 
 /** Returns what the configuration of the bot itself needs. A repository cannot allow an internal host. */
 export function renovateBot(connection: Connection): string {
-  const { url, needsToken } = connection;
-  const token = needsToken ? `, "token": "${tokenOf({ ...connection, token: undefined })}"` : ''; // never a person's
+  const { url, needsToken, hasPrivateModules } = connection;
+  const token = needsToken || hasPrivateModules ? `, "token": "${tokenOf({ ...connection, token: undefined })}"` : ''; // never a person's
   return `{ "hostRules": [{ "matchHost": "${url}/", "allowInternal": true${token} }] }\n`;
 }
 
@@ -26,8 +25,8 @@ export function renovateBot(connection: Connection): string {
  * So the rules switch to the custom datasource for the lookup alone, and the user's rules for `terraform-provider` and
  * `terraform-module` still match afterwards.
  */
-export function renovatePreset({ url, registries }: Connection, cli: Cli): object {
-  const hostnames = [...new Set([DEFAULT_REGISTRIES[cli], ...registries])];
+export function renovatePreset({ url, registries, ownHostname }: Connection, cli: Cli): object {
+  const hostnames = [...new Set([DEFAULT_REGISTRIES[cli], ...registries, ...(ownHostname ? [ownHostname] : [])])];
   const switchBack = KINDS.map((kind) => ({
     matchDatasources: [`custom.larder-${kind}`],
     overrideDatasource: `terraform-${kind}`,
@@ -36,7 +35,8 @@ export function renovatePreset({ url, registries }: Connection, cli: Cli): objec
     const registry = `${url}/registry/${hostname}`;
     const isNotLedHere = `$not($contains($string(registryUrls), ${JSON.stringify(`"${url}/`)}))`;
     const belongs = `${isNotLedHere} and ${registryOfDependency(cli)} = ${JSON.stringify(hostname)}`;
-    const lookups = KINDS.map((kind) => ({
+    const kinds = hostname === ownHostname ? ['module'] : KINDS;
+    const lookups = kinds.map((kind) => ({
       matchDatasources: [`terraform-${kind}`],
       matchJsonata: [`$not($exists(newVersion)) and ${belongs}`],
       overrideDatasource: `custom.larder-${kind}`,
@@ -44,7 +44,8 @@ export function renovatePreset({ url, registries }: Connection, cli: Cli): objec
     }));
     // Renovate takes a hostname with a port for a part of the name, and would not find that name in the lock file.
     const rename = hostname.includes(':') && { overridePackageName: "{{replace '^[^/]+/' '' packageName}}" };
-    const updates = { matchDatasources: DATASOURCES, matchJsonata: [belongs], registryUrls: [registry], ...rename };
+    const matchDatasources = kinds.map((kind) => `terraform-${kind}`);
+    const updates = { matchDatasources, matchJsonata: [belongs], registryUrls: [registry], ...rename };
     return [...lookups, updates];
   });
   return {

@@ -20,6 +20,8 @@ export interface Connection {
   readonly needsToken: boolean;
   /** Whether some of the company's own modules need a token, even if nothing else does. */
   readonly hasPrivateModules?: boolean;
+  /** The hostname in the addresses of own modules, if there are any. */
+  readonly ownHostname?: string | undefined;
   /** Whether people can sign in at the company's OIDC provider. */
   readonly hasLogin?: boolean;
   /** The registries that get the client's own token. */

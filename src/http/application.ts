@@ -5,6 +5,7 @@ import express, { type Request, Router } from 'express';
 import { unlessLate } from '../async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
+import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
 import { findProgram } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
@@ -81,6 +82,7 @@ export function connectionTo(url: string, config: Config): Connection {
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
     servesTerragrunt: findProgram('terragrunt', config) !== undefined,
     needsToken: access.anonymous === 'none',
+    ownHostname: new OwnNamespaces(config).hostname,
     hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),
     hasLogin: access.login !== null,
     forwarded: Object.keys(upstreams.hosts).filter((host) => upstreams.hosts[host]?.credentials.forward),

@@ -23,6 +23,8 @@ interface Sample {
   fetch(larder: Larder): Promise<Buffer>;
   /** What the result of `fetch` has to contain. */
   readonly content: Buffer | string;
+  /** The repository that it is made from. The mirror stores that too, and the tests purge it to look at the sample alone. */
+  readonly source?: string;
 }
 
 const SIZE = 200_000;
@@ -38,6 +40,10 @@ registry.on(' git.example.test/', repositories.serve);
 const SETTINGS = {
   clis: { 'releases.hashicorp.com': { ca, key, products: ['packer'] }, 'get.opentofu.org': { ca, key } },
   git: { 'git.example.test': { ca } },
+  modules: {
+    hostname: 'larder.example.test',
+    namespaces: { own: { repository: 'git.example.test/own/terraform-{system}-{name}.git', anonymous: 'read' } },
+  },
   tools: toolSettings(['terragrunt']),
 };
 
@@ -81,6 +87,17 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
       const location = registry.serve('https://files.example.test/net.zip', zip({ 'data.txt': content }));
       const address = registry.module('acme/net/aws', { '1.0.0': location });
       return { address, version: '1.0.0', fetch: (larder) => downloadModule(larder, address, '1.0.0'), content };
+    },
+  },
+  {
+    name: 'an own module',
+    kind: 'module',
+    async publish() {
+      const content = randomText();
+      repositories.commit('own/terraform-aws-net.git', { 'data.txt': content }, 'v1.0.0');
+      const [address, source] = ['larder.example.test/own/net/aws', 'git.example.test/own/terraform-aws-net'];
+      const fetch = (larder) => downloadModule(larder, address, '1.0.0');
+      return { address, version: '1.0.0', fetch, content, source };
     },
   },
   {
@@ -129,6 +146,7 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
     expect(files).toHaveLength(1);
     return files[0];
   };
+  const purgeSource = async () => sample.source && mirror.admin('POST', '/purge', { patterns: [sample.source] });
 
   // Each test begins with a mirror that has only the sample.
   beforeEach(async () => {
@@ -138,6 +156,7 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
     const others = (await listStored(mirror)).filter((each) => each !== name);
     if (others.length > 0) await mirror.admin('POST', '/purge', { patterns: others });
     await expectServed(mirror);
+    await purgeSource();
     await expect.poll(() => listStored(mirror)).toEqual([name]);
     const file = join(mirror.data, await findFile());
     await expect.poll(() => ['h1', 'sha256'].some((suffix) => existsSync(`${file}.${suffix}`))).toBe(true);
@@ -179,6 +198,7 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
     expect(await verify(false)).toMatchObject([{ item, state: 'failed', reason: 'it is damaged' }]);
     expect(await verify(true)).toMatchObject([{ item, state: 'stored' }]);
     expect(readFileSync(join(mirror.data, 'damaged', item), 'utf8') === damage).toBe(true);
+    await purgeSource();
     expect(await verify(false)).toMatchObject([{ item, state: 'present' }]);
     await expectServed(mirror);
   });
