@@ -83,7 +83,12 @@ export async function createBase(config: Config, version: string, logger: Logger
   const cliCredentials = cliConfig
     ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
     : undefined;
-  const upstreams = new Upstreams({ ...config.clis, ...hosts }, async (hostname) =>
+  // A publisher that is listed as a registry too keeps its key. Without one, its releases would pass unsigned.
+  const publishers = Object.entries(config.clis).map(([hostname, own]) => [
+    hostname,
+    own && { ...own, ...hosts[hostname] },
+  ]);
+  const upstreams = new Upstreams({ ...hosts, ...Object.fromEntries(publishers) }, async (hostname) =>
     hostname in hosts && !isSealed() ? cliCredentials?.findToken(hostname) : undefined,
   );
   return {

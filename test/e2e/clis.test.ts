@@ -98,6 +98,12 @@ test('a wrong bit is refused, in a binary and in SHA256SUMS', async () => {
   await larder.stored(0);
 });
 
+test('a publisher that is also among upstreams.hosts is still verified with its key', async () => {
+  const upstreams = { hosts: { 'releases.hashicorp.com': { ca: trust.ca } } };
+  const larder = await startLarder({ registry, config: { upstreams } }); // with HashiCorp's key, which has not signed these
+  expect((await larder.get(`${TERRAFORM}SHA256SUMS`)).json()).toMatchObject({ code: 'INTEGRITY' });
+});
+
 test('the signed files of one version do not pass for another, from a publisher or in an import', async () => {
   const larder = await startLarder({ registry, config });
   registry.on('/1.11.4/', (req, _res, next) => {
