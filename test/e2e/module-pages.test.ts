@@ -68,7 +68,8 @@ async function search(query: string, name = 'team') {
 
 beforeAll(async () => {
   const source = `${registry.serve('https://files.example.test/net.zip', zip(FILES))}//net`;
-  const keys = zip({ 'README.md': 'Rotates the keys of project Bluebird.', 'main.tf': '' });
+  const asOnWindows = Buffer.from('\ufeff# Keys\r\n\r\nRotates the keys of project Bluebird.', 'utf16le');
+  const keys = zip({ 'README.md': asOnWindows, 'main.tf': '' });
   const versions = { '1.0.0': source, '1.10.0': source, '2.1.0-rc1': source };
   registry.module(NET, versions, { '1.0.0': new Date('2021-03-04T05:06:07Z') });
   registry.module(TWIN, { '1.0.0': source });
@@ -116,6 +117,13 @@ test('a page fetches nothing, and a reader can fetch only what it may download',
   }
   expect((await get(`contents?address=${HOST}/acme/widget&version=1.0.0`)).status).toBe(400);
   expect(registry.count('.zip')).toBe(before);
+});
+
+test('a version whose source cannot be mirrored says so, and cannot be fetched', async () => {
+  const address = registry.module('acme/far/aws', { '1.0.0': 's3::https://s3.example.test/bucket/far.zip' });
+  const passing = await startLarder({ registry, config: { modules: { unsupported: 'pass' } } });
+  expect(await passing.admin('GET', `/release?address=${address}&version=1.0.0`)).toMatchObject({ isElsewhere: true });
+  await expect(passing.admin('POST', '/contents', { address, version: '1.0.0' })).rejects.toThrow('cannot be stored');
 });
 
 test('a search covers descriptions and merges names only when it is asked to', async () => {

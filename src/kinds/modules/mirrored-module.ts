@@ -57,7 +57,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   async describe(version: Version): Promise<ModuleDetails> {
     const location = await this.locate(version);
     if ('elsewhere' in location)
-      return { kind: 'module', note: 'Clients fetch this version from its source themselves.' };
+      return { kind: 'module', isElsewhere: true, note: 'Clients fetch this version from its source themselves.' };
     const { sha256, subdir } = location;
     const facts = await this.origin.describe?.(version);
     if (!sha256) return { kind: 'module', ...facts, note: 'The README is shown once this version is stored.' };

@@ -1,4 +1,5 @@
 import type { OpenFile } from '../../storage/files.ts';
+import { decodeText } from '../../text.ts';
 import { type Scan, scanPackage } from './page/scan-package.ts';
 
 const LARGEST_BYTES = 512 * 1024;
@@ -28,6 +29,6 @@ export function isReadme(name: string): boolean {
 
 /** Handles a README in a scan. @param size in bytes */
 export function receiveReadme(size: number, keep: (readme: Readme) => void): ReturnType<Scan['visit']> {
-  if (size <= LARGEST_BYTES) return (text) => keep({ readme: text.replace(/^\ufeff/, '') });
+  if (size <= LARGEST_BYTES) return (content) => keep({ readme: decodeText(content) });
   keep({ note: 'The README is too large to be shown.' });
 }

@@ -45,7 +45,7 @@ export async function readDirectory(file: OpenFile, subdir: string, directory: s
         files.set(name, { path, text: '', error: 'the files of this directory are over the limit of 8 MiB' });
       } else {
         bytes += size;
-        return (text) => files.set(name, { path, text });
+        return (content) => files.set(name, { path, text: content.toString() });
       }
     },
   });

@@ -8,11 +8,11 @@ const DEADLINE_MS = 6_000;
 
 export interface Scan {
   /**
-   * Is called for each file, in the order of the package. Returns a function to get the file's text.
+   * Is called for each file, in the order of the package. Returns a function to get the file's content.
    * @param path relative to the module's directory
    * @param size in bytes
    */
-  visit(path: string, size: number): ((text: string) => void) | undefined;
+  visit(path: string, size: number): ((content: Buffer) => void) | undefined;
   /** Ends the scan before the end of the package. */
   isDone?(): boolean;
 }
@@ -28,7 +28,7 @@ export async function scanPackage(file: OpenFile, subdir: string, { visit, isDon
       const receive = isInside ? visit(path.slice(prefix.length), entry.size) : undefined;
       if (!receive) return void entry.resume();
       const chunks: Buffer[] = [];
-      entry.on('end', () => receive(Buffer.concat(chunks).toString()));
+      entry.on('end', () => receive(Buffer.concat(chunks)));
       entry.on('data', (chunk) => chunks.push(chunk));
     },
   });
