@@ -43,6 +43,8 @@ export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts
     const hint = 'run the set-up with LARDER_TOKEN';
     throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint });
   };
+  // OpenTofu may be mirrored as a tool too, but its program does not have the name of its repository.
+  const find = (name: string) => findProgram(/[:/]opentofu\/opentofu$/i.test(name) ? 'tofu' : name, config);
   const readBody = express.raw({ type: () => true, limit: '256kb' });
 
   return Router().post('/setup/tools', access.identify, admit, readBody, async (req, res) => {
@@ -52,7 +54,7 @@ export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts
     const file = isArgument ? readArgument(text) : await readToolFile({ path, text }, new Parser(workers));
     refuseIfUnreadable(file);
     const mirror = mirrors.for(clientOf(res));
-    const describe = (entry: ToolEntry) => describeEntry(entry, findProgram(entry.name, config), mirror, isArgument);
+    const describe = (entry: ToolEntry) => describeEntry(entry, find(entry.name), mirror, isArgument);
     const lines = [
       ...(file.pluginDirectory ? [`plugin-dir ${file.pluginDirectory}`] : []),
       ...file.notes.map((note) => `note ${encodeURIComponent(note)} ${note.replace(`${path}: `, '')}`),

@@ -3,7 +3,7 @@
 # Returns the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
 function Get-MiseTools($path) {
   $table = $name = ''
-  $text = (Read-Text $path) -replace '(?sm)(?:^|[ \t])#[^\n]*|=[ \t]*("""|'''''').*?\1'
+  $text = (Read-Text $path) -replace '\r', "`n" -replace '(?sm)(?:^|[ \t])#[^\n]*|=[ \t]*("""|'''''').*?\1'
   foreach ($line in Split-Lines $text) {
     if (-not $name -and $line -match '^\s*\[+([^\]]*)') { $table = ($Matches[1] -replace '[\s"'']') + '.'; continue }
     if (-not $name -and ($line -replace '^(\s*"[^"[]*)\[[^\]"]*\]', '$1') -match '^([^=]*)=(.*)') {
@@ -16,7 +16,7 @@ function Get-MiseTools($path) {
     if ($line -match '^[\s[]*\{|^[^"'']*[=}]') {
       if ($line -cmatch '^(?:.*[{,\s])?version\s*=(.*)') { $line = $Matches[1] } elseif ($line -match '\}[\],\s]*$') { $line = '"latest"' } else { continue }
     }
-    "$name $(if ($line -match '"[^"]*"|\x27[^\x27]*\x27') { $Matches[0] -replace '[\s"'']' } else { '(not-in-quotes)' })"
+    "$name $(if ($line -match '"[^"]+"|\x27[^\x27]+\x27') { $Matches[0] -replace '[\s"'']' } else { '(empty-or-not-in-quotes)' })"
     $name = ''
   }
 }

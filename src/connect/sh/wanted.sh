@@ -2,7 +2,7 @@
 
 # Prints the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
 print_mise_tools() {
-  LC_ALL=C tr -cd '\t\n -~' <"$1" | awk '
+  LC_ALL=C tr -cd '\t\r\n -~' <"$1" | tr '\r' '\n' | awk '
     function unquote(text) { gsub(/[ \t"\047]/, "", text); return text }
     closing { if (index($0, closing)) closing = ""; next }
     { line = $0; sub(/(^|[ \t])#.*/, "", line) }
@@ -24,7 +24,7 @@ print_mise_tools() {
     line ~ /^[ \t[]*[{]/ || line ~ /^[^"\047]*[=}]/ {
       if (!sub(/^(.*[{, \t])?version[ \t]*=/, "", line)) { if (line !~ /[}][], \t]*$/) next; line = "\"latest\"" }
     }
-    { print name, (match(line, /"[^"]*"|\047[^\047]*\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(not-in-quotes)"); name = "" }'
+    { print name, (match(line, /"[^"]+"|\047[^\047]+\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(empty-or-not-in-quotes)"); name = "" }'
 }
 
 # Prints a configuration of tflint with empty strings on the lines that do not concern installing: it may have keys for a cloud.
