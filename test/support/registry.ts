@@ -379,12 +379,12 @@ function matches(match: Match, line: string): boolean {
 }
 
 /** Packs one program. */
-export function tarball(path: string, program: string | Buffer): Buffer {
+export function tarball(path: string, program: string | Buffer, level = 6): Buffer {
   const content = Buffer.from(program);
   const header = new Header({ path, mode: 0o755, size: content.length, type: 'File', mtime: new Date(0) });
   const block = Buffer.alloc(512);
   header.encode(block);
-  return gzipSync(Buffer.concat([block, content, Buffer.alloc(1024 + (-content.length & 511))]));
+  return gzipSync(Buffer.concat([block, content, Buffer.alloc(1024 + (-content.length & 511))]), { level });
 }
 
 /** The same bytes for the same size, which cannot be compressed. */

@@ -34,11 +34,13 @@ const RECIPE_PROGRAMS = {
   jq: 'apt-get install jq',
   'kube-apiserver': 'conda-forge: kubernetes-server',
   kubectl: 'conda-forge: kubernetes-client',
+  mise: 'conda-forge: mise',
   openssl: 'apt-get install openssl',
   pwsh: 'conda-forge: powershell',
   renovate: 'npm: renovate, with the Node.js that it needs',
   shellcheck: 'apt-get install shellcheck',
   'systemd-analyze': 'apt-get install systemd',
+  tflint: 'conda-forge: tflint',
   'dbus-daemon': 'apt-get install dbus',
 };
 export type Program = keyof typeof PROGRAMS | keyof typeof RECIPE_PROGRAMS;

@@ -33,7 +33,7 @@ await upstream.cli('tofu', ['1.11.5', '1.12.6']);
 const settings = {
   access: WITH_TOKENS,
   clis: { 'get.opentofu.org': { ca, key: join(inject('identity'), 'key.asc') } },
-  tools: toolSettings(['terragrunt', 'tflint', 'trivy', 'acme/deployer']),
+  tools: toolSettings(['terragrunt', 'tflint', 'trivy', 'acme/deployer', 'opentofu/opentofu']),
 };
 const larder = await startMirror(settings);
 await larder.admin('PUT', '/blocks', {
@@ -58,7 +58,7 @@ SECRET = "1.0.0"
 [tools] # pinned
 node = "22"
 "aqua:terraform-linters/tflint" = { version = "0.62", install_env = { KEY = "SECRET" } }
-opentofu = [
+"aqua:opentofu/opentofu" = [
   '1.11', # the first counts
   '1.12.6',
 ]

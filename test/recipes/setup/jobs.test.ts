@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { githubStep, gitlabInclude, jobLines } from '../../../src/connect/lines.ts';
+import { GitHub, toolSettings } from '../../support/github.ts';
 import { publishIssuer } from '../../support/oidc.ts';
 import { listen } from '../../support/proxy.ts';
 import { freePort, testWith } from '../../support/resources.ts';
@@ -16,12 +17,14 @@ import {
   HOMES,
   installedIn,
   MAIN_TF,
+  PWSH,
   publicHosts,
   snapshot,
   startMirror,
   TOKEN,
   takeLeaks,
   upstream,
+  variablesForPwsh,
   WITH_TOKENS,
   writeFiles,
 } from './world.ts';
@@ -32,6 +35,17 @@ const DEPLOY = join(import.meta.dirname, '../../../deploy');
 const issuer = await publishIssuer(upstream, 'https://ci.example.test');
 await upstream.cli('tofu', ['1.9.1', '1.12.6', '1.13.0-rc1']);
 await upstream.cli('terraform', ['1.11.4']);
+const github = new GitHub(upstream);
+await github.tool('tflint', '0.62.1');
+await github.tool('terragrunt', '1.0.6');
+await github.tool('terraform-linters/tflint-ruleset-aws', '0.1.0');
+const AWS_RULES = 'github.com/terraform-linters/tflint-ruleset-aws';
+const TOOL_FILES = {
+  '.terragrunt-version': '1.0.6\n',
+  '.tflint.hcl': `plugin "aws" {\n  enabled = true\n  version = "0.1.0"\n  source = "${AWS_RULES}"\n}\n`,
+};
+const RUN_TOOLS = `terragrunt; tflint; "$TFLINT_PLUGIN_DIR/${AWS_RULES}/0.1.0/tflint-ruleset-aws"`;
+const TOOLS_OUTPUT = 'terragrunt 1.0.6\ntflint 0.62.1\ntflint-ruleset-aws 0.1.0\n';
 const port = await freePort();
 const url = `https://localhost:${port}`;
 const rules = [{ claims: { repository: 'acme/net' }, name: 'ci:{repository}', roles: ['read', 'admin'] }];
@@ -41,6 +55,7 @@ const larder = await startMirror(
   {
     access,
     clis: { 'releases.hashicorp.com': publisher, 'get.opentofu.org': publisher },
+    tools: toolSettings(['terragrunt', 'tflint']),
   },
   {},
   port,
@@ -175,12 +190,20 @@ test('the Action installs a CLI from the mirror, and says what a job lacks', asy
   expect(takeLeaks()).toEqual([]);
 });
 
+test('the Action installs what the repository names, and tools beside that', async () => {
+  const machine = createMachine({}, { PATH: '/usr/bin:/bin' });
+  writeFiles(machine.project, TOOL_FILES);
+  const { exitCode, output, later, paths } = await runAction(machine, { ...INPUTS, install: '. tflint@0.62' }, OIDC);
+  expect(exitCode, output).toBe(0);
+  expect((await machine.run(RUN_TOOLS, { ...later, PATH: `${paths[0]}:/usr/bin:/bin` })).output).toBe(TOOLS_OUTPUT);
+});
+
 test("GitLab's template connects the job's script, also after the ID token has expired", async () => {
   const [{ spec }, { '.larder': template }] = parseAllDocuments(
     readFileSync(join(DEPLOY, 'gitlab-ci.yml'), 'utf8'),
   ).map((document) => document.toJS());
   const pipeline = parse(gitlabInclude(connection, 'tofu'));
-  const { install: _, ...inputs } = pipeline.include[0].inputs;
+  const inputs = { ...pipeline.include[0].inputs, install: '. tflint' };
   expect(Object.keys(spec.inputs)).toEqual(expect.arrayContaining(Object.keys(pipeline.include[0].inputs)));
   expect(inputs.url).toMatch(new RegExp(spec.inputs.url.regex));
   const fill = (text: string) =>
@@ -188,7 +211,7 @@ test("GitLab's template connects the job's script, also after the ID token has e
   const variables = Object.fromEntries(Object.entries(template.variables).map(([name, value]) => [name, fill(value)]));
 
   const machine = createMachine();
-  writeFiles(machine.project, { 'main.tf': MAIN_TF, 'second/main.tf': MAIN_TF });
+  writeFiles(machine.project, { 'main.tf': MAIN_TF, 'second/main.tf': MAIN_TF, ...TOOL_FILES });
   const idToken = await createIdToken(fill(template.id_tokens.LARDER_ID_TOKEN.aud));
   // The runner gives before_script and script to one shell. This one waits for the test before its second init.
   const script = [
@@ -198,6 +221,7 @@ test("GitLab's template connects the job's script, also after the ID token has e
     'until [ -e ../expired ]; do sleep 0.2; done',
     'cd second',
     'terraform init',
+    RUN_TOOLS,
   ];
   const job = machine.run(script.join('\n'), { ...variables, LARDER_ID_TOKEN: idToken }, ['busybox', 'sh', '-e']);
   await waitUntilExpired();
@@ -205,6 +229,7 @@ test("GitLab's template connects the job's script, also after the ID token has e
   const { exitCode, output } = await job;
   expect(exitCode, output).toBe(0);
   expect(output).not.toMatch(/larder_job|eyJ/);
+  expect(output).toContain(TOOLS_OUTPUT);
   expect([installedIn(join(machine.project, 'second')), takeLeaks()]).toEqual([EVERYTHING, []]);
 });
 
@@ -275,3 +300,28 @@ test("a job's token ends with its lifetime, and with the rule that admitted the 
     .poll(async () => (await askStricter('/admin/whoami', short.token)).errors)
     .toEqual(["the job's token has expired"]);
 });
+
+testWith('pwsh', 'curl').for(['sh', 'ps1'])(
+  'where only own modules need a token, setup.%s gets one if the job has any',
+  async (language) => {
+    const modules = { namespaces: { platform: 'https://github.com/acme/terraform-{system}-{name}' } };
+    const port = await freePort();
+    const publicUrl = `https://127.0.0.1:${port}`;
+    const config = { publicUrl, modules, tls: {}, access: { ...access, anonymous: 'read' } };
+    const mirror = await startMirror(config, {}, port);
+    const setUp = async (LARDER_ID_TOKEN: string) => {
+      const machine = createMachine({}, { LARDER_ID_TOKEN });
+      writeFileSync(join(machine.root, `setup.${language}`), (await mirror.get(`/setup.${language}`)).body);
+      const { exitCode, output } = await (language === 'sh'
+        ? machine.run('sh ../setup.sh --job ../job --no-check')
+        : machine.run('../setup.ps1 -Job ../job -NoCheck', variablesForPwsh(machine), PWSH));
+      expect(exitCode, output).toBe(0);
+      return output + readFileSync(join(machine.root, 'job/larder.tfrc'), 'utf8');
+    };
+    const idToken = await issuer.sign({ aud: url, repository: 'acme/net' });
+    expect(await setUp(idToken)).toContain(`credentials "127.0.0.1:${port}" {\n  token = "larder_job`);
+    const refused = await setUp(await createIdToken(url, 'stranger/net'));
+    expect(refused).toMatch(/warning: the mirror refuses the job's OIDC token.*private modules cannot be installed/s);
+    expect(refused).not.toContain('credentials');
+  },
+);
