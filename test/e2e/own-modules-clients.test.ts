@@ -88,12 +88,17 @@ test('a range picks the newest tag, and a new one after the refresh request', as
     expect(await install(cli, directories[index]), cli).toBe('network 1.2.0, queue 1.2.0');
 });
 
-test('Terragrunt gets a module of the monorepo by tfr://, and gaps knows that source', async () => {
+test('Terragrunt gets a module of the monorepo by tfr://, with the one that it links to, and gaps knows that source', async () => {
   const directory = temporaryDirectory();
+  const main = 'module "labels" { source = "./labels" }\noutput "release" { value = module.labels.release }';
+  const files = { 'modules/worker/main.tf': main, 'modules/worker/labels': '-> ../labels' };
+  repositories.commit(MONOREPO, files, 'modules/worker/v1.1.0');
+  await larder.admin('POST', '/refresh?module=infra/worker/aws');
   writeFileSync(join(directory, 'terragrunt.hcl'), readRecipe('Clients', { 'larder.corp.example': larder.name })[1]);
   const [settings] = readRecipe('Clients', { 'larder.corp.example': '127.0.0.1' }); // it leaves out the port
-  expect(await run(['terragrunt', 'plan', '-no-color'], directory, larder.name, { settings })).toContain('queue 1.1.0');
-  expect(await larder.command(['gaps', directory])).toMatchObject({ exitCode: 0 });
+  expect(await run(['terragrunt', 'plan', '-no-color'], directory, larder.name, { settings })).toContain('queue 1.2.0');
+  const { exitCode, output } = await larder.command(['gaps', directory]);
+  expect(exitCode, output).toBe(0);
 });
 
 test('a second Larder serves them under its own name, keeps them private, and inherits blocks', async () => {
