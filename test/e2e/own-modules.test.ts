@@ -1,7 +1,7 @@
 /** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
 import { parse } from 'yaml';
 import { movedTo } from '../support/git-host.ts';
 import {
@@ -76,6 +76,19 @@ describe('versions', () => {
     const unknown = await larder.get('/v1/modules/together/other/aws/versions');
     expect([unknown.status, `${unknown.body}`]).toEqual([404, expect.stringContaining('with the directory other')]);
     expect(registry.count('together.git/info/refs')).toBe(2); // `ls-remote`, and the fetch
+  });
+
+  test('are answered from the cache of answers, as those of a mirrored module are', async () => {
+    release('warm', 'v1.0.0');
+    const countLookups = async () => `${(await larder.get('/metrics')).body}`.match(/^.*cache="metadata".*$/gm);
+    // A new file in the store ends a cached answer, so the first rounds may still be routed.
+    await vi.waitFor(async () => {
+      await listVersions(larder, 'platform/warm/aws');
+      const before = await countLookups();
+      for (let round = 0; round < 5; round += 1) await listVersions(larder, 'platform/warm/aws');
+      expect(before).not.toBeNull();
+      expect(await countLookups()).toEqual(before);
+    }, 30_000);
   });
 
   test('show without a refresh request when the list has expired', async () => {
