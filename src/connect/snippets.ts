@@ -224,15 +224,14 @@ export function tenv(connection: Connection): string {
   return exportAll(tenvVariables(connection)) + (connection.needsToken ? tools.map(login).join('') : '');
 }
 
-/** Returns what a configuration needs to use a version. For a CLI it is the command that downloads it. */
+/** Returns what a configuration needs to use a version of a provider. For a CLI it is the command that downloads it. */
 export function declaration({ url, needsToken }: Connection, address: string, version: string): string {
-  const [, , name, system] = address.split('/');
+  const [, , name] = address.split('/');
   const cli = Cli.at(address);
   if (cli) {
     const file = archiveName({ program: cli, version, build: 'linux_amd64' });
     return `curl -fO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${cli.name}/${cli.directoryOf(version)}/${file}\n`;
   }
-  if (system) return `module "${name}" {\n  source  = "${address}"\n  version = "${version}"\n}\n`;
   return `terraform {
   required_providers {
     ${name} = {
