@@ -1,4 +1,15 @@
-import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, Scalar, visit } from 'yaml';
+import {
+  type Document,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  Scalar,
+  visit,
+  type YAMLError,
+} from 'yaml';
 import type { ConfigFile, Problem } from './input.ts';
 
 export type Tree = Record<string, unknown>;
@@ -28,8 +39,7 @@ export class YamlFile {
     const pastedSpace = /^[ -]*(?:[\w.:]+:)?\u00A0/m.exec(source);
     if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
     const [error] = [...this.document.errors, ...this.document.warnings]; // later errors mostly follow from the first
-    // The rest of the message quotes a value, which may be a secret.
-    if (error) report(error.pos[0], MESSAGES[error.code] ?? error.message.replace(/: .*/s, ''));
+    if (error) report(error.pos[0], describeError(error, source));
     visit(this.document, {
       Alias: (_, node) => {
         if (!error && !node.resolve(this.document)) report(node.range?.[0] ?? 0, NEEDS_QUOTES);
@@ -69,3 +79,10 @@ const MESSAGES: Record<string, string> = {
   DUPLICATE_KEY: 'this key occurs twice; keep one',
   MULTIPLE_DOCS: 'a second document begins here; remove the ---',
 };
+
+function describeError({ code, message, pos: [offset] }: YAMLError, source: string): string {
+  // YAML reads the `{name}` of `{name}/v{version}` as a map, and then does not expect the rest.
+  if (code === 'UNEXPECTED_TOKEN' && /^\}[\w/.{-]/.test(source.slice(offset - 1, offset + 1))) return NEEDS_QUOTES;
+  // The rest of the message quotes a value, which may be a secret.
+  return MESSAGES[code] ?? message.replace(/: .*/s, '');
+}

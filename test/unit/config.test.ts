@@ -45,6 +45,8 @@ test.for([
     'upstreams.hosts.a.example.ca: there is no such file',
   ],
   ['listen: [', 1, ''],
+  ['modules:\n  namespaces:\n    infra:\n      tag: {name}/v{version}', 4, 'put it in quotes'],
+  ['modules:\n  namespaces:\n    infra:\n      tag: {name}-{version}', 4, 'put it in quotes'],
   [`redis:\n  url: \${NOT_SET}`, 2, 'the environment variable NOT_SET is not set'],
   ['redis:\n  url: secret', 2, 'redis.url'],
   ['access:\n  tokens:\n    - name: ci', 3, 'set one of token, tokenFile and sha256'],
