@@ -184,9 +184,8 @@ export class Init {
 
   /** Returns the address of a module at its registry, also when it is written with a name of the mirror. */
   private atRegistry({ hostname, path }: Module): Module {
-    const [namespace = '', name = '', system = ''] = path.split('/');
     const { registriesByName, ownNamespaces } = this.context;
-    return ownNamespaces.resolve(Module.parse(registriesByName.get(hostname) ?? hostname, namespace, name, system));
+    return ownNamespaces.resolve(Module.at(registriesByName.get(hostname) ?? hostname, path));
   }
 
   /** Adds the module that is the `source` of a Terragrunt unit. Returns the module's directory, if that is known. */

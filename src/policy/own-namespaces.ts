@@ -31,10 +31,6 @@ export class OwnNamespaces {
       if (!Object.hasOwn(upstreams.hosts, name)) this.ownNames.add(name);
   }
 
-  has(namespace: string): boolean {
-    return this.namespaces.has(namespace.toLowerCase());
-  }
-
   /** Whether a hostname stands for this mirror, and not for a registry. Always false without own namespaces. */
   isOwnName(hostname: string): boolean {
     return this.ownNames.has(hostname);
@@ -50,11 +46,10 @@ export class OwnNamespaces {
    * that another spelling is no other module.
    */
   resolve(module: Module): Module {
-    const [namespace = ''] = module.path.split('/');
+    const { hostname, namespace, path } = module;
     const own = this.namespaces.get(namespace.toLowerCase());
-    if (!this.isOwnName(module.hostname) && module.hostname !== own?.hostname) return module;
-    const [first = '', name = '', system = ''] = (own ? module.path.toLowerCase() : module.path).split('/');
-    return Module.parse(this.hostnameOf(namespace), first, name, system);
+    if (!this.isOwnName(hostname) && hostname !== own?.hostname) return module;
+    return own ? Module.at(own.hostname, path.toLowerCase()) : Module.at(this.defaultRegistry, path);
   }
 
   /** Whether an address is in an own namespace that anonymous clients may not read. */
@@ -77,7 +72,7 @@ export class OwnNamespaces {
   refusalAtPublicRegistry(address: string): LarderError | undefined {
     if (this.namespaces.size === 0) return undefined;
     const [hostname = '', namespace = '', ...rest] = address.split('/');
-    if (!PUBLIC_REGISTRIES.includes(hostname) || !this.has(namespace)) return undefined;
+    if (!PUBLIC_REGISTRIES.includes(hostname) || !this.namespaces.has(namespace.toLowerCase())) return undefined;
     const own = [this.hostname, namespace, ...rest].join('/');
     return new LarderError(
       'NOT_ALLOWED',

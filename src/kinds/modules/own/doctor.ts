@@ -9,7 +9,7 @@ import type { DoctorParts } from '../../kind.ts';
 import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
 import { repositoryUrl } from '../../repositories/mirrored-repository.ts';
 import { Bindings } from './bindings.ts';
-import { type Names, readTemplates, type Templates } from './templates.ts';
+import { readTemplates, type Templates } from './templates.ts';
 
 /** Checks the git host of each own namespace, and the modules among the targets. @throws INVALID_ADDRESS */
 export function examineNamespaces(parts: DoctorParts, targets: readonly string[]): Examination[] {
@@ -21,17 +21,14 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
     return own.resolve(Module.parse(hostname, namespace, name, system));
   });
   return Array.from(readTemplates(config.modules), ([namespace, templates]): Examination => {
-    const { host } = templates;
+    const { host, monorepo } = templates;
     const settings = settingsOf(config.git, { host });
     const subject = `${own.hostname}/${namespace}`;
     const named = modules.filter((module) => `${module}`.startsWith(`${subject}/`));
-    const checks = named.map(({ path }): Step => {
-      const [, name = '', system = ''] = path.split('/');
-      return [`tags of ${path}`, () => checkTags(parts, templates, { name, system })];
-    });
+    const checks = named.map((module): Step => [`tags of ${module.path}`, () => checkModule(parts, templates, module)]);
     const checkAny = async (): Outcome =>
-      templates.hasOneRepository
-        ? checkTags(parts, templates, undefined)
+      monorepo
+        ? checkTags(parts, templates, monorepo)
         : { notChecked: `name a module, as in larder doctor ${subject}/network/aws` };
     const upstream = gitUpstream(host, settings, { privateNetwork: true, withheld: undefined });
     const usesSsh = settings.sshKey && !settings.url;
@@ -46,11 +43,15 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
   });
 }
 
-/** Asks the git host for its tags, and fetches nothing. @param names undefined for all modules of a monorepo */
-async function checkTags(parts: DoctorParts, templates: Templates, names: Names | undefined): Outcome {
+async function checkModule(parts: DoctorParts, templates: Templates, module: Module): Outcome {
+  if (!templates.admits(module)) throw new LarderError('NOT_FOUND', 'the namespace can have no such module');
+  return checkTags(parts, templates, templates.repositoryOf(module), module);
+}
+
+/** Asks the git host for its tags, and fetches nothing. @param module by default all modules of a monorepo */
+async function checkTags(parts: DoctorParts, templates: Templates, repository: URL, module?: Module): Outcome {
   const { config, client } = parts;
-  if (names && !templates.admits(names)) throw new LarderError('NOT_FOUND', 'the namespace can have no such module');
-  const url = repositoryUrl(config.git, templates.repositoryOf(names ?? { name: '', system: '' }));
+  const url = repositoryUrl(config.git, repository);
   const rightsFor = ({ host }: URL) =>
     host === url.host
       ? { privateNetwork: true, withheld: undefined }
@@ -67,8 +68,8 @@ async function checkTags(parts: DoctorParts, templates: Templates, names: Names 
     .listRefs(scratch, ['refs/tags/*'])
     .finally(() => rm(scratch, { recursive: true, force: true }));
   const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => templates.parseTag(tag));
-  const fitting = tags.filter((tag) => tag && (!names || templates.keyOf(tag) === templates.keyOf(names)));
-  const form = names ? templates.describeTags(names) : templates.settings.tag;
+  const fitting = tags.filter((tag) => tag && (!module || templates.keyOf(tag) === templates.keyOf(module)));
+  const form = module ? templates.describeTags(module) : templates.settings.tag;
   if (fitting.length > 0) return `${fitting.length} of the ${tags.length} tags of ${remote} fit ${form}`;
   throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}`, {
     hint: 'push a tag with a version like 1.2.3, or correct the setting tag',

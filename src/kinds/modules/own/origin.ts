@@ -21,7 +21,7 @@ import { type Bindings, type Bound, bind, type Candidate, describeConflicts } fr
 import { checkOutModule } from './check-out.ts';
 import type { Refreshes } from './refreshes.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
-import type { Names, Templates } from './templates.ts';
+import type { Templates } from './templates.ts';
 
 export interface GitOriginParts {
   readonly bindings: Bindings;
@@ -58,11 +58,10 @@ export class ModuleInGit implements ModuleOrigin {
     },
   };
 
-  /** @param names of the module, which the templates admit */
+  /** @param module one that the templates admit */
   constructor(
     private readonly parts: GitOriginParts,
     private readonly module: Module,
-    private readonly names: Names,
     private readonly templates: Templates,
     readonly repository: MirroredRepository,
   ) {
@@ -91,7 +90,7 @@ export class ModuleInGit implements ModuleOrigin {
     // A listed version has no binding only if it has just been purged.
     const binding = (await this.parts.bindings.read(this.module.path))[version] ?? (await this.look(0)).bound[version];
     if (!binding) throw new LarderError('NOT_FOUND', `${this.repository.address} has no tag for ${version}`);
-    const git = this.templates.repositoryOf(this.names).href;
+    const git = this.templates.repositoryOf(this.module).href;
     return { source: { git, ref: binding.commit }, subdir: binding.directory };
   }
 
@@ -125,10 +124,10 @@ export class ModuleInGit implements ModuleOrigin {
    */
   private async look(newerThan: number): Promise<Sighting> {
     const { bindings, refreshes } = this.parts;
-    const { module, repository, templates, names } = this;
+    const { module, repository, templates } = this;
     let bound = await bindings.read(module.path);
     let tags = await this.readTags(newerThan, bound);
-    const own = tags.of(templates, names);
+    const own = tags.of(templates, module);
     if (own.length === 0)
       tags = await this.readTags(Date.now() - INCOMPLETE_MS, bound); // its first tag may be new
     else if (own.some(({ parsed }) => !bound[parsed.version])) {
@@ -157,7 +156,7 @@ export class ModuleInGit implements ModuleOrigin {
       if (!hasCode(cause, 'NOT_FOUND')) throw cause;
       const message = `${repository.address} does not exist, or the mirror may not read it`;
       const hint = `check the name, and the credentials under git.${templates.host}`;
-      if (templates.hasOneRepository) throw new LarderError('UPSTREAM_REFUSED', message, { hint, cause });
+      if (templates.monorepo) throw new LarderError('UPSTREAM_REFUSED', message, { hint, cause });
       if (Object.keys(bound).length === 0) throw new LarderError('NOT_FOUND', message, { hint, cause });
       throw new LarderError('UPSTREAM_REFUSED', message, { hint: `${hint}; if it is gone, purge ${module}`, cause });
     }
@@ -165,9 +164,9 @@ export class ModuleInGit implements ModuleOrigin {
 
   /** Lists the tags of the module, without new ones whose commit lacks its directory. */
   private async listCandidates(tags: TagList, bound: Bound): Promise<Candidate[]> {
-    const { templates, names } = this;
-    const all = tags.of(templates, names).map(({ name: tag, commit, date, parsed }) => {
-      const directory = templates.directoryOf({ ...names, ...parsed });
+    const { templates, module } = this;
+    const all = tags.of(templates, module).map(({ name: tag, commit, date, parsed }) => {
+      const directory = templates.directoryOf({ ...module, ...parsed });
       return { version: parsed.version, tag, commit, date, directory };
     });
     const objectOf = ({ commit, directory }: Candidate): string => `${commit}^{commit}:${directory}`;
@@ -177,9 +176,9 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   private noVersion(tags: TagList): LarderError {
-    const { repository, templates, names } = this;
-    const hasTags = tags.of(templates, names).length > 0;
-    const where = hasTags ? ` with the directory ${templates.directoryOf(names)}` : '';
-    return new LarderError('NOT_FOUND', `${repository.address} has no tag ${templates.describeTags(names)}${where}`);
+    const { repository, templates, module } = this;
+    const hasTags = tags.of(templates, module).length > 0;
+    const where = hasTags ? ` with the directory ${templates.directoryOf(module)}` : '';
+    return new LarderError('NOT_FOUND', `${repository.address} has no tag ${templates.describeTags(module)}${where}`);
   }
 }

@@ -54,12 +54,11 @@ export class OwnModules {
 
   /** @throws NOT_FOUND for a name that no module of the namespace can have */
   originOf(module: Module): ModuleInGit {
-    const [namespace = '', name = '', system = ''] = module.path.split('/');
-    const [templates, names] = [this.templates.get(namespace), { name, system }];
-    if (module.hostname === this.hostname && templates?.admits(names))
-      return new ModuleInGit(this.originParts, module, names, templates, this.open(templates.repositoryOf(names)));
+    const templates = this.templates.get(module.namespace);
+    if (module.hostname === this.hostname && templates?.admits(module))
+      return new ModuleInGit(this.originParts, module, templates, this.open(templates.repositoryOf(module)));
     const only = templates?.settings.system;
-    const reason = only && only !== system ? `; the addresses of this namespace end with /${only}` : '';
+    const reason = only && only !== module.system ? `; the addresses of this namespace end with /${only}` : '';
     throw new LarderError('NOT_FOUND', `there is no own module ${module}${reason}`);
   }
 
@@ -71,8 +70,7 @@ export class OwnModules {
 
   /** Lists the repositories that have all modules of a namespace. */
   listMonorepos(): MirroredRepository[] {
-    const all = [...this.templates.values()].filter(({ hasOneRepository }) => hasOneRepository);
-    return all.map((templates) => this.open(templates.repositoryOf({ name: '', system: '' })));
+    return [...this.templates.values()].flatMap(({ monorepo }) => (monorepo ? this.open(monorepo) : []));
   }
 
   /**

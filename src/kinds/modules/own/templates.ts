@@ -1,14 +1,11 @@
-import { parseHostname } from '../../../address/address.ts';
+import { type Module, parseHostname } from '../../../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../../../address/version.ts';
 import type { Config } from '../../../settings/schema.ts';
 
 export type NamespaceSettings = Config['modules']['namespaces'][string];
 
 /** The two parts of a module's address that follow its namespace. */
-export interface Names {
-  readonly name: string;
-  readonly system: string;
-}
+export type Names = Pick<Module, 'name' | 'system'>;
 
 /** What the name of a tag says. It has `name` and `system` as the tag spells them, if the template has them. */
 export interface ParsedTag extends Partial<Names> {
@@ -50,9 +47,9 @@ export class Templates {
     return parseHostname(this.repository.split('/')[0] ?? '');
   }
 
-  /** Whether all modules are in one repository. */
-  get hasOneRepository(): boolean {
-    return placeholdersIn(this.repository).length === 0;
+  /** The repository that has all modules of the namespace; undefined when they have their own ones. */
+  get monorepo(): URL | undefined {
+    return placeholdersIn(this.repository).length === 0 ? new URL(`https://${this.repository}`) : undefined;
   }
 
   /** Whether the namespace can have a module. Only such names may be given to the other methods. */
