@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { compareVersions } from '../address/version.ts';
 import { pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
-import { DEFAULT_HOSTS } from '../terraform/sources.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
 import type { InventoryEntry } from './inventory.ts';
 
 /** A result of a search: the sum of what is stored of one address. */
@@ -82,8 +82,7 @@ function mergeNames(all: readonly Found[]): Found[] {
 
 /** A private registry comes first, so that a public namesake never stands for it. Then the newest version counts. */
 function byPreference(a: Found, b: Found): number {
-  const publicity = ({ address }: Found): number =>
-    Number(Object.values(DEFAULT_HOSTS).some((hostname) => address.startsWith(`${hostname}/`)));
+  const publicity = ({ address }: Found): number => Number(isPublicRegistry(address.split('/')[0]));
   return (
     publicity(a) - publicity(b) ||
     compareVersions(b.newest ?? '0.0.0', a.newest ?? '0.0.0') ||

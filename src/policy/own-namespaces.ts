@@ -1,12 +1,9 @@
 import { Module } from '../address/address.ts';
 import { LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
-import { DEFAULT_HOSTS } from '../terraform/sources.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
 
 type Settings = Pick<Config, 'modules' | 'upstreams' | 'publicUrl' | 'warm'>;
-
-/** Anybody can publish in any namespace there that is still free. */
-const PUBLIC_REGISTRIES: readonly string[] = Object.values(DEFAULT_HOSTS);
 
 /**
  * Tells what an address under one of the mirror's own hostnames stands for. A namespace of `modules.namespaces` has the
@@ -72,7 +69,7 @@ export class OwnNamespaces {
   refusalAtPublicRegistry(address: string): LarderError | undefined {
     if (this.namespaces.size === 0) return undefined;
     const [hostname = '', namespace = '', ...rest] = address.split('/');
-    if (!PUBLIC_REGISTRIES.includes(hostname) || !this.namespaces.has(namespace.toLowerCase())) return undefined;
+    if (!isPublicRegistry(hostname) || !this.namespaces.has(namespace.toLowerCase())) return undefined;
     const own = [this.hostname, namespace, ...rest].join('/');
     return new LarderError(
       'NOT_ALLOWED',

@@ -1,4 +1,4 @@
-import { DEFAULT_HOSTS } from '../terraform/sources.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
 import { isTree, type Tree } from '../terraform/yaml.ts';
 
 type Report = (path: readonly string[], message: string) => void;
@@ -30,6 +30,5 @@ export function upgradeSettings(written: Tree, { warn, fail }: { warn: Report; f
 
 function listPrivateRegistries(upstreams: unknown): string[] {
   const hosts = isTree(upstreams) && isTree(upstreams['hosts']) ? upstreams['hosts'] : {};
-  const publicHosts: string[] = Object.values(DEFAULT_HOSTS);
-  return Object.keys(hosts).filter((host) => !publicHosts.includes(host.toLowerCase().replace(/:443$/, '')));
+  return Object.keys(hosts).filter((host) => !isPublicRegistry(host.toLowerCase().replace(/:443$/, '')));
 }

@@ -5,6 +5,11 @@ import type { CliName } from './input.ts';
 /** The registries of providers and modules without a hostname. */
 export const DEFAULT_HOSTS = { terraform: 'registry.terraform.io', opentofu: 'registry.opentofu.org' };
 
+/** Whether anybody can publish at a registry, in any namespace that is still free. */
+export function isPublicRegistry(hostname: string | undefined): boolean {
+  return hostname === DEFAULT_HOSTS.terraform || hostname === DEFAULT_HOSTS.opentofu;
+}
+
 /** Reads `HOSTNAME/NAMESPACE/TYPE`. @throws INVALID_ADDRESS */
 export function parseProviderAddress(address: string): Provider {
   const [hostname = '', namespace = '', ...type] = address.split('/');

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { hasCode, LarderError } from '../../errors.ts';
 import { DiskFiles } from '../../storage/files.ts';
+import { isPublicRegistry } from '../../terraform/sources.ts';
 import { safePath } from '../../upstream/failures.ts';
 import { readTrees, type Tree, writeTrees } from '../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../upstream/git/fetch.ts';
@@ -19,8 +20,6 @@ import type { Layout } from '../../upstream/repack.ts';
 import { createCounter, findFormat } from '../../upstream/unpack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
-/** Anybody can publish a module there and name any repository as its source, so their modules get no git credentials. */
-const PUBLIC_REGISTRIES = ['registry.terraform.io', 'registry.opentofu.org'];
 const ARCHIVE_NAME = /\.(?:zip|tar|gz|tgz|xz|txz|bz2|tbz2)$/;
 const MAX_PAGES = 10;
 const MAX_PAGE_LENGTH = 1024 * 1024;
@@ -69,13 +68,16 @@ export function nameOf(source: ModuleSource): string {
   return url.host + safePath(url);
 }
 
-/** Returns whether the modules of a registry may use a git host's credentials, and reach private addresses. */
+/**
+ * Returns whether the modules of a registry may use a git host's credentials, and reach private addresses. Those of a
+ * public registry get no credentials by default, because anybody can publish one and name any repository as its source.
+ */
 export function rightsOf(
   { hostname, privateNetwork }: Pick<Upstream, 'hostname' | 'privateNetwork'>,
   hosts: RemoteOptions['hosts'],
   url: Pick<URL, 'host'>,
 ): Rights {
-  const isListed = settingsOf(hosts, url).registries?.includes(hostname) ?? !PUBLIC_REGISTRIES.includes(hostname);
+  const isListed = settingsOf(hosts, url).registries?.includes(hostname) ?? !isPublicRegistry(hostname);
   const hint = `modules of ${hostname} get credentials only if git.${url.host}.registries names it`;
   return { privateNetwork, withheld: isListed ? undefined : hint };
 }

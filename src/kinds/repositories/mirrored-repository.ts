@@ -13,7 +13,7 @@ import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
 import { listMoves, MOVES, noteMove } from '../../upstream/git/moves.ts';
 import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../../upstream/git/process.ts';
-import { Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../../upstream/git/remote.ts';
+import { ALL_RIGHTS, Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
@@ -311,7 +311,7 @@ export class MirroredRepository {
       const refusal = policy.refusal(OPERATOR, { kind: 'repository', address: addressOf(url) });
       if (refusal?.code === 'BLOCKED') throw refusal;
       // The repository of own modules may have been renamed at its host.
-      if (hasOwnModules(this.url) && url.host === this.url.host) return { privateNetwork: true, withheld: undefined };
+      if (hasOwnModules(this.url) && url.host === this.url.host) return ALL_RIGHTS;
       const withheld = `it gets credentials only if git.${url.host}.serve names it`;
       return { privateNetwork: !refusal, withheld: refusal && withheld };
     };

@@ -39,6 +39,9 @@ export interface Rights {
   readonly withheld: string | undefined;
 }
 
+/** The rights of a repository that an operator has named. */
+export const ALL_RIGHTS: Rights = { privateNetwork: true, withheld: undefined };
+
 /** Who is asked for a repository, and how. */
 interface Connection {
   readonly target: URL;

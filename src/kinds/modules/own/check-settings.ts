@@ -1,6 +1,6 @@
 import type { Report } from '../../../settings/normalize.ts';
 import type { Config } from '../../../settings/schema.ts';
-import { DEFAULT_HOSTS } from '../../../terraform/sources.ts';
+import { isPublicRegistry } from '../../../terraform/sources.ts';
 import { checkTemplates } from './templates.ts';
 
 /** Reports what is wrong with `modules.namespaces`, beyond its schema. */
@@ -24,7 +24,7 @@ export function checkNamespaces(
     const { repository, registry, anonymous } = settings;
     if (repository !== undefined)
       for (const [setting, message] of checkTemplates(settings)) fail([...path, setting], message);
-    else if (Object.values<unknown>(DEFAULT_HOSTS).includes(registry))
+    else if (isPublicRegistry(registry))
       fail([...path, 'registry'], 'an own namespace cannot come from a public registry');
     else if (!Object.hasOwn(upstreams.hosts, `${registry}`))
       fail([...path, 'registry'], 'add it to upstreams.hosts, too');

@@ -4,7 +4,7 @@ import { LarderError } from '../../../errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
-import { gitUpstream, Remote, settingsOf } from '../../../upstream/git/remote.ts';
+import { ALL_RIGHTS, gitUpstream, Remote, settingsOf } from '../../../upstream/git/remote.ts';
 import type { DoctorParts } from '../../kind.ts';
 import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
 import { repositoryUrl } from '../../repositories/mirrored-repository.ts';
@@ -30,7 +30,7 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       monorepo
         ? checkTags(parts, templates, monorepo)
         : { notChecked: `name a module, as in larder doctor ${subject}/network/aws` };
-    const upstream = gitUpstream(host, settings, { privateNetwork: true, withheld: undefined });
+    const upstream = gitUpstream(host, settings, ALL_RIGHTS);
     const usesSsh = settings.sshKey && !settings.url;
     return {
       subject,
@@ -53,9 +53,7 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
   const { config, client } = parts;
   const url = repositoryUrl(config.git, repository);
   const rightsFor = ({ host }: URL) =>
-    host === url.host
-      ? { privateNetwork: true, withheld: undefined }
-      : { privateNetwork: false, withheld: 'it has moved to another host' };
+    host === url.host ? ALL_RIGHTS : { privateNetwork: false, withheld: 'it has moved to another host' };
   const scratch = await createScratch(parts);
   const remote = new Remote(url, {
     hosts: config.git,

@@ -7,7 +7,7 @@ import type { Config } from '../../../settings/schema.ts';
 import type { Workers } from '../../../terraform/parser.ts';
 import type { Revision } from '../../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../../upstream/git/fetch.ts';
-import { gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
+import { ALL_RIGHTS, gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../../upstream/http-client.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';
 import type { ModuleLocation, ModulePackage } from '../../../upstream/module-source.ts';
@@ -66,8 +66,7 @@ export class ModuleInGit implements ModuleOrigin {
     readonly repository: MirroredRepository,
   ) {
     const { host } = templates;
-    const rights = { privateNetwork: true, withheld: undefined };
-    this.upstream = { ...gitUpstream(host, settingsOf(parts.gitHosts, { host }), rights), hostname: host };
+    this.upstream = { ...gitUpstream(host, settingsOf(parts.gitHosts, { host }), ALL_RIGHTS), hostname: host };
     this.listHost = repository.findHost();
     this.releaseHosts = this.listHost;
   }
