@@ -6,7 +6,7 @@ import { isPublicRegistry } from '../terraform/sources.ts';
 import type { InventoryEntry } from './inventory.ts';
 
 /** A result of a search: the sum of what is stored of one address. */
-export const foundSchema = z.object({
+const foundSchema = z.object({
   kind,
   address: z.string(),
   newest: z.string().optional().describe('The newest stored version; a repository has none'),

@@ -25,7 +25,7 @@ const bindingSchema = z.object({
 const boundSchema = z.record(z.string(), bindingSchema);
 
 /** What a version of an own module consists of, for good. */
-export type Binding = z.infer<typeof bindingSchema>;
+type Binding = z.infer<typeof bindingSchema>;
 /** The bindings of one module. */
 export type Bound = Readonly<Record<Version, Binding>>;
 export type Candidate = Omit<Binding, 'conflicts'> & { readonly version: Version };

@@ -28,13 +28,13 @@ const eventSchema = z
   .optional()
   .catch(undefined);
 
-export const refreshedSchema = z.object({
+const refreshedSchema = z.object({
   repositories: z.number().describe('How many are fetched again'),
   isDone: z.boolean().describe('False when that takes more than 8 s, and goes on'),
 });
 export type Refreshed = Infer<typeof refreshedSchema>;
 
-export interface RefreshParts {
+interface RefreshParts {
   /** Undefined unless the settings have a namespace with a repository. */
   readonly own: OwnModules | undefined;
   readonly namespaces: OwnNamespaces;

@@ -8,7 +8,7 @@ import type { Refreshes } from './refreshes.ts';
 import type { Names, ParsedTag, Templates } from './templates.ts';
 
 /** A tag that names a version of a module. */
-export interface VersionTag extends Tag {
+interface VersionTag extends Tag {
   readonly parsed: ParsedTag;
 }
 

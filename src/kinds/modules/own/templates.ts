@@ -2,7 +2,7 @@ import { type Module, parseHostname } from '../../../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../../../address/version.ts';
 import type { Config } from '../../../settings/schema.ts';
 
-export type NamespaceSettings = Config['modules']['namespaces'][string];
+type NamespaceSettings = Config['modules']['namespaces'][string];
 
 /** The two parts of a module's address that follow its namespace. */
 export type Names = Pick<Module, 'name' | 'system'>;

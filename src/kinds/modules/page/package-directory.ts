@@ -10,7 +10,7 @@ const MAX_FILES = 500;
 const MAX_BYTES = 8 * 2 ** 20;
 
 /** One directory of a module, and the other directories that have a page. */
-export interface PackageDirectory {
+interface PackageDirectory {
   /** Its configuration files, by name. One that is past the limit of bytes has an `error` in place of its text. */
   readonly files: Directory;
   /** How many more configuration files it has than can be read. */
