@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import type { OpenFile } from '../../storage/files.ts';
-import { type Readme, readReadme } from './readme.ts';
+import { type Readme, readReadme } from './page/readme.ts';
 
 export const moduleDetailsSchema = z.object({
   kind: z.literal('module'),

@@ -5,9 +5,9 @@ import { OPERATOR } from '../../../policy/client.ts';
 import type { Files } from '../../../storage/files.ts';
 import { packagePath } from '../layout.ts';
 import type { Modules } from '../modules.ts';
-import { readReadme } from '../readme.ts';
 import { ModuleContents, type Parse } from './contents.ts';
 import { type Described, DescriptionIndex } from './description-index.ts';
+import { readReadme } from './readme.ts';
 
 interface PageParts {
   readonly modules: Modules;

@@ -3,7 +3,7 @@ import type { OpenFile } from '../../../storage/files.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
 import type { Directory } from '../../../terraform/file-tree.ts';
 import type { ConfigFile } from '../../../terraform/input.ts';
-import { isReadme, type Readme, receiveReadme } from '../readme.ts';
+import { isReadme, type Readme, receiveReadme } from './readme.ts';
 import { scanPackage } from './scan-package.ts';
 
 const MAX_FILES = 500;
