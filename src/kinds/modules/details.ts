@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import type { OpenFile } from '../../storage/files.ts';
-import { type Readme, readReadme } from './page/readme.ts';
+import { type Readme, readmeSchema, readReadme } from './page/readme.ts';
 
 export const moduleDetailsSchema = z.object({
   kind: z.literal('module'),
@@ -9,8 +9,7 @@ export const moduleDetailsSchema = z.object({
   commit: z.string().optional().describe('The commit that the version of an own module is bound to'),
   warnings: z.array(z.string()).optional().describe('The tags of an own module that disagree with that commit'),
   isElsewhere: z.literal(true).optional().describe('Set when its source cannot be mirrored'),
-  readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
-  note: z.string().optional().describe('Why there is no README'),
+  ...readmeSchema.shape,
 });
 export type ModuleDetails = z.infer<typeof moduleDetailsSchema>;
 

@@ -12,6 +12,7 @@ import { interfaceSchema, readInterface } from '../../../terraform/module-interf
 import { DEFAULT_HOSTS } from '../../../terraform/sources.ts';
 import type { MirroredModule } from '../mirrored-module.ts';
 import { readDirectory } from './package-directory.ts';
+import { readmeSchema } from './readme.ts';
 
 /** For a whole directory, with the wait for a worker thread. */
 const DEADLINE_MS = 25_000;
@@ -33,8 +34,7 @@ type Selection = Pick<ContentsQuery, 'directory' | 'client'>;
 export const contentsSchema = interfaceSchema.extend({
   directory: z.string(),
   client: z.enum(CLI_NAMES).optional().describe('The CLI as which it was read, if it has .tofu files'),
-  readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
-  note: z.string().optional().describe('Why there is no README'),
+  ...readmeSchema.shape,
   files: z
     .array(z.object({ name: z.string(), text: z.string().optional().describe('Of an example, up to 256 KiB') }))
     .describe('The configuration files that the CLI reads'),

@@ -1,3 +1,4 @@
+import * as z from 'zod';
 import type { OpenFile } from '../../../storage/files.ts';
 import { decodeText } from '../../../text.ts';
 import { type Scan, scanPackage } from './scan-package.ts';
@@ -5,10 +6,11 @@ import { type Scan, scanPackage } from './scan-package.ts';
 const LARGEST_BYTES = 512 * 1024;
 
 /** Has either the text, or a note that says why there is none. */
-export interface Readme {
-  readonly readme?: string;
-  readonly note?: string;
-}
+export const readmeSchema = z.object({
+  readme: z.string().optional().describe("The publisher's Markdown, not sanitized"),
+  note: z.string().optional().describe('Why there is no README'),
+});
+export type Readme = z.infer<typeof readmeSchema>;
 
 /** Reads a package as far as the README.md in one of its directories. @throws STORAGE */
 export async function readReadme(file: OpenFile, subdir: string): Promise<Readme> {
