@@ -4,7 +4,6 @@ import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
 import type { SingleFlight } from '../../async.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
@@ -12,8 +11,7 @@ import { Mirrored } from '../../mirror/mirrored.ts';
 import type { View } from '../../mirror/view.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
-import type { Files, OpenFile } from '../../storage/files.ts';
-import { computeSha256 } from '../../storage/files.ts';
+import type { OpenFile } from '../../storage/files.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import { filesOf } from '../../upstream/health.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
@@ -22,15 +20,13 @@ import { hideSecrets } from '../../upstream/secret-paths.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
 import { nameOf, rightsOf } from './fetch-source.ts';
-import { moduleLayout, packagePath, recordBeside, recordName } from './layout.ts';
+import { moduleLayout, packagePath, recordBeside } from './layout.ts';
 import type { ModuleOrigin } from './origin.ts';
 import type { ExportedVersion, ModuleRelease } from './record.ts';
-import { moduleReleaseSchema, SHA256 } from './record.ts';
-import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
+import { moduleReleaseSchema } from './record.ts';
+import { StoredModule, type StoredModuleParts, type StoredRelease } from './stored-module.ts';
 
-export interface ModuleParts extends VersionParts {
-  readonly packages: StoredPackages;
-  readonly files: Files;
+export interface ModuleParts extends VersionParts, StoredModuleParts {
   readonly packer: Packer;
   readonly gitHosts: Config['git'];
   readonly unsupported: Config['modules']['unsupported'];
@@ -53,6 +49,7 @@ export interface ModuleParts extends VersionParts {
  */
 export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> {
   protected readonly listsBlocked = true;
+  private readonly stored = new StoredModule(this.parts, this.store, this.address);
 
   async describe(version: Version): Promise<ModuleDetails> {
     const location = await this.locate(version);
@@ -72,7 +69,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
    */
   async locate(version: Version) {
     this.rules.select(version);
-    const stored = await this.store.withoutOutage(this.findStored(version));
+    const stored = await this.findStoredIfKnown(version);
     if (!stored) refuseIfSealed(this.view, `package of ${this.address} ${version}`);
     if (!stored) await this.checkWithCooldown(version); // its record may be older than the cooldown
     const { location, package: name } = stored ?? (await this.release(version));
@@ -89,11 +86,10 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   async findVersion(version: Version): Promise<Download> {
     this.rules.select(version);
     const recorded = async (): Promise<ModuleRelease | undefined> =>
-      (await this.findStored(version)) ?? this.readRecord(this.recordOf(version));
+      (await this.stored.find(version)) ?? this.stored.readRecord(this.stored.recordOf(version));
     const release = (await this.store.withoutOutage(recorded())) ?? (await this.release(version));
     const own = `${this.address.path}/${version}`;
-    const path =
-      release.twinSha256 && !(await this.store.withoutOutage(this.findStored(version))) ? own : release.package;
+    const path = release.twinSha256 && !(await this.findStoredIfKnown(version)) ? own : release.package;
     const download = await this.openPackage(path, version);
     if (path !== own || download.size !== undefined || this.view.isSealed()) return download;
     const open = async (): Promise<Download> => this.openPackage(await this.choosePackage(version, release), version);
@@ -114,7 +110,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       const isSame = twin && twin.sha256 === (await this.hashPackage(own, version));
       const path = isSame ? twin.package : own;
       if (isSame || release.twinSha256)
-        await this.store.writeRecord(this.recordOf(version), {
+        await this.store.writeRecord(this.stored.recordOf(version), {
           ...release,
           package: path,
           twinSha256: isSame ? twin.sha256 : undefined,
@@ -126,21 +122,21 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /** Stores the twin's package, and returns its record. The twin is the spelling that was fetched first; undefined if that is this one. */
-  private async findTwin(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
+  private async findTwin(version: Version): Promise<StoredRelease | undefined> {
     const { hostname, path } = this.address;
     const open = (spelling: string): MirroredModule => this.parts.openTwin(Module.at(hostname, spelling), this.view);
     const lowerCase = path.toLowerCase();
     // Earlier releases of Larder did not note which spelling came first, so a stored lower-case one counts as first.
     const findFirst = async (): Promise<string> =>
-      lowerCase !== path && (await this.store.withoutOutage(open(lowerCase).findStored(version))) ? lowerCase : path;
+      lowerCase !== path && (await this.store.withoutOutage(open(lowerCase).stored.find(version))) ? lowerCase : path;
     const key = `spelling ${hostname}/${lowerCase} ${version}`;
     const { value: first } = await this.view.metadata.read(key, Number.POSITIVE_INFINITY, findFirst);
     if (first === path) return undefined;
     const twin = open(first);
-    const stored = await this.store.withoutOutage(twin.findStored(version));
+    const stored = await this.store.withoutOutage(twin.stored.find(version));
     if (stored) return stored;
     await (await twin.openPackage(`${first}/${version}`, version)).store();
-    return twin.findStored(version);
+    return twin.stored.find(version);
   }
 
   /** Makes a package only to return its SHA-256. */
@@ -165,8 +161,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
 
   /** Refuses a shared package if the policy refuses any version of this module that uses it. */
   private async checkShared(path: string, isImport: boolean): Promise<void> {
-    for (const record of await this.listRecords()) {
-      if (record.path !== this.placeOf(path).path) continue;
+    for (const record of await this.stored.listRecords()) {
+      if (record.path !== this.stored.placeOf(path).path) continue;
       if (isImport) this.rules.select(record.version);
       else await this.checkWithCooldown(record.version);
     }
@@ -174,7 +170,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
 
   /** @param name the version or package that was asked for */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
-    const place = this.placeOf(path);
+    const place = this.stored.placeOf(path);
     if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
     return this.store.downloadOf({
       ...place,
@@ -184,35 +180,14 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     });
   }
 
-  /** Writes the record and the hash of an imported version, unless the version is stored. Its package is uploaded afterwards. */
-  async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
-    if (await this.findStored(version)) return;
-    const { artifacts, catalog, files } = this.parts;
-    const place = this.placeOf(name);
-    await catalog.confirm(place.hashPath);
-    if (!(await artifacts.stored.find(place))) {
-      // A package without a hash file may lie here, and the new hash file would make it count as verified. If it has other
-      // bytes, it is moved to damaged/ and not deleted, because the upload may still fail.
-      const copy = await files.open(place.path);
-      const actual = copy && (await computeSha256(copy).finally(() => copy.close()));
-      if (actual && actual !== sha256) await catalog.setAside(place.path);
-      await catalog.writeText(place.hashPath, sha256);
-    }
-    const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
-    const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
-    await catalog.writeText(this.recordOf(version), JSON.stringify(record));
+  /** Calls `StoredModule.importVersion`, for an address that the policy has let through. */
+  importVersion(version: Version, exported: ExportedVersion): Promise<void> {
+    return this.stored.importVersion(version, exported);
   }
 
   protected async listStored(): Promise<ListedVersion[]> {
-    const { artifacts, catalog } = this.parts;
-    const versions = new Set<Version>();
-    for (const { version, path } of await this.listRecords()) {
-      if (path === undefined) continue;
-      catalog.relate(this.directory, posix.dirname(path));
-      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(moduleLayout.hashPathOf(path))]);
-      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
-    }
-    return [...versions].map((version) => ({ version, published: version, protocols: [], platforms: [] }));
+    const versions = await this.stored.listVersions();
+    return versions.map((version) => ({ version, published: version, protocols: [], platforms: [] }));
   }
 
   /** Assumes that a new version has its files at the same host as the newest stored version. */
@@ -221,7 +196,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       .map(({ version }) => version)
       .sort(compareVersions)
       .at(-1);
-    const release = newest && (await this.store.withoutOutage(this.findStored(newest)));
+    const release = newest && (await this.findStoredIfKnown(newest));
     if (release && 'source' in release.location)
       this.parts.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
     return filesOf(this.address);
@@ -233,43 +208,14 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;
   }
 
-  private async listRecords(): Promise<ModuleRecord[]> {
-    const { catalog, packages } = this.parts;
-    const read = async (directory: string): Promise<ModuleRecord[]> => {
-      const records = await packages.readRecords(directory, await catalog.list(directory));
-      return records.filter(({ anyCase }) => anyCase || directory === this.directory);
-    };
-    return (await Promise.all(this.recordDirectories().map(read))).flat();
-  }
-
-  /** Records with `anyCase` are in the lower-case directory, and count for every spelling of the address. */
-  private recordDirectories(): string[] {
-    this.parts.catalog.relate(this.directory, this.directory.toLowerCase());
-    return [...new Set([this.directory, this.directory.toLowerCase()])];
-  }
-
   /** The package of a module may be in the directory of any other module of its registry. */
   protected override get artifactRoot(): string {
     return moduleLayout.directoryOf(this.address.hostname);
   }
 
-  private recordOf(version: Version, directory: string = this.directory): string {
-    return `${directory}/${recordName(version)}`;
-  }
-
-  private readRecord(path: string): Promise<ModuleRelease | undefined> {
-    return this.store.readRecord(path, moduleReleaseSchema);
-  }
-
-  /** Returns undefined unless the package of the version is stored. */
-  private async findStored(version: Version): Promise<(ModuleRelease & { sha256: string }) | undefined> {
-    for (const directory of this.recordDirectories()) {
-      const release = await this.readRecord(this.recordOf(version, directory));
-      if (!release || (directory !== this.directory && !release.anyCase)) continue;
-      const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
-      if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
-        return { ...release, sha256: stored.sha256 };
-    }
+  /** Returns undefined when the package of the version is not stored, and during an outage of the store. */
+  private findStoredIfKnown(version: Version): Promise<StoredRelease | undefined> {
+    return this.store.withoutOutage(this.stored.find(version));
   }
 
   /** Returns where the files of a version are and which package it has, from the cache or else from the origin. */
@@ -281,12 +227,12 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
         ? { location: hidden, package: `${this.address.path}/${version}`, isHidden: true }
         : { location, package: await this.packageOf(version, location) };
       // A version whose package is stored keeps it, wherever the registry points now.
-      if (!(await this.store.withoutOutage(this.findStored(version))))
-        await this.store.writeRecord(this.recordOf(version), release);
+      if (!(await this.findStoredIfKnown(version)))
+        await this.store.writeRecord(this.stored.recordOf(version), release);
       return release;
     };
     const isComplete = ({ location }: ModuleRelease) => 'source' in location || 'elsewhere' in location; // an import has neither
-    const question = { record: this.recordOf(version), schema: moduleReleaseSchema, freshMs, load, isComplete };
+    const question = { record: this.stored.recordOf(version), schema: moduleReleaseSchema, freshMs, load, isComplete };
     return (await this.readRelease(version, question)).value;
   }
 
@@ -314,15 +260,6 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return value;
   }
 
-  /** Returns where a package and its hash are stored. */
-  private placeOf(name: string): Place {
-    const { catalog } = this.parts;
-    const path = packagePath(this.address.hostname, name);
-    const hashPath = moduleLayout.hashPathOf(path);
-    catalog.relate(this.directory, posix.dirname(path));
-    return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
-  }
-
   private noPackage(name: string): LarderError {
     return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
   }
@@ -340,7 +277,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
     const sharedRecord = recordBeside(packagePath(this.address.hostname, path));
-    let release = isShared && (await this.store.withoutOutage(this.readRecord(sharedRecord)));
+    let release = isShared && (await this.store.withoutOutage(this.stored.readRecord(sharedRecord)));
     if (!release && isVersion(name)) release = await this.release(name, freshMs);
     if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;

@@ -1,0 +1,106 @@
+import { posix } from 'node:path';
+import type { Module } from '../../address/address.ts';
+import { isVersion, type Version } from '../../address/version.ts';
+import type { Place } from '../../cache/stored-artifacts.ts';
+import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
+import { computeSha256, type Files } from '../../storage/files.ts';
+import { moduleLayout, packagePath, recordName } from './layout.ts';
+import { type ExportedVersion, type ModuleRelease, moduleReleaseSchema, SHA256 } from './record.ts';
+import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
+
+export interface StoredModuleParts extends StoreParts {
+  readonly packages: StoredPackages;
+  readonly files: Files;
+}
+
+/** The record of a version whose package is stored, with the SHA-256 of that package. */
+export type StoredRelease = ModuleRelease & { readonly sha256: string };
+
+/** What the store has of one module, for one request. It applies no rule and asks no origin. */
+export class StoredModule {
+  private readonly directory: string;
+
+  constructor(
+    private readonly parts: StoredModuleParts,
+    private readonly store: RequestStore,
+    private readonly address: Module,
+  ) {
+    this.directory = moduleLayout.directoryOf(`${address}`);
+  }
+
+  /** Returns undefined unless the package of the version is stored. */
+  async find(version: Version): Promise<StoredRelease | undefined> {
+    for (const directory of this.recordDirectories()) {
+      const release = await this.readRecord(this.recordOf(version, directory));
+      if (!release || (directory !== this.directory && !release.anyCase)) continue;
+      const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
+      if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
+        return { ...release, sha256: stored.sha256 };
+    }
+  }
+
+  /** Lists the versions whose packages are stored. */
+  async listVersions(): Promise<Version[]> {
+    const { artifacts, catalog } = this.parts;
+    const versions = new Set<Version>();
+    for (const { version, path } of await this.listRecords()) {
+      if (path === undefined) continue;
+      catalog.relate(this.directory, posix.dirname(path));
+      const [file, digest] = await Promise.all([catalog.find(path), catalog.find(moduleLayout.hashPathOf(path))]);
+      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
+    }
+    return [...versions];
+  }
+
+  async listRecords(): Promise<ModuleRecord[]> {
+    const { catalog, packages } = this.parts;
+    const read = async (directory: string): Promise<ModuleRecord[]> => {
+      const records = await packages.readRecords(directory, await catalog.list(directory));
+      return records.filter(({ anyCase }) => anyCase || directory === this.directory);
+    };
+    return (await Promise.all(this.recordDirectories().map(read))).flat();
+  }
+
+  /** Returns the path of a version's record. */
+  recordOf(version: Version, directory: string = this.directory): string {
+    return `${directory}/${recordName(version)}`;
+  }
+
+  readRecord(path: string): Promise<ModuleRelease | undefined> {
+    return this.store.readRecord(path, moduleReleaseSchema);
+  }
+
+  /** Returns where a package and its hash are stored. */
+  placeOf(name: string): Place {
+    const { catalog } = this.parts;
+    const path = packagePath(this.address.hostname, name);
+    const hashPath = moduleLayout.hashPathOf(path);
+    catalog.relate(this.directory, posix.dirname(path));
+    return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
+  }
+
+  /** Writes the record and the hash of an imported version, unless the version is stored. Its package is uploaded afterwards. */
+  async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
+    if (await this.find(version)) return;
+    const { artifacts, catalog, files } = this.parts;
+    const place = this.placeOf(name);
+    await catalog.confirm(place.hashPath);
+    if (!(await artifacts.stored.find(place))) {
+      // A package without a hash file may lie here, and the new hash file would make it count as verified. If it has other
+      // bytes, it is moved to damaged/ and not deleted, because the upload may still fail.
+      const copy = await files.open(place.path);
+      const actual = copy && (await computeSha256(copy).finally(() => copy.close()));
+      if (actual && actual !== sha256) await catalog.setAside(place.path);
+      await catalog.writeText(place.hashPath, sha256);
+    }
+    const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
+    const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
+    await catalog.writeText(this.recordOf(version), JSON.stringify(record));
+  }
+
+  /** Records with `anyCase` are in the lower-case directory, and count for every spelling of the address. */
+  private recordDirectories(): string[] {
+    this.parts.catalog.relate(this.directory, this.directory.toLowerCase());
+    return [...new Set([this.directory, this.directory.toLowerCase()])];
+  }
+}
