@@ -5,30 +5,22 @@ import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Logger } from '../../logger.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
-import { OPERATOR } from '../../policy/client.ts';
-import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
-import { listMoves, MOVES, noteMove } from '../../upstream/git/moves.ts';
-import { findObjects, LONGEST_GIT_MS, runGit, streamGit } from '../../upstream/git/process.ts';
-import { ALL_RIGHTS, Remote, type Rights, SILENT_GIT_MS, settingsOf, targetOf } from '../../upstream/git/remote.ts';
+import { listMoves, MOVES } from '../../upstream/git/moves.ts';
+import { findObjects, runGit, streamGit } from '../../upstream/git/process.ts';
+import { SILENT_GIT_MS, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
 import { filesOf } from '../../upstream/health.ts';
-import type { UpstreamClient } from '../../upstream/http-client.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
-import { hideSecrets } from '../../upstream/secret-paths.ts';
 import { createCounter } from '../../upstream/unpack.ts';
-import type { Clones } from './clones.ts';
+import { addressOf, REPOSITORY_PATH, repositoryUrl } from './address.ts';
+import { type FetchParts, type FetchWork, fetchIntoClone } from './fetch-into-clone.ts';
 
-/**
- * What the path of a repository may consist of. An encoded slash is refused, because it could lead to a repository that
- * the policy forbids.
- */
-const PATH = /^(?:\/(?:[\w.~+@-]|%20)+)+\/?$/;
 const COMMIT = /^[0-9a-f]{40}$/;
 
 /** The files of a commit. */
@@ -37,16 +29,10 @@ export interface Checkout extends Omit<Download, 'open'> {
   list(): Promise<TreeFile[]>;
 }
 
-export interface RepositoryParts {
-  readonly clones: Clones;
+export interface RepositoryParts extends FetchParts {
   /** When each clone was brought up to date. In memory, because each replica has its own clones. */
   readonly refreshed: MetadataCache;
-  readonly gitHosts: Config['git'];
-  /** Whether `modules.namespaces` names a repository. It is then fetched with credentials, even if clients cannot clone it. */
-  readonly hasOwnModules: (url: URL) => boolean;
-  readonly upstreamClient: UpstreamClient;
   readonly packer: Packer;
-  readonly policy: Policy;
   readonly freshness: Config['freshness'];
   readonly logger: Logger;
 }
@@ -69,7 +55,7 @@ export class MirroredRepository {
     const { host, pathname } = url;
     this.address = addressOf(url);
     const path = this.address.slice(host.length + 1);
-    if (!PATH.test(pathname) || path.length > 200)
+    if (!REPOSITORY_PATH.test(pathname) || path.length > 200)
       throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
     const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
     if (refusal) throw refusal;
@@ -302,37 +288,8 @@ export class MirroredRepository {
     return this.parts.clones.restore(this.address).catch((error) => error);
   }
 
-  private fetch(work: (remote: Remote, directory: string) => Promise<unknown>, ref?: string): Promise<void> {
-    const { upstreamClient: client, policy, gitHosts: hosts, clones, hasOwnModules } = this.parts;
-    // A redirect must not open a repository that clients may not have by its own name.
-    const rightsFor = (url: URL): Rights => {
-      if (!PATH.test(url.pathname))
-        throw new LarderError('UPSTREAM_INVALID', `${this.address} redirects to a path that no repository can have`);
-      const refusal = policy.refusal(OPERATOR, { kind: 'repository', address: addressOf(url) });
-      if (refusal?.code === 'BLOCKED') throw refusal;
-      // The repository of own modules may have been renamed at its host.
-      if (hasOwnModules(this.url) && url.host === this.url.host) return ALL_RIGHTS;
-      const withheld = `it gets credentials only if git.${url.host}.serve names it`;
-      return { privateNetwork: !refusal, withheld: refusal && withheld };
-    };
-    const beforeDownload = async (url: URL, directory: string): Promise<void> => {
-      const address = url.host + hideSecrets(addressOf(url).slice(url.host.length), url.host);
-      if (address.toLowerCase() === this.address.toLowerCase()) return;
-      await noteMove(directory, { address, isPublic: rightsFor(url).withheld !== undefined });
-    };
-    const options = {
-      hosts,
-      client,
-      scratch: clones.scratch,
-      rightsFor,
-      beforeDownload,
-      signal: AbortSignal.timeout(LONGEST_GIT_MS),
-    };
-    // Git has its own queue, so that clones do not wait for archives.
-    const queue = client.queueOf(`git ${this.url.host}`);
-    return clones.change(this.address, (directory) =>
-      queue.execute(() => work(new Remote(this.url, options, ref), directory)),
-    );
+  private fetch(work: FetchWork, ref?: string): Promise<void> {
+    return fetchIntoClone(this.parts, this, work, ref);
   }
 
   private async has(names: readonly string[]): Promise<boolean> {
@@ -340,18 +297,8 @@ export class MirroredRepository {
   }
 }
 
-/** Returns the URL at which a repository is fetched: with ssh if its host has a key, and otherwise with HTTPS. */
-export function repositoryUrl(hosts: Config['git'], { host, pathname }: URL): URL {
-  const { sshKey, username = 'git' } = settingsOf(hosts, { host });
-  return new URL(`${sshKey ? `ssh://${username}@` : 'https://'}${host}${pathname}`);
-}
-
 /** @throws INVALID_ADDRESS for a submodule that a clone would fetch from its host */
 function checkSubmodule(address: string, url: URL): void {
   const hint = explainBypass(address, url);
   if (hint) throw new LarderError('INVALID_ADDRESS', 'clients fetch it without this mirror', { hint });
-}
-
-function addressOf({ host, pathname }: URL): string {
-  return host + pathname.replace(/(?:\.git)?\/?$/, '');
 }

@@ -6,8 +6,8 @@ import { connectionSteps } from '../../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
 import { ALL_RIGHTS, gitUpstream, Remote, settingsOf } from '../../../upstream/git/remote.ts';
 import type { DoctorParts } from '../../kind.ts';
+import { repositoryUrl } from '../../repositories/address.ts';
 import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
-import { repositoryUrl } from '../../repositories/mirrored-repository.ts';
 import { Bindings } from './bindings.ts';
 import { readTemplates, type Templates } from './templates.ts';
 
