@@ -100,6 +100,9 @@ export function parsePatterns(texts: readonly string[]): (subject: Subject) => b
 export function hostnameHint({ parts, constraints }: Pattern): string {
   const path = (isHostname(parts[0] ?? '') ? parts.slice(1) : parts).join('/') || '*';
   const rest = `${path} ${constraints}`.trim().slice(0, 100);
+  // After a hostname, a single name is read as a namespace: a block of '*/terragrunt 1.0.6' would not stop Terragrunt.
+  if (parts.length === 1 && !isHostname(path))
+    return `begin with the registry, as in '*/*/${rest}' for all providers, modules, CLIs and tools of this name, or '*/${rest}' for a namespace`;
   return `begin with the registry, as in '*/${rest}' for all registries, or 'registry.terraform.io/${rest}' for one`;
 }
 
