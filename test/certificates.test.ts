@@ -7,10 +7,12 @@ import { connect, rootCertificates } from 'node:tls';
 import { generate } from 'selfsigned';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { Background } from '../src/background.ts';
-import { followCertificate, readCertificate } from '../src/http/certificates.ts';
+import { certificateFor, followCertificate, readCertificate } from '../src/http/certificates.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
 import { authorities } from '../src/upstream/trust.ts';
+import { MemoryFiles } from './support/memory-files.ts';
 import { atEnd, temporaryDirectory } from './support/resources.ts';
+import { openStore } from './support/state.ts';
 
 const directory = temporaryDirectory();
 const files = { cert: join(directory, 'cert.pem'), key: join(directory, 'key.pem') };
@@ -25,6 +27,13 @@ beforeEach(() => {
   writeFileSync(files.key, old.key);
   vi.useFakeTimers({ toFake: ['setInterval', 'performance'] });
   return () => vi.useRealTimers();
+});
+
+test('another certificate can be appended to a new ca.pem', async () => {
+  const local = new MemoryFiles();
+  const config = { tls: { mode: 'selfsigned' }, publicUrl: null, upstreams: { hosts: {} } };
+  await certificateFor(config as never, openStore(new MemoryFiles()), local);
+  expect(await local.readText('tls/ca.pem')).toMatch(/\n-----END CERTIFICATE-----\n$/);
 });
 
 test('new connections get a renewed certificate once its key is there, too', async () => {

@@ -133,5 +133,6 @@ async function createAuthority(): Promise<string> {
       { name: 'keyUsage', keyCertSign: true, critical: true },
     ],
   });
-  return authority.private + authority.cert;
+  // Without a last line break, the next certificate in a bundle would begin on the same line and spoil both.
+  return `${authority.private}${authority.cert.trimEnd()}\n`;
 }
