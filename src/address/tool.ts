@@ -14,6 +14,7 @@ export const WELL_KNOWN_TOOLS: ReadonlyMap<string, { readonly path: string; read
 
 const PATH = /^(?:github\.com\/)?([a-z0-9][\w-]{0,38})\/(\w[\w.-]{0,99})$/i;
 const HOW_TO_WRITE = `write OWNER/REPOSITORY, or one of ${[...WELL_KNOWN_TOOLS.keys()].join(', ')}`;
+const CLIS_ARE_NO_TOOLS = "For tofu and HashiCorp's products, such as packer, use the setting clis and --cli";
 
 /** A GitHub repository whose release files are mirrored: `github.com/OWNER/NAME`, in lower case. */
 export class Tool {
@@ -122,5 +123,6 @@ export class ToolList {
 }
 
 function noTool(text: string): LarderError {
-  return new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} is no tool`, { hint: HOW_TO_WRITE });
+  const hint = /^[\w-]+$/.test(text) ? `${HOW_TO_WRITE}. ${CLIS_ARE_NO_TOOLS}` : HOW_TO_WRITE;
+  return new LarderError('INVALID_ADDRESS', `${JSON.stringify(text.slice(0, 100))} is no tool`, { hint });
 }

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { Platform } from '../address/address.ts';
 import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
-import { Tool } from '../address/tool.ts';
+import { Tool, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
@@ -210,6 +210,10 @@ function registriesByName(config: Planning['config']): Map<string, string> {
 function parseCli(name: string, { clis }: Planning['config']): Cli {
   const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === name);
   if (cli) return cli;
+  if (WELL_KNOWN_TOOLS.has(name.toLowerCase()) || name.includes('/'))
+    throw new LarderError('INVALID_ADDRESS', `${name} is no CLI`, {
+      hint: 'name a tool with --tool, or under tools in a warm list',
+    });
   throw new LarderError(
     'INVALID_ADDRESS',
     `${name} is neither terraform nor tofu, nor a product that is mirrored here`,

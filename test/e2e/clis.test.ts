@@ -187,6 +187,8 @@ describe('with a list of products', async () => {
       `/admin/files/providers/${address}/1.9.0.release.json`,
     ])
       expect(`${(await larder.get(path, { headers })).body}`, path).toContain('clis.releases.hashicorp.com.products');
+    const tool = await larder.admin('POST', '/gaps', { clis: ['terragrunt 1.0.6'] });
+    expect(tool.problems[0].message).toContain('name a tool with --tool');
     const { problems } = await larder.admin('POST', '/gaps', { clis: ['nomad 1.9.0'] });
     expect(problems[0].message).toContain('clis.releases.hashicorp.com.products');
     expect(registry.count('nomad')).toBe(0);

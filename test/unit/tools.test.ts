@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { hostnameHint, Pattern, parsePatterns } from '../../src/address/pattern.ts';
 import { Tool, ToolList } from '../../src/address/tool.ts';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { Checksums, selectDocuments } from '../../src/kinds/tools/checksums.ts';
@@ -153,6 +154,7 @@ test('a plain entry does not turn off the checks of a later one', () => {
 
 test.for([
   ['tools: { releases: [teragrunt] }', '"teragrunt" is no tool; write OWNER/REPOSITORY, or one of terragrunt'],
+  ['tools: { releases: [packer] }', 'use the setting clis'],
   ['tools: { releases: ["*/*"] }', 'is no tool'],
   ['tools: { releases: ["https://github.com/acme/a"] }', 'is no tool'],
   ['tools: { releases: ["terragrunt latest"] }', 'is not a version constraint'],
@@ -167,6 +169,21 @@ test.for([
   ],
 ])('%s is refused', ([text, message]) => {
   expect(() => load(text)).toThrow(message);
+});
+
+test.for([
+  ['terragrunt', 'tool', 'github.com/gruntwork-io/terragrunt'],
+  ['gruntwork-io/terragrunt', 'tool', 'github.com/gruntwork-io/terragrunt'],
+  ['packer', 'provider', 'releases.hashicorp.com/hashicorp/packer'],
+  ['aws', 'provider', 'registry.opentofu.org/hashicorp/aws'],
+] as const)('the pattern that is proposed for "%s 1.0.6" blocks and selects that release', ([name, kind, address]) => {
+  const proposed = hostnameHint(new Pattern(`${name} 1.0.6`)).split("'")[1];
+  const { policy } = load(
+    `tools: { releases: [terragrunt] }\npolicy: { block: [{ pattern: "${proposed}", reason: bad }] }`,
+  );
+  expect(policy.block).toHaveLength(1);
+  expect(new Pattern(proposed).covers({ address, version: '1.0.6' })).toBe(true);
+  expect(parsePatterns([proposed])({ kind, address, version: '1.0.6' })).toBe(true);
 });
 
 test('rules can name a tool with a dot in its name', () => {
