@@ -447,7 +447,12 @@ describe('the refresh request', async () => {
 test('doctor counts the tags that fit, and says what it has not checked', async () => {
   release('checked', 'v1.0.0');
   release('checked', 'nightly');
-  const { output } = await larder.command(['doctor', `${larder.name}/platform/checked/aws`]);
+  release('unfit', 'release-1.0');
+  const targets = ['platform/checked', 'platform/unfit', 'together/old'].map((path) => `${larder.name}/${path}/aws`);
+  const { output } = await larder.command(['doctor', ...targets]);
+  expect(output).toMatch(/failed.*none of the 1 tags .* one of them is "release-1.0"/);
+  expect(output).toMatch(/not checked .*together +directory .* larder warm --module \S+\/together\/old\/aws/);
+  expect(output).not.toMatch(/platform +directory/);
   expect(output).toMatch(/1 of the 2 tags of .*terraform-aws-checked.git fit \{version\}/);
   expect(output).toMatch(/failed.*lost.git|lost.*failed/);
   expect((await larder.command(['doctor'])).output).toContain(

@@ -26,6 +26,11 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
     const subject = `${own.hostname}/${namespace}`;
     const named = modules.filter((module) => `${module}`.startsWith(`${subject}/`));
     const checks = named.map((module): Step => [`tags of ${module.path}`, () => checkModule(parts, templates, module)]);
+    const { directory } = templates.settings;
+    // The list of tags says nothing about their commits, so tags that fit may still be no versions.
+    const checkDirectory = async (): Outcome => ({
+      notChecked: `a tag without ${directory} is no version; larder warm --module ${named[0] ?? `${subject}/NAME/SYSTEM`} tries it`,
+    });
     const checkAny = async (): Outcome =>
       monorepo
         ? checkTags(parts, templates, monorepo)
@@ -37,6 +42,7 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       steps: usesSsh ? [] : connectionSteps(client, upstream, new URL(settings.url ?? `https://${host}`)),
       targets: [
         ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
+        ...(directory ? [['directory', checkDirectory] as const] : []),
         ['bindings', () => checkBindings(parts, namespace)],
       ],
     };
@@ -65,11 +71,13 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
   const listed = await remote
     .listRefs(scratch, ['refs/tags/*'])
     .finally(() => rm(scratch, { recursive: true, force: true }));
-  const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => templates.parseTag(tag));
+  const written = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
+  const tags = written.map((tag) => templates.parseTag(tag));
   const fitting = tags.filter((tag) => tag && (!module || templates.keyOf(tag) === templates.keyOf(module)));
   const form = module ? templates.describeTags(module) : templates.settings.tag;
   if (fitting.length > 0) return `${fitting.length} of the ${tags.length} tags of ${remote} fit ${form}`;
-  throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}`, {
+  const example = written.length > 0 ? `; one of them is ${JSON.stringify(written.at(-1)?.slice(0, 100))}` : '';
+  throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}${example}`, {
     hint: 'push a tag with a version like 1.2.3, or correct the setting tag',
   });
 }
