@@ -122,12 +122,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   // Nothing can be served without these three. Without the others, only what needs them is refused.
   for (const state of [sealState, blocks, passedBlocks]) if (!state.isKnown) await state.read();
   const rules = readRules(config);
-  const allowances = new Allowances(
-    [...rules.registries.keys()],
-    store.follow(ALLOWANCES_FILE),
-    rules.clis,
-    rules.tools,
-  );
+  const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
   const inherited = new InheritedBlocks(passedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
   const policy = new Policy(rules, new Blocks(config, blocks, inherited), allowances);
   const outerBlocks = new OuterBlocks({

@@ -28,7 +28,7 @@ export async function findOutcomes(
     const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
       pattern,
       release: `${address} ${version}`,
-      ...(await findOutcome(browse, `${address}`, version)),
+      ...(await findOutcome(browse, address, version)),
     }));
     const outcomes = await Promise.all(finding);
     const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');

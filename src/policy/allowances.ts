@@ -1,11 +1,10 @@
 import * as z from 'zod';
-import { type Module, type Provider, parseAddress } from '../address/address.ts';
-import type { Cli } from '../address/cli.ts';
 import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
-import { isToolAddress, TOOL_HOST, Tool, type ToolList } from '../address/tool.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
+import { KIND_RULES } from './kind-rules.ts';
+import type { Rules } from './rules.ts';
 
 export const allowanceSchema = z.object({
   pattern: textAcceptedBy(parseRelease),
@@ -26,16 +25,9 @@ export class Allowances {
   private stored: readonly Allowance[] | undefined;
   private isAllowed: (subject: Subject) => boolean = () => false;
 
-  /**
-   * @param registries the hostnames of all that is mirrored and has versions
-   * @param clis those that are mirrored
-   * @param tools those that are listed
-   */
   constructor(
-    private readonly registries: readonly string[],
+    private readonly rules: Rules,
     private readonly state: State<readonly Allowance[]>,
-    private readonly clis: readonly Cli[] = [],
-    private readonly tools?: ToolList,
   ) {}
 
   /** @throws STORAGE */
@@ -81,28 +73,18 @@ export class Allowances {
     });
   }
 
-  /** Lists what a pattern names at each registry that it fits. @throws INVALID_ADDRESS */
-  expand(text: string): { address: Provider | Module | Tool; version: Version }[] {
+  /** Lists what a pattern names at each host that it fits. @throws INVALID_ADDRESS */
+  expand(text: string): { address: string; version: Version }[] {
     const { path, version } = parseRelease(text);
     const pattern = new Pattern(text);
-    const canHave = (host: string): boolean => {
-      const published = this.clis.filter(({ hostname }) => hostname === host); // a publisher has nothing but its CLIs
-      return published.length === 0 || published.some((cli) => cli.path === path.toLowerCase());
-    };
-    const hosts = this.registries.filter((host) => pattern.matchesHost(host) && canHave(host));
-    const asTool = `${TOOL_HOST}/${path}`;
-    const isTool = pattern.matchesHost(TOOL_HOST) && isToolAddress(asTool) && this.tools?.includes(asTool);
-    const addresses = [
-      ...hosts.map((host) => parseAddress(`${host}/${path}`)),
-      ...(isTool ? [Tool.parse(asTool)] : []),
-    ];
+    const addresses = Object.values(KIND_RULES).flatMap((kind) => kind.listAddresses(this.rules, pattern, path));
     return addresses.map((address) => ({ address, version }));
   }
 }
 
 /**
- * Reads a pattern for one version of one provider, module or tool. A wider one would end the cooldown of versions that nobody
- * has seen yet. The path keeps its case, because a module is stored as it is spelled.
+ * Reads a pattern for one version of one address. A wider one would end the cooldown of versions that nobody has seen
+ * yet. The path keeps its case, because a module is stored as it is spelled.
  * @throws INVALID_ADDRESS
  */
 function parseRelease(text: string): { host: string; path: string; version: Version } {

@@ -1,14 +1,21 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Cli } from '../../src/address/cli.ts';
+import { loadConfig } from '../../src/cli/load-config.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
+import { readRules } from '../../src/policy/rules.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
 
 const [TERRAFORM, TOFU] = ['registry.terraform.io', 'registry.opentofu.org'];
 const WIDGET = { kind: 'provider', address: `${TERRAFORM}/acme/widget`, version: '1.2.0' } as const;
 
-const open = (files = new MemoryFiles()) =>
-  new Allowances([TERRAFORM, TOFU, 'get.opentofu.org'], openStore(files).follow(ALLOWANCES_FILE), [Cli.TOFU]);
+const file = join(temporaryDirectory(), 'larder.yaml');
+writeFileSync(file, 'tools: { releases: [acme/deployer] }');
+const rules = readRules(loadConfig(file, {}));
+
+const open = (files = new MemoryFiles()) => new Allowances(rules, openStore(files).follow(ALLOWANCES_FILE));
 
 test('only the named version of the named provider or module is let in', async () => {
   const allowances = open();
@@ -25,12 +32,15 @@ test('only the named version of the named provider or module is let in', async (
     expect(allowances.covers({ ...WIDGET, ...other }), JSON.stringify(other)).toBe(false);
 });
 
-test('a * stands for the publisher of a CLI only where that CLI is named', () => {
+test('a * stands for the publisher of a CLI, or for GitHub, only where its CLI or a listed tool is named', () => {
   const hostsOf = (pattern: string) =>
     open()
       .expand(pattern)
-      .map(({ address }) => address.hostname);
-  expect(hostsOf('*/acme/widget 1.2.0')).toEqual([TERRAFORM, TOFU]);
+      .map(({ address }) => address.split('/')[0])
+      .sort();
+  expect(hostsOf('*/acme/widget 1.2.0')).toEqual([TOFU, TERRAFORM]);
+  expect(hostsOf('*/acme/net/aws 1.2.0')).toEqual([TOFU, TERRAFORM]);
+  expect(hostsOf('*/Acme/deployer 1.2.0')).toEqual(['github.com', TOFU, TERRAFORM]);
   expect(hostsOf('*/opentofu/tofu 1.11.0')).toContain('get.opentofu.org');
 });
 

@@ -50,7 +50,7 @@ async function open(files = new MemoryFiles()) {
   const [blocks, allowed] = [store.follow(BLOCKS_FILE), store.follow(ALLOWANCES_FILE)];
   const passed = store.follow(INHERITED_BLOCKS_FILE);
   await Promise.allSettled([blocks.read(), allowed.read(), passed.read()]);
-  const allowances = new Allowances(['a.example'], allowed);
+  const allowances = new Allowances(readRules(config), allowed);
   return {
     policy: new Policy(readRules(config), new Blocks(config, blocks, new InheritedBlocks(passed, 'a-b')), allowances),
     blocks,

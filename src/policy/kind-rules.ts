@@ -1,0 +1,111 @@
+import { parseAddress } from '../address/address.ts';
+import { Cli } from '../address/cli.ts';
+import type { KindName, Pattern, Subject } from '../address/pattern.ts';
+import { isToolAddress, TOOL_HOST, Tool } from '../address/tool.ts';
+import type { LarderError } from '../errors.ts';
+import type { Rules } from './rules.ts';
+import { WithheldError } from './withheld-error.ts';
+
+/** The rules that differ between kinds. An address alone does not decide: a tool and a git repository can have the same. */
+interface KindRules {
+  /** Returns why the settings leave out an address or a version; undefined when it is mirrored. */
+  notMirrored(rules: Rules, subject: Subject): LarderError | undefined;
+  /** Whether an address needs a token even where anonymous clients may read. */
+  isPrivate(rules: Rules, address: string): boolean;
+  /** Whether the upstream of an address gets each client's own token. */
+  forwardsToken(rules: Rules, address: string): boolean;
+  /**
+   * For `larder allow`: lists the addresses of this kind that have a path, at each host that a pattern fits.
+   * @throws INVALID_ADDRESS
+   */
+  listAddresses(rules: Rules, pattern: Pattern, path: string): string[];
+}
+
+export const KIND_RULES: Record<KindName, KindRules> = {
+  provider: {
+    notMirrored: notIncluded,
+    isPrivate: () => false,
+    forwardsToken: registryForwardsToken,
+    listAddresses: (rules, pattern, path) => (path.split('/').length === 2 ? atRegistries(rules, pattern, path) : []),
+  },
+  module: {
+    notMirrored: (rules, subject) =>
+      rules.ownNamespaces.refusalAtPublicRegistry(subject.address) ?? notIncluded(rules, subject),
+    isPrivate: ({ ownNamespaces }, address) => ownNamespaces.isPrivate(address),
+    forwardsToken: registryForwardsToken,
+    listAddresses: (rules, pattern, path) => (path.split('/').length === 3 ? atRegistries(rules, pattern, path) : []),
+  },
+  repository: {
+    notMirrored: notServed,
+    isPrivate: () => false,
+    forwardsToken: () => false,
+    listAddresses: () => [], // a repository has no versions, and so no cooldown
+  },
+  tool: {
+    notMirrored: notListed,
+    isPrivate: ({ tools }, address) => tools.isPrivate(address),
+    forwardsToken: () => false,
+    listAddresses: ({ tools }, pattern, path) => {
+      const address = `${TOOL_HOST}/${path}`;
+      const isListed = pattern.matchesHost(TOOL_HOST) && isToolAddress(address) && tools.includes(address);
+      return isListed ? [`${Tool.parse(address)}`] : [];
+    },
+  },
+};
+
+export function nameOf({ address, version }: Subject): string {
+  return version ? `${address} ${version}` : address;
+}
+
+function notIncluded({ registries, clis }: Rules, subject: Subject): LarderError | undefined {
+  const { address, version } = subject;
+  const host = hostOf(address);
+  const registry = registries.get(host);
+  if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
+  if (address === host) return undefined; // the registry itself, as for a search
+  const cli = Cli.at(address);
+  if (cli && !clis.some(({ path }) => path === cli.path))
+    return refuse(address, `an operator can add ${cli.name} to clis.${host}.products`);
+  const includes = (pattern: Pattern) => (version === undefined ? pattern.matches(address) : pattern.covers(subject));
+  const isIncluded = registry.include.length === 0 || registry.include.some(includes);
+  if (isIncluded && !registry.exclude.some((pattern) => pattern.covers(subject))) return undefined;
+  return refuse(nameOf(subject), 'see include and exclude of the registry');
+}
+
+function notServed(rules: Rules, { address }: Subject): LarderError | undefined {
+  const host = hostOf(address);
+  const served = rules.served.get(host);
+  if (served?.some((pattern) => pattern.matches(address))) return undefined;
+  const remedy = served ? `add it to git.${host}.serve` : `add ${host} to git`;
+  return refuse(address, `an operator can ${remedy}`);
+}
+
+function notListed({ tools }: Rules, subject: Subject): LarderError | undefined {
+  const { address, version } = subject;
+  if (tools.includes(address, version)) return undefined;
+  const isNamed = tools.patterns.some((pattern) => pattern.matches(address));
+  if (isNamed) return refuse(nameOf(subject), 'see tools.releases and tools.exclude');
+  return refuse(address, 'an operator can add it to tools.releases');
+}
+
+function registryForwardsToken({ registries }: Rules, address: string): boolean {
+  return registries.get(hostOf(address))?.forwardsToken === true;
+}
+
+function atRegistries({ registries, clis }: Rules, pattern: Pattern, path: string): string[] {
+  const canHave = (host: string): boolean => {
+    const published = clis.filter(({ hostname }) => hostname === host); // a publisher has nothing but its CLIs
+    return published.length === 0 || published.some((cli) => cli.path === path.toLowerCase());
+  };
+  const hosts = [...registries.keys()].filter((host) => pattern.matchesHost(host) && canHave(host));
+  return hosts.map((host) => `${parseAddress(`${host}/${path}`)}`);
+}
+
+function refuse(name: string, hint: string): LarderError {
+  return new WithheldError('NOT_ALLOWED', name, 'not mirrored here', { hint });
+}
+
+function hostOf(address: string): string {
+  const end = address.indexOf('/');
+  return end < 0 ? address : address.slice(0, end);
+}
