@@ -1,5 +1,5 @@
 import { listAdminRoutes } from './admin/routes.ts';
-import { createKinds, KIND_CLASSES } from './kinds/index.ts';
+import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
 import type { Kind, SharedParts } from './kinds/kind.ts';
 import { Views } from './mirror/view.ts';
 import { protocols } from './protocols/protocols.ts';
@@ -128,6 +128,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const outerBlocks = new OuterBlocks({
     config,
     upstreams,
+    standIns: listStandIns(config),
     client: upstreamClient,
     inherited,
     isSealed,

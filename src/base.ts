@@ -3,6 +3,7 @@ import { Background } from './background.ts';
 import type { Dependencies } from './doctor/doctor.ts';
 import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
 import { PINS_FILE } from './inventory/retention.ts';
+import { listStandIns } from './kinds/index.ts';
 import type { Logger } from './logger.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { ALLOWANCES_FILE } from './policy/allowances.ts';
@@ -46,7 +47,7 @@ export interface Base extends Dependencies {
 }
 
 export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
-  learnSecretPaths(config);
+  learnSecretPaths(config, listStandIns(config));
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
   const background = new Background(logger);

@@ -4,7 +4,6 @@ import { access, constants } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import { Module, type Provider, parseAddress } from '../address/address.ts';
-import { isToolAddress } from '../address/tool.ts';
 import { compareVersions } from '../address/version.ts';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
@@ -54,7 +53,7 @@ export interface Dependencies {
 
 /**
  * Checks all that the mirror depends on. Changes nothing.
- * @param targets private providers, modules, tools and URLs of repositories, with which credentials are checked
+ * @param targets private addresses of any kind, and URLs of repositories, with which credentials are checked
  * @param arrival how the request has reached the server; undefined when `doctor` runs without one
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
@@ -113,7 +112,7 @@ async function explainSeal({ config, sealState }: Dependencies): Promise<string 
 function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
   const namespaces = new OwnNamespaces(config);
-  const named = targets.filter((target) => !target.includes('://') && !isToolAddress(target)).map(parseAddress);
+  const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget(target))).map(parseAddress);
   const addresses = named.flatMap((address): (Provider | Module)[] => {
     if (!(address instanceof Module)) return [address];
     const module = namespaces.resolve(address);

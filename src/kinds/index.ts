@@ -1,5 +1,7 @@
 import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
+import type { StandIn } from '../mirror/outer-blocks.ts';
+import type { Config } from '../settings/schema.ts';
 import type { Kind, KindClass, SharedParts } from './kind.ts';
 import { moduleDetailsSchema } from './modules/details.ts';
 import { Modules } from './modules/modules.ts';
@@ -16,6 +18,10 @@ export const KIND_CLASSES: readonly KindClass[] = Object.values({
   repository: Repositories,
   tool: Tools,
 } satisfies Record<KindName, KindClass>);
+
+export function listStandIns(config: Config): StandIn[] {
+  return KIND_CLASSES.flatMap((kind) => kind.listStandIns(config));
+}
 
 export type Kinds = ReturnType<typeof createKinds>;
 

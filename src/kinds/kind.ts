@@ -5,6 +5,7 @@ import type { Access } from '../http/access.ts';
 import type { Door } from '../http/door.ts';
 import type { Route } from '../http/route.ts';
 import type { Mirrored, VersionParts } from '../mirror/mirrored.ts';
+import type { StandIn } from '../mirror/outer-blocks.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import type { View, Views } from '../mirror/view.ts';
@@ -92,6 +93,13 @@ export interface Kind {
 /** What is known of a kind without a server. These are the static members of its class. */
 export interface KindClass {
   readonly layout: Layout;
+  /**
+   * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
+   * messages, and the blocks of those that are Larders are followed.
+   */
+  listStandIns(config: Config): StandIn[];
+  /** Whether a target of `doctor` is for `examinations` alone. All others are read as addresses at registries. */
+  ownsTarget(target: string): boolean;
   /**
    * Lists the checks of the hosts that only this kind asks.
    * @param targets the addresses and URLs that the operator has named, of all kinds

@@ -1,12 +1,9 @@
-import { TOOL_HOST } from '../address/tool.ts';
 import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { blockListSchema } from '../policy/block-list.ts';
 import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
-import { type Config, readToken } from '../settings/schema.ts';
+import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
-import { gitUpstream } from '../upstream/git/remote.ts';
-import { githubUpstream } from '../upstream/github.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Upstreams } from './upstreams.ts';
@@ -20,16 +17,26 @@ const NO_LARDER_MS = 600_000;
 interface Options {
   readonly config: Config;
   readonly upstreams: Upstreams;
+  readonly standIns: readonly StandIn[];
   readonly client: UpstreamClient;
   readonly inherited: InheritedBlocks;
   readonly isSealed: () => boolean;
   readonly onChange: (host: string, changes: BlockChanges) => void;
 }
 
+/** A Larder that this one asks in place of a host. */
 interface Outer {
   /** Its URL, without a slash at the end. */
   readonly root: string;
   readonly upstream: Upstream;
+}
+
+/** A URL that the settings put in the place of a host that is not among `Upstreams`. */
+export interface StandIn {
+  readonly hostname: string;
+  readonly url: string;
+  /** Undefined when the URL is not that of a Larder. */
+  readonly outer: Outer | undefined;
 }
 
 /**
@@ -45,14 +52,11 @@ export class OuterBlocks {
   constructor(private readonly options: Options) {}
 
   start(background: Background): void {
-    const { freshness, upstreams, clis, git, tools } = this.options.config;
+    const { config, standIns } = this.options;
+    const { freshness, upstreams, clis } = config;
     const pauseMs = Math.max(SHORTEST_PAUSE_MS, Math.min(LONGEST_PAUSE_MS, freshness.versions));
-    for (const host of Object.keys({
-      ...clis,
-      ...upstreams.hosts,
-      ...git,
-      ...(tools.github.url && { [TOOL_HOST]: {} }),
-    }))
+    const hosts = [...Object.keys({ ...clis, ...upstreams.hosts }), ...standIns.map(({ hostname }) => hostname)];
+    for (const host of new Set(hosts))
       background.every(`reading the blocks of ${host} at the outer mirror`, pauseMs, () => this.follow(host), 0);
   }
 
@@ -65,8 +69,7 @@ export class OuterBlocks {
 
   /** Asks for the blocks of a host, if a Larder may be its upstream. @throws what the client throws, STORAGE */
   async follow(host: string): Promise<void> {
-    for (const outer of [this.findOuter(host), this.findOuterOfTools(host)])
-      if (outer) await this.followAt(host, outer);
+    for (const outer of this.listOuters(host)) await this.followAt(host, outer);
   }
 
   private async followAt(host: string, outer: Outer): Promise<void> {
@@ -91,24 +94,13 @@ export class OuterBlocks {
     if (changes.added.length + changes.lifted.length > 0) onChange(host, changes);
   }
 
-  private findOuter(host: string): Outer | undefined {
-    const { upstreams, config } = this.options;
+  /** Kinds that share a host may have different tokens, and the outer mirror tells each token other blocks. */
+  private listOuters(host: string): Outer[] {
+    const { upstreams, standIns } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
     const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|\/+$/, '');
     // With credentials.forward the mirror has no token of its own to ask with.
-    if (upstream && root && !upstream.forwardsToken) return { root, upstream };
-    const git = config.git[host];
-    if (!git?.url?.endsWith(`/git/${host}`)) return undefined;
-    const asGit = gitUpstream(host, git, { privateNetwork: true, withheld: undefined });
-    return {
-      root: git.url.slice(0, -`/git/${host}`.length),
-      upstream: { ...asGit, token: () => readToken(git, host) },
-    };
-  }
-
-  /** Tools and git repositories share a host, but may have different tokens, each of which is told other blocks. */
-  private findOuterOfTools(host: string): Outer | undefined {
-    const { github } = this.options.config.tools;
-    return host === TOOL_HOST && github.url ? { root: github.url, upstream: githubUpstream(github) } : undefined;
+    if (upstream && root && !upstream.forwardsToken) return [{ root, upstream }];
+    return standIns.flatMap(({ hostname, outer }) => (hostname === host && outer ? [outer] : []));
   }
 }

@@ -23,15 +23,22 @@ interface Rule {
 let rules: readonly Rule[] = [];
 let hosts: ReadonlySet<string> = new Set();
 
-/** Tells `hideSecrets` the URLs of the configuration. */
-export function learnSecretPaths({ upstreams, clis, git, tools, access }: Config): void {
-  const standIns = { ...upstreams.hosts, ...clis };
+/**
+ * Tells `hideSecrets` the URLs of the configuration.
+ * @param standIns the URLs that kinds ask in place of hosts of their own
+ */
+export function learnSecretPaths(
+  { upstreams, clis, git, access }: Config,
+  standIns: readonly { readonly hostname: string; readonly url: string }[],
+): void {
+  const registries = { ...upstreams.hosts, ...clis };
   const urls = [
-    ...[...Object.values(standIns), ...Object.values(git), tools.github].map((host) => host?.url),
+    ...[...Object.values(registries), ...standIns].map((host) => host?.url),
     ...Object.values(upstreams.hosts).flatMap(({ services = {} }) => Object.values(services)),
     ...access.issuers.map(({ keysUrl }) => keysUrl),
   ].flatMap((text) => (text ? [new URL(text)] : []));
-  const names = new Set([...Object.keys(standIns), ...Object.keys(git)]); // another Larder has them in its paths
+  // Another Larder has these hostnames in its paths.
+  const names = new Set([...Object.keys({ ...registries, ...git }), ...standIns.map(({ hostname }) => hostname)]);
   const isUsual = (part: string): boolean => /^(?:v\d+)?$/.test(part) || USUAL_WORDS.has(part) || names.has(part);
   const paths = urls.flatMap((url) => ruleForPath(url, isUsual));
   const tokens = urls.flatMap((url) => listTokens(partsOf(url).filter((part) => !isUsual(part))));

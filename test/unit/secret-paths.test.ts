@@ -1,14 +1,25 @@
 import { expect, test } from 'vitest';
+import { listStandIns } from '../../src/kinds/index.ts';
 import { hasSecretPath, hideSecrets, learnSecretPaths } from '../../src/upstream/secret-paths.ts';
 
 function learn(url: string): void {
-  learnSecretPaths({
-    upstreams: { hosts: { 'registry.terraform.io': { url } } },
-    clis: {},
-    git: {},
-    access: { issuers: [] },
-  });
+  const upstreams = { hosts: { 'registry.terraform.io': { url } } };
+  learnSecretPaths({ upstreams, clis: {}, git: {}, access: { issuers: [] } }, []);
 }
+
+test('the URLs that stand in for git hosts and for GitHub may hold secrets too', () => {
+  const git = { 'a.test': { url: 'https://one.example/s3c/git/a.test' }, 'b.test': {} };
+  const tools = { github: { url: 'https://two.example/t0k' } };
+  const config = { upstreams: { hosts: {} }, clis: {}, access: { issuers: [] }, git, tools };
+  const standIns = listStandIns(config);
+  expect(standIns.map(({ hostname, outer }) => [hostname, outer?.root])).toEqual([
+    ['a.test', 'https://one.example/s3c'],
+    ['github.com', 'https://two.example/t0k'],
+  ]);
+  learnSecretPaths(config, standIns);
+  expect(hideSecrets('/s3c/git/a.test/x', 'one.example')).toBe('/.../git/a.test/x');
+  expect(hideSecrets('/t0k/tools', 'two.example')).toBe('/.../tools');
+});
 
 test.for([
   ['a short one', '/t/s3c', '/t/s3c/v1/modules/a', '/.../.../v1/modules/a'],

@@ -42,6 +42,9 @@ const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 /** Providers, and the CLIs, whose releases have the same form. */
 export class Providers implements Kind {
   static readonly layout = providerLayout;
+  /** The publishers of the CLIs are among `Upstreams`, like the registries. */
+  static readonly listStandIns = () => [];
+  static readonly ownsTarget = () => false;
 
   /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
   static examinations({ config, client, upstreams }: DoctorParts): Examination[] {

@@ -12,7 +12,7 @@ export const GIT_MS = 30_000;
 
 /** Checks the git hosts of the settings, and those of the URLs among the targets. @throws INVALID_ADDRESS */
 export function examineGitHosts(parts: DoctorParts, targets: readonly string[]): Examination[] {
-  const repositories = targets.filter((target) => target.includes('://')).map(parseRepository);
+  const repositories = targets.filter(isRepositoryUrl).map(parseRepository);
   const hosts = new Set([...Object.keys(parts.config.git), ...repositories.map(({ host }) => host)]);
   return Array.from(hosts, (host) =>
     ofGitHost(
@@ -21,6 +21,10 @@ export function examineGitHosts(parts: DoctorParts, targets: readonly string[]):
       repositories.filter((url) => url.host === host),
     ),
   );
+}
+
+export function isRepositoryUrl(target: string): boolean {
+  return target.includes('://');
 }
 
 function parseRepository(text: string): URL {

@@ -7,18 +7,21 @@ import { explain } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import type { Route } from '../../http/route.ts';
+import type { StandIn } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
+import { type Config, readToken } from '../../settings/schema.ts';
 import type { Summary } from '../../storage/listing.ts';
 import { isActingForOwner } from '../../storage/owner.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
+import { gitUpstream } from '../../upstream/git/remote.ts';
 import type { Expected, Kind, SharedParts } from '../kind.ts';
 import { readTemplates } from '../modules/own/templates.ts';
 import { Clones } from './clones.ts';
 import { git, sendToGit } from './git-protocol.ts';
-import { examineGitHosts } from './host-checks.ts';
+import { examineGitHosts, isRepositoryUrl } from './host-checks.ts';
 import { addressOfBundle, repositoryLayout } from './layout.ts';
 import type { RepositoryParts } from './mirrored-repository.ts';
 import { MirroredRepository } from './mirrored-repository.ts';
@@ -42,6 +45,19 @@ class StoredBundles extends StoredFiles {
 export class Repositories implements Kind {
   static readonly layout = repositoryLayout;
   static readonly examinations = examineGitHosts;
+  static readonly ownsTarget = isRepositoryUrl;
+
+  static listStandIns({ git: hosts }: Config): StandIn[] {
+    return Object.entries(hosts).flatMap(([hostname, settings]): StandIn[] => {
+      const { url } = settings;
+      const pathAtLarder = `/git/${hostname}`;
+      if (!url) return [];
+      if (!url.endsWith(pathAtLarder)) return [{ hostname, url, outer: undefined }];
+      const asGit = gitUpstream(hostname, settings, { privateNetwork: true, withheld: undefined });
+      const upstream = { ...asGit, token: () => readToken(settings, hostname) };
+      return [{ hostname, url, outer: { root: url.slice(0, -pathAtLarder.length), upstream } }];
+    });
+  }
 
   readonly doors: readonly Door[] = [{ label: 'git', urls: /^\/git\//, sendError: sendToGit }];
   readonly stored: StoredFiles;

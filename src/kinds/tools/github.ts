@@ -1,14 +1,14 @@
+import { readFileSync } from 'node:fs';
 import { TOOL_HOST } from '../../address/tool.ts';
 import { hasCode, LarderError } from '../../errors.ts';
-import type { Config } from '../../settings/schema.ts';
-import { githubUpstream } from '../../upstream/github.ts';
+import { type Config, readToken } from '../../settings/schema.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
 export const API_HOST = 'api.github.com';
 /** GitHub counts requests by the hour. */
 const LONGEST_PAUSE_S = 3_600;
-/** `UpstreamClient` and `HostHealth` see to a shorter one. */
+/** `UpstreamClient` and `HostHealth` handle a shorter `Retry-After` themselves. */
 const SHORTEST_PAUSE_S = 10;
 
 type Answer = Awaited<ReturnType<UpstreamClient['call']>>;
@@ -73,5 +73,28 @@ export class GitHub {
     const message = `the rate limit of ${API_HOST} is used up until ${new Date(this.pausedUntil).toISOString()}`;
     const hint = this.hasToken ? undefined : 'set tools.github.token; without one, it is 60 requests an hour';
     return new LarderError('UPSTREAM_UNREACHABLE', message, { hint, retryAfter });
+  }
+}
+
+/** Returns GitHub as the upstream of tools, or the Larder that is asked in its place. */
+export function githubUpstream(settings: Config['tools']['github']): Upstream {
+  const { url, ca } = settings;
+  return {
+    hostname: TOOL_HOST,
+    token: () => readToken(settings, TOOL_HOST),
+    loginSetting: 'tools.github.token',
+    forwardsToken: false,
+    certificates: () => ({ ca: ca && readAuthority(ca), cert: undefined, key: undefined }),
+    privateNetwork: url !== undefined, // an operator has named it
+    signatures: 'verify',
+    url,
+  };
+}
+
+function readAuthority(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch (cause) {
+    throw new LarderError('UPSTREAM_UNREACHABLE', 'tools.github.ca cannot be read', { cause });
   }
 }

@@ -7,13 +7,15 @@ import type { Door } from '../../http/door.ts';
 import { openForRequest } from '../../http/open.ts';
 import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
+import type { StandIn } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
+import type { Config } from '../../settings/schema.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
 import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
 import { releaseApi } from './api-protocol.ts';
 import { releaseDownloads } from './download-protocol.ts';
-import { API_HOST, GitHub } from './github.ts';
+import { API_HOST, GitHub, githubUpstream } from './github.ts';
 import { examineGitHub } from './github-checks.ts';
 import { parseAssetName, toolLayout } from './layout.ts';
 import { MirroredTool, type ToolParts } from './mirrored-tool.ts';
@@ -28,6 +30,13 @@ const RATIONED_FRESHNESS = 6;
 export class Tools implements Kind {
   static readonly layout = toolLayout;
   static readonly examinations = examineGitHub;
+  static readonly ownsTarget = isToolAddress;
+
+  /** Only a Larder can stand in for GitHub. */
+  static listStandIns({ tools: { github } }: Config): StandIn[] {
+    const { url } = github;
+    return url ? [{ hostname: TOOL_HOST, url, outer: { root: url, upstream: githubUpstream(github) } }] : [];
+  }
 
   readonly doors: readonly Door[] = [{ label: 'tools', urls: /^(?:\/get\/[^/]+)?\/tools\// }];
   readonly stored: StoredFiles;
