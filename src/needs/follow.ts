@@ -1,5 +1,5 @@
 import { Cli, editionOf } from '../address/cli.ts';
-import { Pattern } from '../address/pattern.ts';
+import { Pattern, PLURALS } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { ignoreNotFound } from '../errors.ts';
 import type { Job, Jobs } from '../jobs/jobs.ts';
@@ -77,8 +77,7 @@ export class Follower {
       const next = await this.resume(attempt);
       if (next !== attempt) await note(version, next);
     }
-    // GitHub may mark a release of a tool as a prerelease although its version does not show that.
-    const marked = value.versions.filter((listed) => 'isPrerelease' in listed && listed.isPrerelease);
+    const marked = value.versions.filter(({ isPrerelease }) => isPrerelease);
     const newcomers = value.newcomers.filter(
       (version) => this.covers(use.address, version) && !marked.some((listed) => listed.version === version),
     );
@@ -127,12 +126,13 @@ function selectWanted(address: string, news: News): Version[] {
 /** Returns undefined for a release that is built for none of the platforms for which other versions are stored. */
 function needsOf({ kind, address }: ListUse, version: Version, { versions, stored }: Offer & News): Needs | undefined {
   const release = `${address} ${version}`;
+  if (kind === 'repository') return undefined; // it has no versions
   if (kind === 'module') return { modules: [release] };
   const inUse = new Set(stored.flatMap(({ platforms }) => platforms));
   const listed = versions.find((each) => each.version === version)?.platforms ?? [];
   const platforms = [...inUse].filter((platform) => listed.length === 0 || listed.includes(platform));
   if (platforms.length === 0) return undefined;
-  return kind === 'tool' ? { tools: [release], platforms } : { providers: [release], platforms };
+  return { [PLURALS[kind] satisfies keyof Needs]: [release], platforms };
 }
 
 /** A job that somebody has cancelled has not failed. */

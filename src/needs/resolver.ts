@@ -5,7 +5,6 @@ import { isVersion, newestOf, type Version } from '../address/version.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
-import type { ListedRelease } from '../kinds/tools/release.ts';
 import type { Download } from '../mirror/download.ts';
 import type { Offer } from '../mirror/offer.ts';
 import { FileTree } from '../terraform/file-tree.ts';
@@ -82,8 +81,7 @@ export class Resolver {
     const open = () => this.mirror.openTool(tool);
     const list = async (suffices?: (versions: Version[]) => boolean): Promise<{ value: Offer }> => {
       const { value } = await open().versions(suffices);
-      // GitHub may mark a release as a prerelease although its version does not show that.
-      const versions = (value.versions as readonly ListedRelease[]).filter(({ isPrerelease }) => !isPrerelease);
+      const versions = value.versions.filter(({ isPrerelease }) => !isPrerelease);
       return { value: { ...value, versions } };
     };
     // An exact version needs no list, which may cost ten requests of GitHub's rate limit.

@@ -5,7 +5,6 @@ import { isVersion, newestOf, type Version } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
 import { type Access, clientOf } from '../http/access.ts';
 import type { Mirror, Mirrors } from '../kinds/mirrors.ts';
-import type { ListedRelease } from '../kinds/tools/release.ts';
 import type { Policy } from '../policy/policy.ts';
 import { findProgram } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
@@ -14,6 +13,7 @@ import type { ToolEntry, ToolFile } from '../terraform/tools/entries.ts';
 import { readToolFile } from '../terraform/tools/read.ts';
 import { readToolVersions } from '../terraform/tools/version-files.ts';
 import { decodeText, printable } from '../text.ts';
+import type { ListedVersion } from '../upstream/version-list.ts';
 
 const MAX_ENTRIES = 200;
 
@@ -120,9 +120,8 @@ async function chooseVersion(program: Cli | Tool, constraints: string, mirror: M
   if (isVersion(exact)) return exact;
   const isCli = program instanceof Cli;
   const { value, stale } = await (isCli ? mirror.openProvider(program) : mirror.openTool(program)).offer();
-  const pick = (listed: readonly Pick<ListedRelease, 'version'>[]): Version | undefined => {
-    // GitHub may mark a release as a prerelease although its version does not show that.
-    const versions = listed.filter((each) => !(each as ListedRelease).isPrerelease).map(({ version }) => version);
+  const pick = (listed: readonly Pick<ListedVersion, 'version' | 'isPrerelease'>[]): Version | undefined => {
+    const versions = listed.filter(({ isPrerelease }) => !isPrerelease).map(({ version }) => version);
     return isCli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
   };
   const chosen = pick(value.versions);

@@ -26,7 +26,7 @@ export function Browse(props: PageProps): VNode {
   );
 }
 
-/** The page of a provider or a module: its versions, and one of them in detail. */
+/** The page of an address: its versions, and one of them in detail. */
 function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
   const [view, change] = useParameters({
     version: '',
@@ -66,7 +66,7 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
     );
   const { kind, address, selected, warnings } = value;
   const published = selected && dates?.dates[selected.version];
-  const describe = ({ version, stored, withheld }: VersionRow): VNode => {
+  const describe = ({ version, stored, withheld }: VersionRow): VNode | undefined => {
     const downloads = isAdmin && <Downloads address={address} version={version} />;
     const release = { address, version };
     if (withheld)
@@ -76,32 +76,39 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
           {downloads}
         </>
       );
-    if (kind === 'module')
-      return (
-        <ModuleVersion
-          key={stored?.bytes}
-          {...release}
-          view={view}
-          downloads={downloads}
-          onChange={change}
-          shownWarnings={warnings}
-          onFetch={reload}
-        />
-      );
-    if (kind === 'tool')
-      return (
-        <>
-          <ToolRelease key={stored?.bytes} {...release} connection={connection} />
-          {downloads}
-        </>
-      );
-    return (
-      <>
-        <Snippet name="declaration" text={declaration(connection, address, version)} />
-        {downloads}
-        <Release key={stored?.bytes} {...release} stored={stored} />
-      </>
-    );
+    switch (kind) {
+      case 'module':
+        return (
+          <ModuleVersion
+            key={stored?.bytes}
+            {...release}
+            view={view}
+            downloads={downloads}
+            onChange={change}
+            shownWarnings={warnings}
+            onFetch={reload}
+          />
+        );
+      case 'tool':
+        return (
+          <>
+            <ToolRelease key={stored?.bytes} {...release} connection={connection} />
+            {downloads}
+          </>
+        );
+      case 'provider':
+        return (
+          <>
+            <Snippet name="declaration" text={declaration(connection, address, version)} />
+            {downloads}
+            <Release key={stored?.bytes} {...release} stored={stored} />
+          </>
+        );
+      case 'repository':
+        return undefined; // it has no versions
+      default:
+        return kind satisfies never;
+    }
   };
   return (
     <>

@@ -5,13 +5,13 @@ import { Address, Choice, Failure, Field, Loading, plural } from './components.t
 import { linkTo, useParameters } from './page.ts';
 import { type Column, Pager, Table } from './table.tsx';
 
-const KINDS: Record<string, string> = {
-  All: '',
-  Providers: 'provider',
-  Modules: 'module',
-  Git: 'repository',
-  Tools: 'tool',
+const KIND_LABELS: Record<Found['kind'], string> = {
+  provider: 'Providers',
+  module: 'Modules',
+  repository: 'Git',
+  tool: 'Tools',
 };
+const KIND_CHOICES = Object.entries({ '': 'All', ...KIND_LABELS });
 
 interface SearchProps {
   /** Returns the columns after the common ones. @param reload reads the list again */
@@ -45,9 +45,9 @@ export function Search({ columns, registries, isByName }: SearchProps): VNode {
         />
         <Choice
           name="Kind"
-          options={Object.keys(KINDS)}
-          value={Object.keys(KINDS).find((name) => KINDS[name] === view.kind) ?? 'All'}
-          onChange={(name) => change({ kind: KINDS[name] ?? '', offset: '' })}
+          options={KIND_CHOICES.map(([, label]) => label)}
+          value={KIND_CHOICES.find(([kind]) => kind === view.kind)?.[1] ?? 'All'}
+          onChange={(name) => change({ kind: KIND_CHOICES.find(([, label]) => label === name)?.[0] ?? '', offset: '' })}
         />
       </div>
       {value ? (

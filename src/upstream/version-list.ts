@@ -34,6 +34,8 @@ export interface ListedVersion {
   /** Plugin protocols and platforms; a module has none. */
   readonly protocols: readonly string[];
   readonly platforms: readonly Platform[];
+  /** Whether the origin marks it as a prerelease, as GitHub may although the version does not show that. */
+  readonly isPrerelease?: boolean;
   /** Since when the registry has listed it, in milliseconds since the epoch; only noted with a cooldown. */
   readonly firstSeen?: number | undefined;
 }

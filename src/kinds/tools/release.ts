@@ -31,7 +31,8 @@ export const releaseSchema = z.object({
 export type Release = z.infer<typeof releaseSchema>;
 
 /** A release in the list of versions. `published` is its tag. */
-export interface ListedRelease extends ListedVersion, Pick<Release, 'publishedAt' | 'isPrerelease'> {
+export interface ListedRelease extends ListedVersion, Pick<Release, 'publishedAt'> {
+  readonly isPrerelease: boolean;
   readonly fileNames: readonly string[];
 }
 
