@@ -7,7 +7,7 @@ export interface Format {
 
 export const ZIP: Format = { suffix: '.zip', mediaType: 'application/zip' };
 /** OpenTofu publishes its CLI in this format too. */
-export const TAR_GZ: Format = { suffix: '.tar.gz', mediaType: 'application/gzip' };
+const TAR_GZ: Format = { suffix: '.tar.gz', mediaType: 'application/gzip' };
 
 /**
  * Names one archive among those of a version, by platform and format: `linux_amd64` for the zip, and `linux_amd64.tar.gz`.

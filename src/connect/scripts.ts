@@ -17,7 +17,7 @@ import {
 export const CHECK_NAMESPACE = 'larder-setup-check';
 
 /** The files that `--install DIRECTORY` reads. Of two in one directory that name the same tool, the first counts. */
-export const VERSION_FILES = [
+const VERSION_FILES = [
   '.terraform-version',
   '.opentofu-version',
   '.terragrunt-version',

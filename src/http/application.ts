@@ -7,7 +7,7 @@ import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
-import { findProgram } from '../settings/programs.ts';
+import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
@@ -80,7 +80,7 @@ export function connectionTo(url: string, config: Config): Connection {
     registries: Object.keys(upstreams.hosts),
     otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
-    servesTerragrunt: findProgram('terragrunt', config) !== undefined,
+    servesTerragrunt: findCliOrTool('terragrunt', config) !== undefined,
     needsToken: access.anonymous === 'none',
     ownHostname: new OwnNamespaces(config).hostname,
     hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),

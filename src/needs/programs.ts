@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { Cli } from '../address/cli.ts';
 import { Tool } from '../address/tool.ts';
-import { findProgram } from '../settings/programs.ts';
+import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { type FileTree, MAX_LEVELS } from '../terraform/file-tree.ts';
@@ -123,7 +123,7 @@ export class Programs {
   }
 
   private find(name: string): Cli | Tool | undefined {
-    return remember(this.byName, name, () => ({ program: findProgram(name, this.config) })).program;
+    return remember(this.byName, name, () => ({ program: findCliOrTool(name, this.config) })).program;
   }
 }
 

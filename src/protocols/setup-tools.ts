@@ -6,7 +6,7 @@ import { explain, LarderError } from '../errors.ts';
 import { type Access, clientOf } from '../http/access.ts';
 import type { Mirror, Mirrors } from '../kinds/mirrors.ts';
 import type { Policy } from '../policy/policy.ts';
-import { findProgram } from '../settings/programs.ts';
+import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import { Parser, type Workers } from '../terraform/parser.ts';
 import type { ToolEntry, ToolFile } from '../terraform/tools/entries.ts';
@@ -44,7 +44,7 @@ export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts
     throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint });
   };
   // OpenTofu may be mirrored as a tool too, but its program does not have the name of its repository.
-  const find = (name: string) => findProgram(/[:/]opentofu\/opentofu$/i.test(name) ? 'tofu' : name, config);
+  const find = (name: string) => findCliOrTool(/[:/]opentofu\/opentofu$/i.test(name) ? 'tofu' : name, config);
   const readBody = express.raw({ type: () => true, limit: '256kb' });
 
   return Router().post('/setup/tools', access.identify, admit, readBody, async (req, res) => {

@@ -13,7 +13,7 @@ const SHORT_NAME = /^(?:(?:asdf|vfox):(?:\S*\/)?(?:(?:asdf|mise|vfox)-)?)?([\w-]
  * Finds the mirrored CLI or tool that a version manager means by a name, such as `opentofu`, `terragrunt` or
  * `aqua:OWNER/REPO`. Returns undefined for a program that is not mirrored here.
  */
-export function findProgram(name: string, config: Pick<Config, 'clis' | 'tools'>): Cli | Tool | undefined {
+export function findCliOrTool(name: string, config: Pick<Config, 'clis' | 'tools'>): Cli | Tool | undefined {
   const clis = listClis(config.clis);
   const tools = new ToolList(config.tools);
   const findListed = (text: string): Tool | undefined => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findProgram } from '../../src/settings/programs.ts';
+import { findCliOrTool } from '../../src/settings/programs.ts';
 
 const listed = ['terragrunt', 'tflint', 'infracost/infracost', 'a/twin', 'b/twin'];
 const config = {
@@ -18,7 +18,7 @@ test.for([
   ['infracost', 'github.com/infracost/infracost'],
   ['github.com/terraform-linters/tflint-ruleset-aws', 'github.com/terraform-linters/tflint-ruleset-aws'],
 ])('%s means %s', ([name, address]) => {
-  expect(`${findProgram(name, config)}`).toBe(address);
+  expect(`${findCliOrTool(name, config)}`).toBe(address);
 });
 
 test.for([
@@ -29,4 +29,4 @@ test.for([
   'npm:terragrunt',
   'aqua:acme/terragrunt',
   'ghe.test/infracost/infracost',
-])('%s is not mirrored', (name) => expect(findProgram(name, config)).toBeUndefined());
+])('%s is not mirrored', (name) => expect(findCliOrTool(name, config)).toBeUndefined());
