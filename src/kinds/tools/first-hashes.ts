@@ -41,7 +41,7 @@ export async function keepFirstHash(
   { sha256, bytes }: Arrived,
 ): Promise<void> {
   const subject = `${name} of ${tool} ${version}`;
-  // Or the page of a proxy could become the first bytes.
+  // Without this check, the error page of a proxy could be recorded as the file.
   if (bytes !== size) throw new LarderError('INTEGRITY', `${subject} should have ${size} bytes but has ${bytes}`);
   const path = pathOf(tool, version, name);
   const first = (await files.createText(path, sha256)).trim();

@@ -1,31 +1,26 @@
 import { hash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import type { Platform } from '../../address/address.ts';
-import type { Tool, ToolList } from '../../address/tool.ts';
+import type { Tool } from '../../address/tool.ts';
 import { compareVersions, isPrerelease, type Version } from '../../address/version.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { Answer } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
-import { changedReleases } from '../../metrics.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
 import type { DateSource } from '../../mirror/origin.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
-import type { Files } from '../../storage/files.ts';
-import { Checksums, contentOf, type Proof } from './checksums.ts';
+import { contentOf, type Proof } from './checksums.ts';
 import type { ToolDetails } from './details.ts';
 import { platformOf, selectPrograms } from './file-names.ts';
-import { type Arrived, keepFirstHash, readFirstHash } from './first-hashes.ts';
-import { assetName, parseAssetName, recordName, toolLayout } from './layout.ts';
+import { assetName, parseAssetName, toolLayout } from './layout.ts';
 import type { ToolAtGitHub } from './origin.ts';
+import { type RecordParts, ReleaseRecords } from './records.ts';
 import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
 
 /** For so long after its publication, a release that lacks a file may still get it. */
 const UPLOADS_MS = 86_400_000;
 
-export interface ToolParts extends VersionParts {
-  readonly tools: ToolList;
-  readonly files: Files;
+export interface ToolParts extends VersionParts, RecordParts {
   /** How old a list has to be before it is refreshed ahead, in milliseconds. */
   readonly refreshAfterMs: number;
 }
@@ -39,6 +34,7 @@ export interface ToolFile extends Download {
 /** A tool: the releases of a GitHub repository, with their files as they were first. */
 export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   protected readonly listsBlocked = false;
+  private readonly records = new ReleaseRecords(this.parts, this.store, this.address);
 
   get isPrivate(): boolean {
     return this.origin.isPrivate;
@@ -124,9 +120,9 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   async findFile(version: Version, name: string, upload?: Incoming): Promise<ToolFile> {
     this.rules.select(version);
     const { release, file } = await this.findInRelease(version, name, upload !== undefined);
-    const checksums = await this.readChecksums(version, release);
+    const checksums = await this.records.readChecksums(version, release);
     if (file.content !== undefined) return inMemory(contentOf(file), checksums.proofOf(file, file.sha256));
-    const sha256 = (await this.findSha256(version, file)) ?? checksums.find(name);
+    const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
     const proof = checksums.proofOf(file, sha256);
     const refusal = checksums.refusal(file, proof);
     if (refusal) throw refusal;
@@ -135,14 +131,14 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const artifact: Artifact = {
       path,
       hashPath: toolLayout.hashPathOf(path),
-      recordedSha256: () => this.findSha256(version, file),
+      recordedSha256: () => this.records.findSha256(version, file),
       expectedSha256: async () => sha256,
       fetch: async (offset, signal) => {
         if (upload) return upload;
         refuseIfSealed(this.view, `${name} of ${this.address} ${version}`);
         return this.ask((origin) => origin.openFile(release.tag, file, offset, signal));
       },
-      accept: (actual, bytes) => this.accept(version, file, proof, { sha256: actual, bytes }),
+      accept: (actual, bytes) => this.records.accept(version, file, proof, { sha256: actual, bytes }),
       hash: (actual) => actual,
     };
     return { ...(await this.store.downloadOf(artifact)), sha256, proof };
@@ -150,17 +146,17 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   /** Returns the SHA-256 that the store has recorded for a file. Asks no upstream. @throws STORAGE */
   async findRecordedSha256(version: Version, name: string): Promise<string | undefined> {
-    const file = (await this.readRecord(version))?.files.find((each) => each.name === name);
-    return file && this.findSha256(version, file);
+    const file = (await this.records.read(version))?.files.find((each) => each.name === name);
+    return file && this.records.findSha256(version, file);
   }
 
   async describe(version: Version): Promise<ToolDetails> {
     const { value: release } = await this.release(version);
-    const checksums = await this.readChecksums(version, release);
+    const checksums = await this.records.readChecksums(version, release);
     const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
     const describeFile = async (file: ReleaseFile): Promise<ToolDetails['files'][number]> => {
       const { name, size: bytes } = file;
-      const sha256 = (await this.findSha256(version, file)) ?? checksums.find(name);
+      const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
       const verifiedBy = checksums.proofOf(file, sha256);
       const refusal = checksums.refusal(file, verifiedBy)?.message;
       const isStored = stored?.fileNames.includes(name) ?? false;
@@ -175,7 +171,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Keeps what another mirror knows of a release, unless GitHub tells. It can only add to what is known here.
+   * Records a release from an export, unless GitHub can be asked about it. Files that are recorded already stay.
    * @throws INTEGRITY when it lacks the checksums or the signature that the settings demand; NOT_ALLOWED
    */
   async importRelease(version: Version, release: Release): Promise<void> {
@@ -185,8 +181,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       throw new LarderError('INTEGRITY', `the release that is imported as ${this.address} ${version} has another tag`);
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
     if (known && !known.stale && !this.view.isSealed()) return;
-    const { release: merged } = await this.mergeWithRecord(version, release);
-    await this.parts.catalog.writeText(this.recordOf(version), JSON.stringify(merged));
+    const { release: merged } = await this.records.merge(version, release);
+    await this.parts.catalog.writeText(this.records.pathOf(version), JSON.stringify(merged));
   }
 
   /** Waits until the list is nearly too old. Without a token it is fresh for longer than the refresher assumes. */
@@ -214,7 +210,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
         names.set(asset.version, [...(names.get(asset.version) ?? []), asset.file]);
     }
     const reading = Array.from(names, async ([version, stored]): Promise<ListedRelease[]> => {
-      const release = await this.readRecord(version);
+      const release = await this.records.read(version);
       if (!release || (release.isPrivate && !this.isPrivate)) return [];
       const { tag, files, publishedAt, isPrerelease } = release;
       const fileNames = files.flatMap(({ name, content }) =>
@@ -235,7 +231,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const fileIn = (release: Release | undefined) => release?.files.find((each) => each.name === name);
     const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
     const recorded = stored?.fileNames.includes(name)
-      ? await this.store.withoutOutage(this.readRecord(version))
+      ? await this.store.withoutOutage(this.records.read(version))
       : undefined;
     if (!recorded && !isImport) await this.checkWithCooldown(version);
     const { value: release, stale } = recorded
@@ -249,26 +245,26 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   private async releaseAtAnyAge(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
     const answer = await this.readRelease(version, {
-      record: this.recordOf(version),
+      record: this.records.pathOf(version),
       schema: releaseSchema,
       freshMs: this.parts.freshness.packages,
-      load: async () => this.keepFirst(version, await this.askForRelease(version)),
-      // Or each request for a file that was never published would use up GitHub's rate limit.
+      load: async () => this.records.keepFirst(version, await this.askForRelease(version)),
+      // An old release counts as complete, or requests for a file that it never had would use up GitHub's rate limit.
       isComplete: (release) =>
         suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,
     });
     // The record may know more than the cache: another process may have written it.
-    const first = await this.store.withoutOutage(this.readRecord(version));
+    const first = await this.store.withoutOutage(this.records.read(version));
     const value = first ? mergeRelease(first, answer.value).release : answer.value;
     this.refuseIfUndeclared(version, value);
     return { ...answer, value };
   }
 
-  /** Tries the usual tag first, because a long list takes ten requests. */
+  /** Guesses the tag before it reads the list of releases, which may take ten requests. */
   private async askForRelease(version: Version): Promise<Release> {
     refuseIfSealed(this.view, `${this.address} ${version}`);
     const checks = this.parts.tools.checksOf(`${this.address}`, version);
-    const guess = (await this.store.withoutOutage(this.readRecord(version)))?.tag ?? `v${version}`;
+    const guess = (await this.store.withoutOutage(this.records.read(version)))?.tag ?? `v${version}`;
     try {
       return await this.ask((origin) => origin.release(guess, checks));
     } catch (error) {
@@ -280,73 +276,11 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     }
   }
 
-  private async keepFirst(version: Version, later: Release): Promise<Release> {
-    const { first, release, changed } = await this.mergeWithRecord(version, later);
-    const record = this.recordOf(version);
-    if (changed.length > 0) {
-      changedReleases.inc();
-      const hint = `to accept the new ones, run larder purge '${this.address} ${version}'`;
-      this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
-        record,
-        changed,
-        hint,
-      });
-    }
-    if (!isDeepStrictEqual(JSON.parse(JSON.stringify(release)), first)) await this.store.writeRecord(record, release);
-    return release;
-  }
-
-  /** Verifies a release, gives its files the SHA-256 of its checksums, and adds it to the record. Writes nothing. */
-  private async mergeWithRecord(
-    version: Version,
-    later: Release,
-  ): Promise<{ first: Release | undefined; release: Release; changed: string[] }> {
-    const first = await this.store.withoutOutage(this.readRecord(version));
-    const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);
-    const isKnown = ({ name }: ReleaseFile): boolean => first?.files.some((each) => each.name === name) ?? false;
-    const files = later.files.map((file) =>
-      isKnown(file) ? file : { ...file, sha256: checksums.find(file.name) ?? file.sha256 },
-    );
-    return {
-      first,
-      ...(first ? mergeRelease(first, { ...later, files }) : { release: { ...later, files }, changed: [] }),
-    };
-  }
-
-  /** Returns what is recorded for a file: a published SHA-256, or else that of its first bytes. @throws STORAGE */
-  private async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
-    return sha256 ?? readFirstHash(this.parts, this.address, version, name);
-  }
-
-  /** Is called for each file that has arrived. @throws INTEGRITY, STORAGE */
-  private async accept(version: Version, file: ReleaseFile, proof: Proof, arrived: Arrived): Promise<void> {
-    if (!file.sha256) await keepFirstHash(this.parts, this.address, version, file, arrived);
-    if (proof !== 'none' && proof !== 'digest') return;
-    const message =
-      proof === 'none'
-        ? 'a file could not be verified, because its release has no checksum for it'
-        : "a file was compared only with GitHub's digest, because its release has no checksum for it";
-    this.parts.logger.warn(message, { release: `${this.address} ${version}`, file: file.name, sha256: arrived.sha256 });
-  }
-
-  /** Keeps what was fetched as private from a mirror whose settings would give it to everybody. @throws NOT_ALLOWED */
+  /** Refuses a release of a private repository while the settings would give it to everybody. @throws NOT_ALLOWED */
   private refuseIfUndeclared(version: Version, { isPrivate }: Release): void {
     if (!isPrivate || this.isPrivate) return;
     const hint = 'set private: true for it in tools.releases; if it is public now, purge it';
     throw new LarderError('NOT_ALLOWED', `${this.address} ${version} came from a private repository`, { hint });
-  }
-
-  private readChecksums(version: Version, release: Release): Promise<Checksums> {
-    const checks = this.parts.tools.checksOf(`${this.address}`, version);
-    return Checksums.read(`${this.address} ${version}`, release, checks);
-  }
-
-  private readRecord(version: Version): Promise<Release | undefined> {
-    return this.store.readRecord(this.recordOf(version), releaseSchema);
-  }
-
-  private recordOf(version: Version): string {
-    return `${this.directory}/${recordName(version)}`;
   }
 }
 
