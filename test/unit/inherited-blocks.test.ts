@@ -16,7 +16,13 @@ afterEach(() => void vi.useRealTimers());
 async function open(name: string, place = 'here') {
   const files = new MemoryFiles();
   const store = openStore(files);
-  const config = { policy: { block: [] }, upstreams: { hosts: { 'a.test': {}, 'b.test': {} } }, git: {} };
+  const config = {
+    policy: { block: [] },
+    upstreams: { hosts: { 'a.test': {}, 'b.test': {} } },
+    git: {},
+    modules: { hostname: null },
+    tools: { releases: [] },
+  };
   const inherited = new InheritedBlocks(store.follow(INHERITED_BLOCKS_FILE), `${name}-${place}`);
   const blocks = new Blocks(config as never, store.follow(BLOCKS_FILE), inherited);
   await blocks.refresh();
