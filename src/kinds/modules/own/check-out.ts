@@ -44,7 +44,10 @@ export async function checkOutModule(source: Source, workspace: Workspace): Prom
 async function followCalls(checkout: PartialCheckout, source: Source, signal: AbortSignal): Promise<string[]> {
   const parser = new Parser(source.workers, signal);
   const reached = new Set<string>();
-  /** @param isNeeded false for what only a client needs that names a subdirectory; it gets its own error then */
+  /**
+   * @param isNeeded false for a nested module that the module itself does not call. A fault in it does not fail the
+   * package, and a client that names it as a subdirectory gets the CLI's own error.
+   */
   const visit = async (directory: string, isNeeded: boolean): Promise<void> => {
     if (reached.has(directory)) return;
     reached.add(directory);

@@ -33,10 +33,10 @@ export interface GitOriginParts {
 }
 
 /** What one fetch tells about a module. */
-interface Sighting {
+interface BoundTags {
   readonly tags: TagList;
   readonly bound: Bound;
-  /** Those that are bound and still have a tag. */
+  /** The versions that are bound and still have a tag. */
   readonly versions: readonly Version[];
 }
 
@@ -72,7 +72,7 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   async versions(earlier: VersionList | undefined): Promise<VersionList> {
-    const { tags, bound, versions } = await this.look(earlier?.asOf ?? 0);
+    const { tags, bound, versions } = await this.bindVersions(earlier?.asOf ?? 0);
     return {
       versions: versions.map((version) => ({ version, published: version, protocols: [], platforms: [] })),
       warnings: Object.entries(bound).flatMap(([version, each]) => describeConflicts(`${this.module}`, version, each)),
@@ -87,7 +87,8 @@ export class ModuleInGit implements ModuleOrigin {
 
   async location({ version }: ListedVersion): Promise<ModuleLocation> {
     // A listed version has no binding only if it has just been purged.
-    const binding = (await this.parts.bindings.read(this.module.path))[version] ?? (await this.look(0)).bound[version];
+    const binding =
+      (await this.parts.bindings.read(this.module.path))[version] ?? (await this.bindVersions(0)).bound[version];
     if (!binding) throw new LarderError('NOT_FOUND', `${this.repository.address} has no tag for ${version}`);
     const git = this.templates.repositoryOf(this.module).href;
     return { source: { git, ref: binding.commit }, subdir: binding.directory };
@@ -121,7 +122,7 @@ export class ModuleInGit implements ModuleOrigin {
    * @param newerThan as for `TagLists.read`
    * @throws NOT_FOUND when it has no version; STORAGE, and what git throws
    */
-  private async look(newerThan: number): Promise<Sighting> {
+  private async bindVersions(newerThan: number): Promise<BoundTags> {
     const { bindings, refreshes } = this.parts;
     const { module, repository, templates } = this;
     let bound = await bindings.read(module.path);
@@ -146,7 +147,10 @@ export class ModuleInGit implements ModuleOrigin {
     return { tags, bound, versions: [...new Set(candidates.map(({ version }) => version))] };
   }
 
-  /** Git hosts answer "not found" for a repository that the token may not read, so that is believed only of a new name. */
+  /**
+   * Git hosts also answer "not found" for a repository that the token may not read. So that answer counts as NOT_FOUND
+   * only for a module that has a repository of its own and no bound version. Otherwise it is UPSTREAM_REFUSED.
+   */
   private async readTags(newerThan: number, bound: Bound): Promise<TagList> {
     const { repository, templates, module } = this;
     try {

@@ -12,7 +12,7 @@ import { Refreshes } from './refreshes.ts';
 import { TagLists } from './tag-lists.ts';
 import { readTemplates, type Templates } from './templates.ts';
 
-/** Only memory is looked at this often. */
+/** The check reads only memory, so it can be frequent. */
 const NOTICE_EVERY_MS = 200;
 /** So that one repository whose tags were all moved does not fill `status`. */
 const MAX_WARNINGS = 20;
@@ -41,7 +41,7 @@ export class OwnModules {
     };
   }
 
-  /** Makes each refresh request, at whichever replica, end the memory of modules that did not exist. */
+  /** Drops the cached "not found" answers after each refresh request at any replica, because a module may have got its first tag. */
   start(background: Background): void {
     const { refreshes } = this.originParts;
     let isSame = refreshes.watch();

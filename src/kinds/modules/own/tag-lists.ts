@@ -27,7 +27,7 @@ export class TagList {
     readonly refresh: number,
   ) {}
 
-  /** Returns the tags of a module. The first call sorts those of all modules, so that no other one reads all tags. */
+  /** Returns the tags of a module. The first call groups all tags by module, so that later calls need not read them all. */
   of(templates: Templates, names: Names): readonly VersionTag[] {
     const index = remember(this.indexes, templates, () => {
       const byModule = new Map<string, VersionTag[]>();
