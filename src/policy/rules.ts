@@ -5,7 +5,7 @@ import { isPossible } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
-import { DEFAULT_HOSTS } from '../terraform/sources.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
@@ -178,7 +178,7 @@ function checkRegistryPath(pattern: Pattern): void {
   const [host, ...path] = pattern.parts;
   if (!isPossible(pattern.constraints))
     throw pattern.invalid('no version fits all of its constraints; write a pattern for each version');
-  if (path[0] === 'providers' && path.length === 3 && Object.values<unknown>(DEFAULT_HOSTS).includes(host))
+  if (path[0] === 'providers' && path.length === 3 && isPublicRegistry(host))
     throw pattern.invalid(`this is the address of a web page; write ${host}/${path.slice(1).join('/')}`);
   const foreign = host === TOOL_HOST ? /[^\w.*-]/ : /[^\p{L}\p{N}_*-]/u;
   const wrong = path.find((part, index) => foreign.test(part) || (index > 2 && part !== '*'));

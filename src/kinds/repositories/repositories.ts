@@ -16,7 +16,7 @@ import { isActingForOwner } from '../../storage/owner.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
-import { gitUpstream } from '../../upstream/git/remote.ts';
+import { ALL_RIGHTS, gitUpstream } from '../../upstream/git/remote.ts';
 import type { Expected, Kind, SharedParts } from '../kind.ts';
 import { readTemplates } from '../modules/own/templates.ts';
 import { Clones } from './clones.ts';
@@ -53,7 +53,7 @@ export class Repositories implements Kind {
       const pathAtLarder = `/git/${hostname}`;
       if (!url) return [];
       if (!url.endsWith(pathAtLarder)) return [{ hostname, url, outer: undefined }];
-      const asGit = gitUpstream(hostname, settings, { privateNetwork: true, withheld: undefined });
+      const asGit = gitUpstream(hostname, settings, ALL_RIGHTS);
       const upstream = { ...asGit, token: () => readToken(settings, hostname) };
       return [{ hostname, url, outer: { root: url.slice(0, -pathAtLarder.length), upstream } }];
     });
