@@ -114,6 +114,14 @@ function listRemote(dependencies: Dependencies, targets: readonly string[]): Exa
   const namespaces = new OwnNamespaces(config);
   const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget(target))).map(parseAddress);
   const addresses = named.flatMap((address): (Provider | Module)[] => {
+    // `larder refresh` takes an own module without its hostname. Here, that reads as a provider of an unknown registry.
+    if (
+      Object.hasOwn(config.modules.namespaces, address.hostname) &&
+      !Object.hasOwn(config.upstreams.hosts, address.hostname)
+    )
+      throw new LarderError('INVALID_ADDRESS', `${address.hostname} is an own namespace, and no hostname`, {
+        hint: `write ${namespaces.hostname}/${address}`,
+      });
     if (!(address instanceof Module)) return [address];
     const module = namespaces.resolve(address);
     const refusal = namespaces.refusalAtPublicRegistry(`${module}`);

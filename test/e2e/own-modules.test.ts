@@ -455,6 +455,7 @@ test('doctor counts the tags that fit, and says what it has not checked', async 
   expect(output).not.toMatch(/platform +directory/);
   expect(output).toMatch(/1 of the 2 tags of .*terraform-aws-checked.git fit \{version\}/);
   expect(output).toMatch(/failed.*lost.git|lost.*failed/);
+  expect((await larder.command(['doctor', 'platform/checked/aws'])).output).toContain(`write ${targets[0]}`);
   expect((await larder.command(['doctor'])).output).toContain(
     `name a module, as in larder doctor ${larder.name}/platform/network/aws`,
   );
