@@ -21,6 +21,11 @@ export function Browse(props: PageProps): VNode {
       <p class="lead">
         The providers, modules and tools that this mirror has stored. It fetches others when they are first used.
       </p>
+      {props.connection.hasPrivateModules && !isSignedIn() && (
+        <p class="notice">
+          <a href="#/sign-in/browse">Sign in</a> to see your company's own modules.
+        </p>
+      )}
       <Search registries={props.connection.registries} isByName />
     </>
   );

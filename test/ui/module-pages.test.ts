@@ -119,6 +119,9 @@ test('an own module needs a sign-in, and shows its source, its commit and a move
   await expect.poll(async () => (await own.admin('GET', `/versions?address=${address}`)).warnings).toHaveLength(1);
   expect(await own.get('/admin/search?descriptions=true').then((answer) => answer.json())).toMatchObject({ total: 0 });
 
+  const list = await openPage(`${own.url}/#/browse`, {}, { isOwn: false });
+  await list.getByText("Sign in to see your company's own modules").waitFor();
+
   const page = await openPage(`${own.url}/#/browse/${address}`, {}, { isOwn: false }); // the browser logs the 401
   await page.getByRole('main').getByRole('link', { name: 'Sign in' }).click();
   await page.getByLabel('Token').fill(READER_TOKEN);
