@@ -421,13 +421,13 @@ describe('the refresh request', async () => {
     );
     expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0', '1.1.0']);
 
-    const asked = registry.requests.length;
-    await post(ofGitHub, { ref: 'refs/heads/main', repository: { clone_url: url } });
-    await post(ofGitHub, {
-      ref: 'refs/tags/v1.0.0',
-      repository: { clone_url: `https://${GIT_HOST}/platform/website.git` },
-    });
-    expect(registry.requests.slice(asked).filter(({ host }) => host === GIT_HOST)).toEqual([]);
+    const website = `https://${GIT_HOST}/platform/website.git`;
+    const ignored = [
+      await post(ofGitHub, { ref: 'refs/heads/main', repository: { clone_url: url } }),
+      await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: website } }),
+    ];
+    expect(ignored.map((answer) => answer.json().repositories)).toEqual([0, 0]);
+    expect(registry.count('website.git')).toBe(0);
   });
 
   test('covers all known modules when it names none, and is refused while the mirror is sealed', async () => {
