@@ -77,7 +77,7 @@ export class Cli {
 /** The two CLIs that run `init`. */
 export const CLIS = { terraform: Cli.TERRAFORM, tofu: Cli.TOFU };
 
-/** The names that stand for a CLI where a name could also be that of a provider, as in a list without sections. */
+/** These names mean a CLI even where they could also name a provider, as in a warm list without sections. */
 export const WELL_KNOWN_CLIS: readonly string[] = ['terraform', 'tofu', 'packer', 'sentinel', 'tfpolicy'];
 
 /** Returns the edition in a version or in constraints, such as `+ent` or `+ent.hsm`; empty for the usual one. */

@@ -5,7 +5,7 @@ import { type Infer, kind, time } from '../schemas.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import type { InventoryEntry } from './inventory.ts';
 
-/** A result of a search: the sum of what is stored of one address. */
+/** One search result: an address, with the totals of its stored versions. */
 const foundSchema = z.object({
   kind,
   address: z.string(),

@@ -103,7 +103,7 @@ export class Tools implements Kind {
 
   private openStored({ path, contents }: StoredFile): { mirrored: MirroredTool; version: Version; name: string } {
     const asset = parseAssetName(splitPath(path)[1]);
-    if (!asset) throw new LarderError('INVALID_ADDRESS', `${path} is no file of a tool`);
+    if (!asset) throw new LarderError('INVALID_ADDRESS', `${path} is not the path of a tool's release file`);
     const mirrored = this.open(Tool.parse(contents[0]?.address ?? ''), this.parts.views.forMaintenance());
     return { mirrored, version: asset.version, name: asset.file };
   }

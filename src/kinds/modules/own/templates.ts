@@ -7,7 +7,7 @@ type NamespaceSettings = Config['modules']['namespaces'][string];
 /** The two parts of a module's address that follow its namespace. */
 export type Names = Pick<Module, 'name' | 'system'>;
 
-/** What the name of a tag says. It has `name` and `system` as the tag spells them, if the template has them. */
+/** The parts of a tag's name. `name` and `system` are set if the template has them, and keep the tag's spelling. */
 export interface ParsedTag extends Partial<Names> {
   readonly version: Version;
 }
