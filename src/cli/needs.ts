@@ -1,8 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
+import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { Coverage, Needs } from '../terraform/needs.ts';
-import { remember } from '../terraform/parser.ts';
 import { prepareFiles } from '../terraform/request.ts';
 import { guessName } from '../terraform/warm-list.ts';
 import { decodeText } from '../text.ts';

@@ -1,7 +1,7 @@
 import type { Download } from '../mirror/download.ts';
+import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
 import { type ItemSubject, type NamedItem, nameItem } from '../terraform/needs.ts';
-import { remember } from '../terraform/parser.ts';
 
 /** Something that clients download, such as the archive of a provider for one platform. */
 export interface Item {

@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
 import { Cli } from '../address/cli.ts';
 import { Tool } from '../address/tool.ts';
+import { remember } from '../remember.ts';
 import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { type FileTree, MAX_LEVELS } from '../terraform/file-tree.ts';
 import type { Problem } from '../terraform/input.ts';
-import { remember } from '../terraform/parser.ts';
 import { filesOf } from '../terraform/roots.ts';
 import type { ToolEntry } from '../terraform/tools/entries.ts';
 import { readToolFile } from '../terraform/tools/read.ts';

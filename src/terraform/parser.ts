@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LarderError } from '../errors.ts';
+import { remember } from '../remember.ts';
 import { OVERRIDE } from './blocks.ts';
 import type { Expression } from './expression.ts';
 import { kindOf } from './file-kinds.ts';
@@ -69,15 +70,4 @@ export class Parser {
     await nextTurn();
     this.turnStartedAt = performance.now();
   }
-}
-
-/** Returns the value of a key, which is created at its first use. */
-export function remember<Key, Value>(
-  values: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
-  key: Key,
-  create: () => Value,
-): Value {
-  const value = values.get(key) ?? create();
-  values.set(key, value);
-  return value;
 }

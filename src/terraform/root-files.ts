@@ -2,13 +2,14 @@
 import { Provider } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { LarderError } from '../errors.ts';
+import { remember } from '../remember.ts';
 import type { Inputs } from './configuration.ts';
 import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
 import type { CliName, ConfigFile, Problem } from './input.ts';
 import { problemOf } from './input.ts';
 import { type LockEntry, readLockFile } from './lock-file.ts';
-import { type Parser, remember } from './parser.ts';
+import type { Parser } from './parser.ts';
 import { NOT_SENT, OTHER_VARIABLES } from './request.ts';
 import { filesOf } from './roots.ts';
 import { Scope } from './scope.ts';

@@ -1,10 +1,10 @@
 import { bulkhead } from 'cockatiel';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
+import { remember } from '../../../remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
 import type { StateStore } from '../../../storage/state-store.ts';
-import { remember } from '../../../terraform/parser.ts';
 
 /** Below `state/`, so that `limits.disk` never removes a binding, and a backup of the state has them all. */
 const ROOT = 'state/own-modules';

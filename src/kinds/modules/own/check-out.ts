@@ -1,9 +1,10 @@
 import { join, posix } from 'node:path';
 import { explain, hasCode } from '../../../errors.ts';
+import { remember } from '../../../remember.ts';
 import { readModule } from '../../../terraform/configuration.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
 import { CLI_NAMES, problemOf } from '../../../terraform/input.ts';
-import { Parser, remember, type Workers } from '../../../terraform/parser.ts';
+import { Parser, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
 import { readBlobs } from '../../../upstream/git/blobs.ts';
 import { isWithin, type Revision, readTrees, type Tree, writeTrees } from '../../../upstream/git/checkout.ts';

@@ -1,8 +1,8 @@
 import { Module } from '../../../address/address.ts';
 import type { Background } from '../../../background.ts';
 import { explain, LarderError } from '../../../errors.ts';
+import { remember } from '../../../remember.ts';
 import type { Content } from '../../../storage/layout.ts';
-import { remember } from '../../../terraform/parser.ts';
 import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { Repositories } from '../../repositories/repositories.ts';

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import { INCOMPLETE_MS } from '../../../cache/metadata-cache.ts';
 import { hasCode } from '../../../errors.ts';
-import { remember } from '../../../terraform/parser.ts';
+import { remember } from '../../../remember.ts';
 import type { Tag } from '../../../upstream/git/tags.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { Refreshes } from './refreshes.ts';
