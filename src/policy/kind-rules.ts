@@ -3,7 +3,7 @@ import { Cli } from '../address/cli.ts';
 import type { KindName, Pattern, Subject } from '../address/pattern.ts';
 import { isToolAddress, TOOL_HOST, Tool } from '../address/tool.ts';
 import type { LarderError } from '../errors.ts';
-import type { Rules } from './rules.ts';
+import type { Filter, Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';
 
 /** The rules that differ between kinds. An address alone does not decide: a tool and a git repository can have the same. */
@@ -67,8 +67,9 @@ function notIncluded({ registries, clis }: Rules, subject: Subject): LarderError
   if (cli && !clis.some(({ path }) => path === cli.path))
     return refuse(address, `an operator can add ${cli.name} to clis.${host}.products`);
   const includes = (pattern: Pattern) => (version === undefined ? pattern.matches(address) : pattern.covers(subject));
-  const isIncluded = registry.include.length === 0 || registry.include.some(includes);
-  if (isIncluded && !registry.exclude.some((pattern) => pattern.covers(subject))) return undefined;
+  const passes = ({ include, exclude }: Filter): boolean =>
+    (include.length === 0 || include.some(includes)) && !exclude.some((pattern) => pattern.covers(subject));
+  if (registry.filters.every(passes)) return undefined;
   return refuse(nameOf(subject), 'see include and exclude of the registry');
 }
 

@@ -58,9 +58,11 @@ export class Policy {
 
   /** Returns whether all addresses of a registry are mirrored. */
   mirrorsAll(hostname: string): boolean {
-    const { include = [], exclude = [] } = this.rules.registries.get(hostname) ?? {};
-    const isIncluded = include.length === 0 || include.some((pattern) => pattern.covers({ address: hostname }));
-    return isIncluded && exclude.length === 0;
+    const { filters = [] } = this.rules.registries.get(hostname) ?? {};
+    return filters.every(({ include, exclude }) => {
+      const isIncluded = include.length === 0 || include.some((pattern) => pattern.covers({ address: hostname }));
+      return isIncluded && exclude.length === 0;
+    });
   }
 
   /** Whether the registry of an address gets each client's own token, and so decides what the client may have. */

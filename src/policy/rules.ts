@@ -10,10 +10,16 @@ import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
 
+/** What one entry of `upstreams.hosts` or `clis` lets through. An empty `include` stands for everything. */
+export interface Filter {
+  readonly include: readonly Pattern[];
+  readonly exclude: readonly Pattern[];
+}
+
 /** The rules of the settings, with their patterns read. */
 export interface Rules {
   /** By hostname. The publishers of the CLIs count as registries, and so does this mirror if it has own modules. */
-  readonly registries: ReadonlyMap<string, { include: Pattern[]; exclude: Pattern[]; forwardsToken: boolean }>;
+  readonly registries: ReadonlyMap<string, { filters: readonly Filter[]; forwardsToken: boolean }>;
   readonly ownNamespaces: OwnNamespaces;
   readonly clis: readonly Cli[];
   /** The repositories that clients may clone, by hostname. */
@@ -28,22 +34,26 @@ export interface Rules {
 /** Reads settings in which `checkRules` finds no problem. */
 export function readRules(config: Config): Rules {
   const parse = (texts: readonly string[], host: string) => texts.map((text) => new Pattern(text, host));
-  const registries = Object.entries({ ...config.clis, ...config.upstreams.hosts }).flatMap(([host, settings]) => {
-    if (!settings) return [];
-    const { include, exclude, credentials } = settings;
-    const forwardsToken = credentials.forward === true;
-    return [[host, { include: parse(include, host), exclude: parse(exclude, host), forwardsToken }] as const];
-  });
-  const ofOwnModules = listOwnHosts(config).map((host) => {
-    const include = parse(listGitNamespaces(config), host);
-    return [host, { include, exclude: [] as Pattern[], forwardsToken: false }] as const;
-  });
+  const { clis, upstreams } = config;
+  const entries = [...Object.entries(clis), ...Object.entries(upstreams.hosts)];
+  const registries = new Map<string, { filters: readonly Filter[]; forwardsToken: boolean }>();
+  for (const [host, settings] of entries) {
+    if (!settings) continue;
+    // A publisher may be listed as a registry too. The filters of both entries then apply.
+    const filter = { include: parse(settings.include, host), exclude: parse(settings.exclude, host) };
+    const filters = [...(registries.get(host)?.filters ?? []), filter];
+    registries.set(host, { filters, forwardsToken: settings.credentials.forward === true });
+  }
+  for (const host of listOwnHosts(config)) {
+    const filter = { include: parse(listGitNamespaces(config), host), exclude: [] };
+    registries.set(host, { filters: [filter], forwardsToken: false });
+  }
   const { allow, patterns, default: age } = config.cooldown;
   const ages = [...allow.map((address) => ({ address, age: null })), ...patterns, { address: '*', age }];
   return {
-    registries: new Map([...registries, ...ofOwnModules]),
+    registries,
     ownNamespaces: new OwnNamespaces(config),
-    clis: listClis(config.clis),
+    clis: listClis(clis),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
     tools: new ToolList(config.tools),
     ages: ages.map(({ address, age }) => ({ pattern: new Pattern(address), age })),

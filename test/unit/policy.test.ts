@@ -22,6 +22,9 @@ upstreams:
   hosts:
     a.example: { include: [acme, "old/tool >= 2.0.0"], exclude: [acme/secret] }
     b.example: { credentials: { forward: true } }
+    releases.hashicorp.com: { exclude: ["* 1.7.0"] }
+clis:
+  releases.hashicorp.com: { include: ["* >= 1.5"], exclude: ["* 1.6.0"] }
 git:
   git.example: { serve: [acme] }
 policy:
@@ -70,6 +73,10 @@ test.for([
   ['operator', 'a.example/acme/secret', 'NOT_ALLOWED'],
   ['operator', 'a.example/old/tool', undefined],
   ['operator', 'a.example/old/tool 1.9.0', 'NOT_ALLOWED'],
+  ['operator', 'releases.hashicorp.com/hashicorp/terraform 1.4.0', 'NOT_ALLOWED'],
+  ['operator', 'releases.hashicorp.com/hashicorp/terraform 1.5.0', undefined],
+  ['operator', 'releases.hashicorp.com/hashicorp/terraform 1.6.0', 'NOT_ALLOWED'],
+  ['operator', 'releases.hashicorp.com/hashicorp/terraform 1.7.0', 'NOT_ALLOWED'],
   ['operator', 'a.example/acme/bad', undefined],
   ['operator', 'a.example/ACME/bad 1.0.0', 'BLOCKED'],
   ['operator', 'a.example/acme/bad 1.0.1', undefined],
