@@ -141,10 +141,16 @@ async function publishAll(namespace: string, cli: 'terraform' | 'tofu', version:
 
 const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
+/** The CLIs wait 10 s for a document. Git waits for as long as it takes, so a busy machine may delay its answer. */
+function patienceMs(door: Door, promised: string): number {
+  if (door.path.startsWith('/git/') && promised !== 'wait') return 60_000;
+  return isFile(door) ? 14_000 : 10_000;
+}
+
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
   const asking = larder.get(door.path).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
-  const answer = await Promise.race([asking, delay(isFile(door) ? 14_000 : 10_000, 'wait')]);
+  const answer = await Promise.race([asking, delay(patienceMs(door, promised), 'wait', { ref: false })]);
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;
   const culprit = status === 500 ? /storage failed/ : /(?:registry|files)\.example\.test|hashicorp\.com|opentofu\.org/;

@@ -83,6 +83,14 @@ test('a redirect opens no repository that clients may not clone', async () => {
   expect(await read('github.com/acme/inward')).toContain('private address');
 });
 
+test('a loop of redirects ends when an address comes again', async () => {
+  registry.on('/acme/ping.git', movedTo('https://github.com/acme/pong.git'));
+  registry.on('/acme/pong.git', movedTo('https://github.com/acme/ping.git'));
+  const { status, body } = await larder.get('/git/github.com/acme/ping.git/info/refs?service=git-upload-pack');
+  expect([status, `${body}`]).toEqual([502, expect.stringContaining('github.com/acme/ping.git redirects in a loop')]);
+  expect(registry.requests.filter(({ path }) => /p[io]ng\.git/.test(path))).toHaveLength(4);
+});
+
 test('of the packages that 0.2 made with credentials, only the private ones are removed', async () => {
   const old = await startLarder({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
   for (const name of ['direct', 'submodule', 'open', 'deleted']) await download(old, PUBLIC, name);

@@ -94,7 +94,11 @@ export class Remote {
     { signal, isDownload }: { signal: AbortSignal; isDownload: boolean },
   ): Promise<string> {
     const { client } = this.options;
-    for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects += 1) {
+    const asked = new Set<string>();
+    while (asked.size <= MAX_REDIRECTS) {
+      // Each hop starts git twice, so a loop must not run until the limit. Git keeps no cookie that could end one.
+      if (asked.has(this.url.href)) throw this.invalid('redirects in a loop');
+      asked.add(this.url.href);
       const connection = await this.connect();
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
