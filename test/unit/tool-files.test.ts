@@ -154,6 +154,16 @@ test.for([
   ['.tflint.hcl', `${plugin} secret_key = <<EOT\nhunter2\n}`, 0, 1],
   ['.tflint.json', '{"plugin": {"aws": {"version": "1.0.0", "source": "github.com/a/b", "key": "hunter2"}}}', 1, 0],
   ['.tflint.json', '{"key": hunter2}', 0, 1],
+  ['.tflint.json', '{"plugin": [{"//": "hunter2"}, {"a": {"hunter2": {"source": "hunter2"}}}]}', 0, 0],
+  ['.tflint.hcl', `${plugin} key = hunter2\n auth "hunter2" { source = "hunter2" }\n}`, 1, 0],
+  [
+    '.tflint.hcl',
+    `rule "hunter2" { version = "hunter2" }\n${plugin} tags = { hunter2 = 1, source = "hunter2" }\n}`,
+    1,
+    0,
+  ],
+  ['.tflint.hcl', `${plugin} # source =\n key = <<hunter2\nsource = "hunter2"\nhunter2\n}`, 1, 0],
+  ['.tflint.hcl', 'plugin "a" { source = "me:hunter2@github.com/a/b" }', 0, 1],
 ])('no secret of %s is sent or quoted: %j', async ([path, text, entries, problems]) => {
   const found = await read(path, text);
   expect(JSON.stringify(found)).not.toContain('hunter2');

@@ -2,7 +2,7 @@
 
 # Returns the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
 function Get-MiseTools($path) {
-  $table = $name = ''
+  $table = $name = $inTable = ''
   $text = (Read-Text $path) -replace '\r', "`n" -replace '(?sm)(?:^|[ \t])#[^\n]*|=[ \t]*("""|'''''').*?\1'
   foreach ($line in Split-Lines $text) {
     if (-not $name -and $line -match '^\s*\[+([^\]]*)') { $table = ($Matches[1] -replace '[\s"'']') + '.'; continue }
@@ -13,22 +13,53 @@ function Get-MiseTools($path) {
       if ($key -cmatch '^tools\.[\w.:/-]+$' -and ($isQuoted -or $key -notmatch '\..*\.')) { $name = $key.Substring(6) }
     }
     if (-not $name -or $line -match '^[\s[]*$') { continue }
-    if ($line -match '^[\s[]*\{|^[^"'']*[=}]') {
+    if ($line -match '^[\s[]*\{') { $inTable = $true }
+    if ($inTable) {
       if ($line -cmatch '^(?:.*[{,\s])?version\s*=(.*)') { $line = $Matches[1] } elseif ($line -match '\}[\],\s]*$') { $line = '"latest"' } else { continue }
     }
     "$name $(if ($line -match '"[^"]+"|\x27[^\x27]+\x27') { $Matches[0] -replace '[\s"'']' } else { '(empty-or-not-in-quotes)' })"
-    $name = ''
+    $name = $inTable = ''
   }
 }
 
-# Returns a configuration of tflint with empty strings on the lines that do not concern installing: it may have keys for a cloud.
-function Read-WithoutSecrets($path) {
-  $before = if ($path -like '*.json') { ':\s*' }
-  $lines = foreach ($line in (Read-Text $path) -split '\n') {
-    if ($line -cmatch '(^|[\s{"_])(source|version|plugin_dir)"?\s*[=:]|(plugin|rule)\s+"') { $line }
-    else { $line -replace "($before)`"([^`"\\]|\\.)*`"", '$1""' }
+# Returns a version file without comments, options, the user and query of URLs, templates, and what tools are built from.
+function Get-Versions($text) {
+  $text = $text -replace '#[^\r\n]*|\[[\w. -]+=[^\]\r\n]*\]?' -replace '\{[{%][^\r\n]*', '{{...}}'
+  $text -replace '://(?:\S*@)?([^\s?]*)\S*', '://$1' -creplace '(\s(?:path|ref|branch|tag|rev):)\S*', '$1'
+}
+
+# Returns a configuration of tflint, which may have keys for a cloud, with placeholders for all words and strings but those
+# that concern installing. Punctuation and line ends stay, so that a syntax error keeps its line.
+function Read-WithoutSecrets($file) {
+  $tokens = '(?:#|//).*|/\*[\s\S]*?(?:\*/|\z)|<<-?([\w-]+)(?=\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\n|\z))|\z)|' +
+    '"(?:\$\{[^}\n]*\}|[^"\\\n]|\\.)*("?)|([^\s"#{}\[\](),=:?!<>&|+*/%]+)|[\s\S]'
+  # A path has a line for each block type, label, argument and value that leads to a token.
+  $allowed = '^\n(plugin(\n.*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n.*)?)?)?|' +
+    'config(\nplugin_dir(\n.*)?)?|tflint(\nrequired_version(\n.*)?)?)\z'
+  $path = ''
+  $opened = New-Object Collections.Stack
+  $opened.Push($path)
+  $sent = foreach ($found in [regex]::Matches(((Read-Text $file) -replace '\r'), $tokens)) {
+    $token, $marker, $closingQuote, $word = $found.Groups
+    $token = $token.Value
+    $lineEnds = $token -replace '[^\n]'
+    if ($marker.Success) { "<<-EOT$lineEnds$(if ($token.EndsWith($marker.Value)) { 'EOT' })" }
+    elseif ($token.StartsWith('/*')) { "/*$lineEnds$(if ($token.EndsWith('*/')) { '*/' })" }
+    elseif ($token -match '^(#|//)') { continue }
+    elseif ($closingQuote.Value -or $word.Success) {
+      $path += "`n" + $token.Replace('"', '')
+      if (($path -cmatch $allowed -and -not $token.Contains('${')) -or $token -cmatch '^(true|false|null|for|in|if)$') { $token }
+      elseif ($closingQuote.Value) { '"(not sent)"' }
+      elseif ($token -match '^[\d-]') { '0' }
+      else { "x$($found.Index)" }
+    } else {
+      if ($token -in '{', '[') { $opened.Push($path) }
+      if ($token -in '}', ']' -and $opened.Count -gt 1) { $null = $opened.Pop() }
+      if ($token -in '}', ']', ',' -or ($token -eq "`n" -and $file -notlike '*.json')) { $path = $opened.Peek() }
+      $token.Substring(0, 1) # of a string without an end, only the quote
+    }
   }
-  $lines -join "`n"
+  $sent -join ''
 }
 
 # Returns the lines of what the mirror finds in a text.
@@ -66,7 +97,7 @@ function Read-VersionFiles($folder) {
       if (-not [IO.File]::Exists($file)) { continue }
       $text = Read-Text $file
       if ($format -like '*.toml') { $format, $text = '.tool-versions', (@(Get-MiseTools $file) -join "`n") }
-      Add-Downloads $file (Request-Tools $file $format $text)
+      Add-Downloads $file (Request-Tools $file $format (Get-Versions $text))
     }
     if (Test-Exists (Join-Path $folder .git)) { return }
   }

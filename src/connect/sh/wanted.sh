@@ -21,17 +21,59 @@ print_mise_tools() {
       if (key ~ /^tools\.[-A-Za-z0-9_.:\/]+$/ && (isQuoted || key !~ /\..*\./)) name = substr(key, 7)
     }
     !name || line ~ /^[ \t[]*$/ { next }
-    line ~ /^[ \t[]*[{]/ || line ~ /^[^"\047]*[=}]/ {
+    line ~ /^[ \t[]*[{]/ { inTable = 1 }
+    inTable {
       if (!sub(/^(.*[{, \t])?version[ \t]*=/, "", line)) { if (line !~ /[}][], \t]*$/) next; line = "\"latest\"" }
     }
-    { print name, (match(line, /"[^"]+"|\047[^\047]+\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(empty-or-not-in-quotes)"); name = "" }'
+    { print name, (match(line, /"[^"]+"|\047[^\047]+\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(empty-or-not-in-quotes)"); name = ""; inTable = 0 }'
 }
 
-# Prints a configuration of tflint with empty strings on the lines that do not concern installing: it may have keys for a cloud.
+# Prints a version file without comments, options, the user and query of URLs, templates, and what tools are built from.
+print_versions() {
+  to_end="[^$(printf '\r')]*" # a line may end with a carriage return alone
+  LC_ALL=C tr -d '\000' | LC_ALL=C sed -E '1s/^[^ -~[:space:]]+//
+    s/#'"$to_end"'//g; s/\[[-A-Za-z0-9_. ]+=[^]]*]?//g; s/[{][{%]'"$to_end"'/{{...}}/g
+    s,://[^[:space:]]*@,://,g; s,(://[^[:space:]?]*)[^[:space:]]*,\1,g
+    s/([[:space:]](path|ref|branch|tag|rev):)[^[:space:]]*/\1/g'
+}
+
+# Prints a configuration of tflint, which may have keys for a cloud, with placeholders for all words and strings but those
+# that concern installing. Punctuation and line ends stay, so that a syntax error keeps its line. Argument: its format.
 print_without_secrets() {
-  case $1 in *.json) before=':[[:space:]]*' ;; *) before='' ;; esac
-  LC_ALL=C sed -E '/(^|[[:space:]{"_])(source|version|plugin_dir)"?[[:space:]]*[=:]|(plugin|rule)[[:space:]]+"/b
-    s/('"$before"' ?)"([^"\\]|\\.)*"/\1""/g' "$1"
+  LC_ALL=C tr -d '\000\r' | LC_ALL=C awk -v format="$1" '
+    function take(size) { token = substr(rest, 1, size); rest = substr(rest, size + 1); return token }
+    # A path has a line for each block type, label, argument and value that leads to a token.
+    function mask(placeholder,  name) {
+      name = token; gsub(/"/, "", name); path = path "\n" name
+      if (token ~ /^(true|false|null|for|in|if)$/) return token
+      if (index(token, "${")) return placeholder
+      if (path ~ /^\nplugin(\n[^\n]*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n[^\n]*)?)?)?$/) return token
+      return path ~ /^\n(config(\nplugin_dir(\n[^\n]*)?)?|tflint(\nrequired_version(\n[^\n]*)?)?)$/ ? token : placeholder
+    }
+    NR == 1 { sub(/^[^ -~]+/, "") }
+    heredoc { if (NF == 1 && $1 == heredoc) heredoc = ""; print (heredoc ? "" : "EOT"); next }
+    {
+      if (format != ".tflint.json" && !inComment) path = opened[depth + 0]
+      rest = $0; sent = ""
+      while (rest != "") {
+        if (inComment) {
+          if (!index(rest, "*/")) break
+          take(index(rest, "*/") + 1); inComment = 0; sent = sent "*/"
+        } else if (rest ~ /^(#|\/\/)/) break
+        else if (rest ~ /^\/\*/) { inComment = 1; sent = sent take(2) }
+        else if (rest ~ /^<<-?[-A-Za-z0-9_]+$/) { heredoc = rest; sub(/^<<-?/, "", heredoc); sent = sent "<<-EOT"; break }
+        else if (match(rest, /^"([$][{][^}]*[}]|[^"\\]|\\.)*"/)) { take(RLENGTH); sent = sent mask("\"(not sent)\"") }
+        else if (rest ~ /^"/) { sent = sent "\""; break }
+        else if (match(rest, /^[^][ \t"#{}(),=:?!<>&|+*\/%]+/)) { take(RLENGTH); sent = sent mask(token ~ /^[-0-9]/ ? "0" : "x" (++count)) }
+        else {
+          sent = sent take(1)
+          if (index("{[", token)) opened[++depth] = path
+          if (index("}]", token) && depth) depth--
+          if (index("}],", token)) path = opened[depth + 0]
+        }
+      }
+      print sent
+    }'
 }
 
 # Sets $answer to what the mirror finds in $scratch/sent. Arguments: where that is from, and its format.
@@ -73,8 +115,8 @@ read_version_files() {
       [ -f "$file" ] || continue
       [ -r "$file" ] || fail "cannot read $file"
       case $format in
-        *.toml) format=.tool-versions && print_mise_tools "$file" ;;
-        *) cat "$file" ;;
+        *.toml) format=.tool-versions && print_mise_tools "$file" | print_versions ;;
+        *) print_versions <"$file" ;;
       esac >"$scratch/sent"
       ask_for_tools "$file" "$format"
       add_downloads "$file"
@@ -116,8 +158,10 @@ read_tflint_files() {
     if [ -d "${file%/*}/.tflint.d/plugins" ]; then default_plugins=$HOME/.tflint.d/plugins; fi
   done
   for file; do
-    print_without_secrets "$file" >"$scratch/sent" || fail "cannot read $file"
     case $file in *.json) format=.tflint.json ;; *) format=.tflint.hcl ;; esac
+    if [ ! -f "$file" ] || [ ! -r "$file" ]; then fail "cannot read $file"; fi
+    has awk || fail "reading $file needs awk"
+    print_without_secrets $format <"$file" >"$scratch/sent"
     ask_for_tools "$file" $format
     if [ "$file" = "$named_tflint_file" ]; then folder=$PWD; else folder=${file%/*}; fi
     if contains "$NEWLINE$answer" "${NEWLINE}plugin "; then choose_plugin_directory "$file" "$folder" || continue; fi

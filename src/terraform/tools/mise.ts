@@ -3,7 +3,7 @@ import { parse, stringify, TomlError } from 'smol-toml';
 import { type Body, isBody } from '../blocks.ts';
 import type { ConfigFile } from '../input.ts';
 import type { ToolFile } from './entries.ts';
-import { addManaged, withoutOptions } from './version-files.ts';
+import { addManaged } from './version-files.ts';
 
 /** One version of a tool, without the options that do not decide what is downloaded. */
 interface Request {
@@ -66,6 +66,14 @@ function toRequest(key: string, value: unknown, alias: unknown): Request {
     version: withoutSecrets(aliased ?? written),
     ...('os' in options && { os: [options['os']].flat().map(String) }),
   };
+}
+
+/** Removes what may be secret from the name of a tool: `[OPTION=VALUE]`, and the user and the query of a URL. */
+function withoutOptions(name: string): string {
+  const [plain = ''] = name.split(/[[?]/, 1);
+  const start = plain.indexOf('//') + 2;
+  const end = plain.lastIndexOf('@') + 1;
+  return start > 1 && end > start ? plain.slice(0, start) + plain.slice(end) : plain;
 }
 
 function withoutSecrets(version: unknown): string {

@@ -5,7 +5,7 @@ import type { ToolFile } from './entries.ts';
 import { readMise } from './mise.ts';
 import { readTflintConfig } from './tflint.ts';
 import { withoutTflintSecrets } from './tflint-secrets.ts';
-import { readToolVersions, readVersionFile } from './version-files.ts';
+import { readToolVersions, readVersionFile, withoutVersionSecrets } from './version-files.ts';
 
 /** These files are read in the main thread. */
 const MAX_LENGTH = 2 ** 18;
@@ -22,16 +22,13 @@ export async function readToolFile(file: ConfigFile, parser: Pick<Parser, 'parse
     switch (kindOf(file.path)) {
       case 'cliVersion':
       case 'toolVersion':
-        return readVersionFile(plain);
+        return readVersionFile(withoutVersionSecrets(plain));
       case 'toolVersions':
-        return readToolVersions(plain);
+        return readToolVersions(withoutVersionSecrets(plain));
       case 'mise':
         return readMise(plain);
-      case 'tflint': {
-        const redacted = withoutTflintSecrets(plain);
-        if (redacted.error !== undefined) throw new Error(redacted.error);
-        return readTflintConfig(file.path, (await parser.parseFile(redacted)).body);
-      }
+      case 'tflint':
+        return readTflintConfig(file.path, (await parser.parseFile(withoutTflintSecrets(plain))).body);
       default:
         throw new Error('it is no version file and no configuration of tflint');
     }

@@ -1,41 +1,56 @@
-/** Removes secrets from tflint's configuration, in which `variables` and the keys of the AWS plugin are usual. Runs in browsers, too. */
+/**
+ * Removes secrets from tflint's configuration, in which `variables` and the keys of the AWS plugin are usual. Runs in
+ * browsers, too. The set-up scripts do the same in `wanted.sh` and `wanted.ps1`.
+ */
 import type { ConfigFile } from '../input.ts';
 
-const KEPT = ['source', 'version', 'required_version', 'plugin_dir'];
-const PLACEHOLDER = '"(not sent)"';
+/** The only words and strings that are sent, each by the path that ends with it. */
+const ALLOWED =
+  /^(?:\nplugin(?:\n.*(?:\nsource(?:\n[^@\n]*)?|\n(?:version|enabled)(?:\n.*)?)?)?|\nconfig(?:\nplugin_dir(?:\n.*)?)?|\ntflint(?:\nrequired_version(?:\n.*)?)?)$/;
+const KEYWORDS = /^(?:true|false|null|for|in|if)$/;
+/** Longer than any allowed path. */
+const MAX_PATH_LENGTH = 1_000;
 
-/** Comments, heredocs and strings. Each may lack its end, so that a damaged file does not give them away. */
-const TEXTS =
-  /(?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$)|<<-?([\w-]+)(?=\r?\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\r?\n|$))|$)|"(?:\$\{[^}\n]{0,200}\}|[^"\\\n]|\\.)*"?/g;
-/** What precedes a string that stays: the type of a block, or one of the `KEPT` arguments. */
-const BEFORE_KEPT = new RegExp(`(?:(?:^|[\\s{])(?:${KEPT.join('|')})\\s*=[\\s(]*|(?:^|\\n)\\s*(?:plugin|rule)\\s*)$`);
-const BEFORE_KEPT_IN_JSON = new RegExp(`"(?:${KEPT.join('|')})"\\s*:\\s*$`);
+/** Comments, heredocs and strings may lack their end, so that a damaged file does not give them away. */
+const TOKENS = new RegExp(
+  [
+    /(?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$)/,
+    /<<-?([\w-]+)(?=\r?\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\r?\n|$))|$)/,
+    /"(?:\$\{[^}\n]{0,200}\}|[^"\\\n]|\\.)*("?)/,
+    /[^\s"#{}[\](),=:?!<>&|+*/%]+/,
+    /[{}[\],\n]/,
+  ]
+    .map(({ source }) => source)
+    .join('|'),
+  'g',
+);
 
-/** Returns the file without comments, and with a placeholder for each text that says nothing about downloads. */
-export function withoutTflintSecrets({ path, text }: ConfigFile): ConfigFile {
-  return path.endsWith('.json') ? redactJson(path, text) : { path, text: redactNative(text) };
-}
-
-/** Lines keep their numbers, and a syntax error stays one. */
-function redactNative(text: string): string {
-  return text.replace(TEXTS, (found: string, marker: string | undefined, offset: number) => {
-    const lineEnds = found.replace(/[^\n]/g, '');
-    if (marker !== undefined) return `<<-${marker}${lineEnds}${found.endsWith(marker) ? marker : ''}`;
-    if (found.startsWith('/*')) return `/*${lineEnds}${found.endsWith('*/') ? '*/' : ''}`;
-    if (!found.startsWith('"')) return '';
-    if (BEFORE_KEPT.test(text.slice(Math.max(0, offset - 80), offset))) return found;
-    return found.length > 1 && found.endsWith('"') ? PLACEHOLDER : '"';
-  });
-}
-
-/** Works on the text, because a block may occur several times in one object. */
-function redactJson(path: string, text: string): ConfigFile {
-  try {
-    JSON.parse(text);
-  } catch {
-    return { path, text: '', error: 'it is not valid JSON' }; // the parser's message would quote the text
-  }
-  const redact = (found: string, colon: string | undefined, offset: number): string =>
-    colon || BEFORE_KEPT_IN_JSON.test(text.slice(Math.max(0, offset - 80), offset)) ? found : PLACEHOLDER;
-  return { path, text: text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?/g, redact) };
+/**
+ * Returns the file with a placeholder for each word and string that is not `ALLOWED`, and without comments. Punctuation
+ * and line ends stay, so that a syntax error keeps its line. Reads the native syntax and JSON alike.
+ */
+export function withoutTflintSecrets({ path: file, text }: ConfigFile): ConfigFile {
+  /** The path of each open bracket. A path has a line for each block type, label, argument and value that leads there. */
+  const open: string[] = [];
+  let path = '';
+  let count = 0;
+  const rewrite = (token: string, marker: string | undefined, closingQuote: string | undefined): string => {
+    const lineEnds = token.replace(/[^\n]/g, '');
+    if (marker !== undefined) return `<<-EOT${lineEnds}${token.endsWith(marker) ? 'EOT' : ''}`;
+    if (token.startsWith('/*')) return `/*${lineEnds}${token.endsWith('*/') ? '*/' : ''}`;
+    if (/^[#/]/.test(token)) return '';
+    if (/^[{}[\],\n]/.test(token)) {
+      if ('{['.includes(token)) open.push(path);
+      if ('}]'.includes(token)) open.pop();
+      if (token !== '\n' || !file.endsWith('.json')) path = open.at(-1) ?? '';
+      return token;
+    }
+    if (closingQuote === '') return '"';
+    if (path.length < MAX_PATH_LENGTH) path += `\n${token.replaceAll('"', '')}`;
+    const isAllowed = path.length < MAX_PATH_LENGTH && ALLOWED.test(path) && !token.includes('${');
+    if (isAllowed || KEYWORDS.test(token)) return token;
+    if (closingQuote) return '"(not sent)"';
+    return /^[\d-]/.test(token) ? '0' : `x${++count}`; // arguments need different names
+  };
+  return { path: file, text: text.replace(TOKENS, rewrite) };
 }

@@ -3,10 +3,23 @@ import { canonicalVersion, satisfies } from '../../address/version.ts';
 import type { ConfigFile } from '../input.ts';
 import type { ToolEntry, ToolFile } from './entries.ts';
 
+/**
+ * Returns a version file without comments, the options of tools, the user and the query of URLs, templates, and the
+ * places that tools are built from. The readers below take its result. The set-up scripts do the same.
+ */
+export function withoutVersionSecrets({ path, text }: ConfigFile): ConfigFile {
+  const plain = text
+    .replace(/#.*|\[[\w. -]+=[^\]\r\n]*\]?/g, '')
+    .replace(/\{[{%].*/g, '{{...}}')
+    .replace(/:\/\/(?:\S{0,500}@)?([^\s?]*)\S*/g, '://$1')
+    .replace(/(\s(?:path|ref|branch|tag|rev):)\S*/g, '$1');
+  return { path, text: plain };
+}
+
 /** Reads a file such as `.terragrunt-version`, which holds a version, a constraint or `latest`. */
 export function readVersionFile({ path, text }: ConfigFile): ToolFile {
   const [, name = ''] = /\.([a-z]+)-version$/.exec(path) ?? [];
-  const version = text.replace(/#.*/g, '').trim();
+  const version = text.trim();
   const constraints = /^latest(?:-stable)?$/.test(version) ? '' : (parsePrefix(version) ?? parseConstraints(version));
   return { entries: [{ name, version, constraints }], problems: [], notes: [] };
 }
@@ -16,13 +29,11 @@ export function readToolVersions({ path, text }: ConfigFile): ToolFile {
   const found: ToolFile = { entries: [], problems: [], notes: [] };
   for (const [index, written] of text.split(/\r\n?|\n/).entries()) {
     const line = index + 1;
-    // A template of mise may have spaces, but is one version.
-    const words = written.replace(/#.*/, '').replace(/\{[{%].*/, '{{...}}');
-    const [name = '', ...versions] = words.trim().split(/\s+/);
+    const [name = '', ...versions] = written.trim().split(/\s+/);
     if (name === '') continue;
-    if (versions.length === 0 || !/^[\w@][^\s]*[\w\]]$|^\w$/.test(name))
+    if (versions.length === 0 || !/^[\w@]\S*\w$|^\w$/.test(name))
       found.problems.push({ file: path, line, message: 'write a name, a space and a version' });
-    else for (const version of versions) addManaged(found, path, { name: withoutOptions(name), version, line });
+    else for (const version of versions) addManaged(found, path, { name, version, line });
   }
   return found;
 }
@@ -36,14 +47,6 @@ export function addManaged(found: ToolFile, path: string, entry: Omit<ToolEntry,
   }
   const constraints = version === 'latest' ? '' : parsePrefix(version.replace(/^(?:prefix|latest):/, ''));
   found.entries.push({ ...entry, constraints });
-}
-
-/** Removes what may be secret from the name of a tool: `[OPTION=VALUE]`, and the user and the query of a URL. */
-export function withoutOptions(name: string): string {
-  const [plain = ''] = name.split(/[[?]/, 1);
-  const start = plain.indexOf('//') + 2;
-  const end = plain.lastIndexOf('@') + 1;
-  return start > 1 && end > start ? plain.slice(0, start) + plain.slice(end) : plain;
 }
 
 /** Returns constraints in the syntax of the CLIs, which tenv and tflint share; undefined for any other text. */

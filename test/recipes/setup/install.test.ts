@@ -63,6 +63,10 @@ node = "22"
   '1.12.6',
 ]
 terragrunt = "0.99.0"
+go = "{{ exec(command='login SECRET') }}"
+rust = { components = [
+  "SECRET",
+], version = "path:/SECRET" }
 
 [tools."github:acme/deployer"]
 postinstall = "echo SECRET"
@@ -71,6 +75,26 @@ version = "2"
 [tasks.plan]
 run = "echo SECRET"
 `;
+
+const TFLINT = `# source = "SECRET"
+/* plugin "old" {
+  version = "SECRET" */
+config { variables = ["version=SECRET", "\${"SECRET"}"] }
+rule "SECRET" { source = "SECRET" }
+plugin "own" { key = "SECRET" }
+plugin aws {
+  version = "0.1.0" // SECRET
+  signing_key = <<-SECRET
+    version = "SECRET" }
+    SECRET
+  auth { source = "SECRET" }
+  tags = { SECRET = -1.5, version = SECRET }
+  source = /* SECRET */ "${SOURCE}"
+}
+`;
+const TFLINT_JSON = `{"config": {"variables": ["SECRET"], "force": false}, "plugin": [{"//": "SECRET"}, {"aws":
+  {"SECRET": 1, "source": "${SOURCE}", "key": "SECRET", "version":
+  "0.2.0"}}]}`;
 
 /** Returns a machine with a repository, and what runs a set-up script there. curl records what it uploads. */
 async function create(shell: string, files: Record<string, string>, mirror = larder, curl = '') {
@@ -106,10 +130,12 @@ test.for(['dash', 'bash', 'busybox', 'pwsh'])(
   async (shell) => {
     const machine = await create(shell, {
       'mise.toml': asOnWindows(MISE),
-      '.tool-versions': asOnWindows('# tools\ntflint 9.9.9\nruby 3.4.1\ntrivy system\n'),
-      'live/.terragrunt-version': asOnWindows('~> 1.0 # not 1.0.7, which is a prerelease\n'),
-      'live/.tflint.hcl': asOnWindows(plugin()),
-      'live/my unit/.tflint.hcl': plugin('0.2.0'),
+      '.tool-versions': asOnWindows(
+        '# SECRET\ntflint[key=SECRET] 9.9.9\nruby 3.4.1\nubi:https://me:SECRET@a.test/b?SECRET ref:SECRET\ntrivy system\n',
+      ),
+      'live/.terragrunt-version': asOnWindows('~> 1.0 # not 1.0.7, which is a SECRET prerelease\n'),
+      'live/.tflint.hcl': asOnWindows(TFLINT),
+      'live/my unit/.tflint.json': TFLINT_JSON,
       'live/.terraform/modules/other/.tflint.hcl': plugin('9.9.9'),
     });
     writeFiles(machine.root, { '.terraform-version': 'above the repository' });
