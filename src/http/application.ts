@@ -2,12 +2,12 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { type Request, Router } from 'express';
+import { Tool, ToolList } from '../address/tool.ts';
 import { unlessLate } from '../async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
-import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
 import type { Access } from './access.ts';
@@ -80,7 +80,7 @@ export function connectionTo(url: string, config: Config): Connection {
     registries: Object.keys(upstreams.hosts),
     otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
-    servesTerragrunt: findCliOrTool('terragrunt', config) !== undefined,
+    servesTerragrunt: new ToolList(config.tools).includes(`${Tool.parse('terragrunt')}`),
     needsToken: access.anonymous === 'none',
     ownHostname: new OwnNamespaces(config).hostname,
     hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),
