@@ -1,9 +1,9 @@
 import { listAdminRoutes } from './admin/routes.ts';
 import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
 import type { Kind, SharedParts } from './kinds/kind.ts';
+import { setupTools } from './kinds/tools/setup-protocol.ts';
 import { Views } from './mirror/view.ts';
 import { protocols } from './protocols/protocols.ts';
-import { setupTools } from './protocols/setup-tools.ts';
 import { listStoredFiles } from './storage/stored-files.ts';
 import './upgrade/metrics.ts';
 import { existsSync } from 'node:fs';

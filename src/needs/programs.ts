@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
 import { Cli } from '../address/cli.ts';
 import { Tool } from '../address/tool.ts';
+import { findCliOrTool } from '../kinds/tools/programs.ts';
 import { remember } from '../remember.ts';
-import { findCliOrTool } from '../settings/programs.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { type FileTree, MAX_LEVELS } from '../terraform/file-tree.ts';

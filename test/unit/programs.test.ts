@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findCliOrTool } from '../../src/settings/programs.ts';
+import { findCliOrTool } from '../../src/kinds/tools/programs.ts';
 
 const listed = ['terragrunt', 'tflint', 'infracost/infracost', 'a/twin', 'b/twin'];
 const config = {

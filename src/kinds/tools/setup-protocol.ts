@@ -1,19 +1,19 @@
 import express, { type RequestHandler, Router } from 'express';
-import { Cli } from '../address/cli.ts';
-import type { Tool } from '../address/tool.ts';
-import { isVersion, newestOf, type Version } from '../address/version.ts';
-import { explain, LarderError } from '../errors.ts';
-import { type Access, clientOf } from '../http/access.ts';
-import type { Mirror, Mirrors } from '../kinds/mirrors.ts';
-import type { Policy } from '../policy/policy.ts';
-import { findCliOrTool } from '../settings/programs.ts';
-import type { Config } from '../settings/schema.ts';
-import { Parser, type Workers } from '../terraform/parser.ts';
-import type { ToolEntry, ToolFile } from '../terraform/tools/entries.ts';
-import { readToolFile } from '../terraform/tools/read.ts';
-import { readToolVersions } from '../terraform/tools/version-files.ts';
-import { decodeText, printable } from '../text.ts';
-import type { ListedVersion } from '../upstream/version-list.ts';
+import { Cli } from '../../address/cli.ts';
+import type { Tool } from '../../address/tool.ts';
+import { isVersion, newestOf, type Version } from '../../address/version.ts';
+import { explain, LarderError } from '../../errors.ts';
+import { type Access, clientOf } from '../../http/access.ts';
+import type { Policy } from '../../policy/policy.ts';
+import type { Config } from '../../settings/schema.ts';
+import { Parser, type Workers } from '../../terraform/parser.ts';
+import type { ToolEntry, ToolFile } from '../../terraform/tools/entries.ts';
+import { readToolFile } from '../../terraform/tools/read.ts';
+import { readToolVersions } from '../../terraform/tools/version-files.ts';
+import { decodeText, printable } from '../../text.ts';
+import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { Mirror, Mirrors } from '../mirrors.ts';
+import { findCliOrTool } from './programs.ts';
 
 const MAX_ENTRIES = 200;
 

@@ -1,8 +1,8 @@
-import type { Cli } from '../address/cli.ts';
-import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../address/tool.ts';
-import { hasCode } from '../errors.ts';
-import { listClis } from './clis.ts';
-import type { Config } from './schema.ts';
+import type { Cli } from '../../address/cli.ts';
+import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../../address/tool.ts';
+import { hasCode } from '../../errors.ts';
+import { listClis } from '../../settings/clis.ts';
+import type { Config } from '../../settings/schema.ts';
 
 /** The `source` of a tflint plugin, and the backends of mise that download releases. aqua may add `/PROGRAM`. */
 const REPOSITORY = /^(?:(?:aqua|github|ubi):|github\.com\/)([\w-]+\/[\w.-]+)(?:\/[\w./-]+)?$/;
