@@ -1,7 +1,6 @@
 import { listAdminRoutes } from './admin/routes.ts';
 import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
 import type { Kind, SharedParts } from './kinds/kind.ts';
-import { setupTools } from './kinds/tools/setup-protocol.ts';
 import { Views } from './mirror/view.ts';
 import { protocols } from './protocols/protocols.ts';
 import { listStoredFiles } from './storage/stored-files.ts';
@@ -194,6 +193,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     usedLists,
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
     parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],
+    backgroundParsers: workers,
     packer: new Packer({
       scratch,
       findSpareScratch: spareScratch.find,
@@ -301,7 +301,6 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
   if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;
-  app.use(setupTools({ config, mirrors, policy, workers }, access));
   app.use(protocols({ ...parts, kinds, mirrors, access, defaultRegistry }));
   app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
   app.use((req, _res) => {

@@ -26,12 +26,13 @@ export function listStandIns(config: Config): StandIn[] {
 export type Kinds = ReturnType<typeof createKinds>;
 
 export function createKinds(parts: SharedParts) {
+  const provider = new Providers(parts);
   const repository = new Repositories(parts);
   return {
-    provider: new Providers(parts),
+    provider,
     module: new Modules(parts, repository),
     repository,
-    tool: new Tools(parts),
+    tool: new Tools(parts, provider),
   } satisfies Record<KindName, Kind>;
 }
 

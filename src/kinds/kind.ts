@@ -39,6 +39,8 @@ export interface SharedParts extends VersionParts, RegistryParts {
   readonly packer: Packer;
   /** Parses configuration files for a client that waits. */
   readonly parsers: Workers;
+  /** Parses the files that clients send, in threads that no `init` waits for. */
+  readonly backgroundParsers: Workers;
   /** Computes the `h1:` hash of an open archive in a worker thread. Resolves to an empty text for what is no zip. */
   readonly hashZip: (descriptor: number) => Promise<string>;
 }

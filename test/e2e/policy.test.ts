@@ -61,7 +61,7 @@ const module = `/registry/${HOST}/v1/modules/acme/net/aws`;
 
 /**
  * A request for each route of each protocol: for a `list` of versions, for `version` 2.0.0, for a
- * `repository`, or for a `name`. A route that is null serves nothing of any address.
+ * `repository`, or for a `name`. A route that is null serves no content of any address.
  */
 const DOORS = {
   '/providers/:hostname/:namespace/:type': {
@@ -113,6 +113,9 @@ const DOORS = {
     '/releases/latest': { list: `${toolApi}/releases/latest` },
     '/releases/tags/:tag': { version: `${toolApi}/releases/tags/v2.0.0` },
     '/releases/tags/:tag/assets': { version: `${toolApi}/releases/tags/v2.0.0/assets` },
+  },
+  '/setup/tools': {
+    '/': null, // it tells a refusal in a line of its answer, and only names files that the routes above serve
   },
   '/v2': {
     '/': null,

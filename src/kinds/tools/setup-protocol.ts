@@ -3,7 +3,9 @@ import { Cli } from '../../address/cli.ts';
 import type { Tool } from '../../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../../address/version.ts';
 import { explain, LarderError } from '../../errors.ts';
-import { type Access, clientOf } from '../../http/access.ts';
+import { clientOf } from '../../http/access.ts';
+import type { Mirrored } from '../../mirror/mirrored.ts';
+import type { Client } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
 import { Parser, type Workers } from '../../terraform/parser.ts';
@@ -12,17 +14,17 @@ import { readToolFile } from '../../terraform/tools/read.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
 import { decodeText, printable } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
-import type { Mirror, Mirrors } from '../mirrors.ts';
 import { findCliOrTool } from './programs.ts';
 
 const MAX_ENTRIES = 200;
 
-export interface SetupToolsParts {
+export interface SetupParts {
   readonly config: Pick<Config, 'clis' | 'tools'>;
-  readonly mirrors: Mirrors;
   readonly policy: Policy;
-  readonly workers: Workers;
+  readonly backgroundParsers: Workers;
 }
+
+type OpenProgram = (program: Cli | Tool) => Pick<Mirrored, 'offer'>;
 
 /**
  * `POST /setup/tools?format=NAME` reads one file for `--install` of the set-up scripts, and chooses the versions. NAME is
@@ -35,7 +37,10 @@ export interface SetupToolsParts {
  *     note ID TEXT                   about what is not installed
  *     error ID TEXT                  ID is the PROGRAM or the PATH, so that a file that goes first can override it
  */
-export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts, access: Access): Router {
+export function setupTools(
+  { config, policy, backgroundParsers }: SetupParts,
+  openFor: (client: Client) => OpenProgram,
+): Router {
   const admit: RequestHandler = (_req, res, next) => {
     const client = clientOf(res);
     if (policy.admits(client)) return next();
@@ -47,14 +52,14 @@ export function setupTools({ config, mirrors, policy, workers }: SetupToolsParts
   const find = (name: string) => findCliOrTool(/[:/]opentofu\/opentofu$/i.test(name) ? 'tofu' : name, config);
   const readBody = express.raw({ type: () => true, limit: '256kb' });
 
-  return Router().post('/setup/tools', access.identify, admit, readBody, async (req, res) => {
+  return Router().post('/', admit, readBody, async (req, res) => {
     const path = `${req.query['format']}`;
     const text = decodeText(req.body ?? Buffer.alloc(0));
     const isArgument = path === 'argument';
-    const file = isArgument ? readArgument(text) : await readToolFile({ path, text }, new Parser(workers));
+    const file = isArgument ? readArgument(text) : await readToolFile({ path, text }, new Parser(backgroundParsers));
     refuseIfUnreadable(file);
-    const mirror = mirrors.for(clientOf(res));
-    const describe = (entry: ToolEntry) => describeEntry(entry, find(entry.name), mirror, isArgument);
+    const open = openFor(clientOf(res));
+    const describe = (entry: ToolEntry) => describeEntry(entry, find(entry.name), open, isArgument);
     const lines = [
       ...(file.pluginDirectory ? [`plugin-dir ${file.pluginDirectory}`] : []),
       ...file.notes.map((note) => `note ${encodeURIComponent(note)} ${note.replace(`${path}: `, '')}`),
@@ -90,7 +95,7 @@ function refuseIfUnreadable({ problems: [problem], entries }: ToolFile): void {
 async function describeEntry(
   { name, version: written, constraints, plugin }: ToolEntry,
   program: Cli | Tool | undefined,
-  mirror: Mirror,
+  open: OpenProgram,
   isRequired: boolean,
 ): Promise<string> {
   const isCli = program instanceof Cli;
@@ -106,7 +111,7 @@ async function describeEntry(
   if (constraints === undefined)
     return `error ${id} ${JSON.stringify(written.slice(0, 60))} is no version of ${name}; name one, such as 1.2.3`;
   try {
-    const version = await chooseVersion(program, constraints, mirror);
+    const version = await chooseVersion(program, constraints, open);
     return isCli ? `cli ${id} ${version}` : `${isPlugin ? 'plugin' : 'tool'} ${id} ${version} ${program}`;
   } catch (error) {
     if (!(error instanceof LarderError)) throw error;
@@ -115,14 +120,13 @@ async function describeEntry(
 }
 
 /** Asks for no list when the version is exact. @throws NOT_FOUND, or why the only versions that fit are withheld */
-async function chooseVersion(program: Cli | Tool, constraints: string, mirror: Mirror): Promise<Version> {
+async function chooseVersion(program: Cli | Tool, constraints: string, open: OpenProgram): Promise<Version> {
   const exact = constraints.replace(/^=\s*/, '');
   if (isVersion(exact)) return exact;
-  const isCli = program instanceof Cli;
-  const { value, stale } = await (isCli ? mirror.openProvider(program) : mirror.openTool(program)).offer();
+  const { value, stale } = await open(program).offer();
   const pick = (listed: readonly Pick<ListedVersion, 'version' | 'isPrerelease'>[]): Version | undefined => {
     const versions = listed.filter(({ isPrerelease }) => !isPrerelease).map(({ version }) => version);
-    return isCli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
+    return program instanceof Cli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
   };
   const chosen = pick(value.versions);
   if (chosen !== undefined) return chosen;

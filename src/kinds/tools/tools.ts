@@ -13,6 +13,7 @@ import type { Config } from '../../settings/schema.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
 import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import type { Providers } from '../providers/providers.ts';
 import { releaseApi } from './api-protocol.ts';
 import { releaseDownloads } from './download-protocol.ts';
 import { API_HOST, GitHub, githubUpstream } from './github.ts';
@@ -21,6 +22,7 @@ import { parseAssetName, toolLayout } from './layout.ts';
 import { MirroredTool, type ToolParts } from './mirrored-tool.ts';
 import { ToolAtGitHub } from './origin.ts';
 import type { OpenTool } from './params.ts';
+import { setupTools } from './setup-protocol.ts';
 import { toolTransferRoutes } from './transfer-routes.ts';
 
 /** Without a token, lists are fresh for so many times `freshness.versions`. By default a tool then takes 2 of 60 requests an hour. */
@@ -47,7 +49,11 @@ export class Tools implements Kind {
   private readonly github: GitHub;
   private readonly parts: SharedParts & ToolParts;
 
-  constructor(parts: SharedParts) {
+  /** @param providers has the CLIs, which the set-up scripts install together with tools */
+  constructor(
+    parts: SharedParts,
+    private readonly providers: Providers,
+  ) {
     const { tools, freshness } = parts.config;
     this.github = new GitHub(parts.upstreamClient, tools.github);
     const versions = freshness.versions * (this.github.isRationed ? RATIONED_FRESHNESS : 1);
@@ -68,6 +74,10 @@ export class Tools implements Kind {
     return {
       [`/tools/${TOOL_HOST}/:owner/:name`]: releaseDownloads(open, access),
       [`/tools/${API_HOST}/repos/:owner/:name`]: releaseApi(open, access),
+      '/setup/tools': setupTools(this.parts, (client) => {
+        const view = this.parts.views.for(client);
+        return (program) => (program instanceof Tool ? this.open(program, view) : this.providers.open(program, view));
+      }),
     };
   }
 
