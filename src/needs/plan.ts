@@ -1,11 +1,9 @@
 import { posix } from 'node:path';
 import type { Platform } from '../address/address.ts';
-import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
-import { Tool, WELL_KNOWN_TOOLS } from '../address/tool.ts';
-import { explain, LarderError } from '../errors.ts';
+import { Cli } from '../address/cli.ts';
+import { explain } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
-import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { LOCK_FILE } from '../terraform/file-kinds.ts';
 import { FileTree } from '../terraform/file-tree.ts';
@@ -16,7 +14,6 @@ import { Parser, type Workers } from '../terraform/parser.ts';
 import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
 import { generateStacks } from '../terraform/terragrunt-stack.ts';
-import { parseConstraints } from '../terraform/tools/version-files.ts';
 import { isWarmList, LIST_KINDS, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
 import { Findings, type OnItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
@@ -154,8 +151,8 @@ class Planner {
       await this.context.parser.pause();
       const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
       try {
-        if (kind === 'clis') await this.programs.add(parseCli(source, this.options.config), constraints);
-        else if (kind === 'tools') await this.programs.add(Tool.parse(source), toolConstraints(constraints));
+        if (kind === 'clis') await this.programs.addCli(source, constraints);
+        else if (kind === 'tools') await this.programs.addTool(source, constraints);
         else await this.addListed(kind, source, constraints);
       } catch (error) {
         this.findings.report([{ file, line, message: explain(error) }]);
@@ -204,26 +201,4 @@ function registriesByName(config: Planning['config']): Map<string, string> {
   const { hostname: own } = new OwnNamespaces(config);
   const names = ['', ...warm.mirrorNames, ...(own ? [own] : []), ...(publicUrl ? [new URL(publicUrl).host] : [])];
   return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : (own ?? upstreams.default)]));
-}
-
-/** @throws INVALID_ADDRESS */
-function parseCli(name: string, { clis }: Planning['config']): Cli {
-  const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === name);
-  if (cli) return cli;
-  if (WELL_KNOWN_TOOLS.has(name.toLowerCase()) || name.includes('/'))
-    throw new LarderError('INVALID_ADDRESS', `${name} is no CLI`, {
-      hint: 'name a tool with --tool, or under tools in a warm list',
-    });
-  throw new LarderError(
-    'INVALID_ADDRESS',
-    `${name} is neither terraform nor tofu, nor a product that is mirrored here`,
-    {
-      hint: `an operator can add a product of HashiCorp to clis.${HASHICORP}.products`,
-    },
-  );
-}
-
-/** Also reads `latest` and `v1.2.3`, which is how people know the versions of tools. Leaves a mistake as it is. */
-function toolConstraints(text: string): string {
-  return text === 'latest' ? '' : (parseConstraints(text) ?? text);
 }

@@ -1,8 +1,10 @@
 import { posix } from 'node:path';
-import { Cli } from '../address/cli.ts';
-import { Tool } from '../address/tool.ts';
+import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
+import { Tool, WELL_KNOWN_TOOLS } from '../address/tool.ts';
+import { LarderError } from '../errors.ts';
 import { findCliOrTool } from '../kinds/tools/programs.ts';
 import { remember } from '../remember.ts';
+import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { type FileTree, MAX_LEVELS } from '../terraform/file-tree.ts';
@@ -10,6 +12,7 @@ import type { Problem } from '../terraform/input.ts';
 import { filesOf } from '../terraform/roots.ts';
 import type { ToolEntry } from '../terraform/tools/entries.ts';
 import { readToolFile } from '../terraform/tools/read.ts';
+import { parseConstraints } from '../terraform/tools/version-files.ts';
 import { unavailable } from './findings.ts';
 import type { InitContext } from './init.ts';
 
@@ -81,12 +84,22 @@ export class Programs {
     if (this.notMirrored.size > 0) findings.notes.add(describeNotMirrored(this.notMirrored));
   }
 
+  /** Adds a CLI that an operator lists. @throws INVALID_ADDRESS */
+  addCli(name: string, constraints: string): Promise<void> {
+    return this.add(parseCli(name, this.config), constraints);
+  }
+
+  /** Adds a tool that an operator lists, also as `latest` or `v1.2.3`. @throws INVALID_ADDRESS */
+  addTool(name: string, version: string): Promise<void> {
+    return this.add(Tool.parse(name), version === 'latest' ? '' : (parseConstraints(version) ?? version));
+  }
+
   /**
    * Adds the newest version of a program that satisfies the constraints.
    * @param file that asks for the program; empty for what operators list themselves
    * @param only as in `ToolEntry`
    */
-  async add(program: Cli | Tool, constraints: string, file = '', only?: readonly string[]): Promise<void> {
+  private async add(program: Cli | Tool, constraints: string, file = '', only?: readonly string[]): Promise<void> {
     const { parser, resolver, findings } = this.context;
     await parser.pause();
     const isInstalledOn = (platform = ''): boolean =>
@@ -137,4 +150,21 @@ function describeNotMirrored(files: ReadonlyMap<string, string>): string {
   const names = [...files].slice(0, LISTED_NAMES).map(([name, file]) => `${name.slice(0, 200)} (${file})`);
   const others = files.size > LISTED_NAMES ? ` and ${files.size - LISTED_NAMES} more` : '';
   return `not mirrored here, so jobs have to get them elsewhere: ${names.join(', ')}${others}; an operator can list tools in tools.releases`;
+}
+
+/** @throws INVALID_ADDRESS */
+function parseCli(name: string, { clis }: Pick<Config, 'clis'>): Cli {
+  const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === name);
+  if (cli) return cli;
+  if (WELL_KNOWN_TOOLS.has(name.toLowerCase()) || name.includes('/'))
+    throw new LarderError('INVALID_ADDRESS', `${name} is no CLI`, {
+      hint: 'name a tool with --tool, or under tools in a warm list',
+    });
+  throw new LarderError(
+    'INVALID_ADDRESS',
+    `${name} is neither terraform nor tofu, nor a product that is mirrored here`,
+    {
+      hint: `an operator can add a product of HashiCorp to clis.${HASHICORP}.products`,
+    },
+  );
 }
