@@ -2,7 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
-import type { Coverage, Needs } from '../terraform/needs.ts';
+import type { Coverage, ListKind, Needs } from '../terraform/needs.ts';
 import { prepareFiles } from '../terraform/request.ts';
 import { guessName } from '../terraform/warm-list.ts';
 import { decodeText } from '../text.ts';
@@ -52,16 +52,8 @@ export function collect(value: string, earlier: string[] = []): string[] {
 
 /** Reads what is needed: the configurations, lock files and version files below the paths, and what the options list. */
 export async function readNeeds(paths: string[], options: NeedOptions): Promise<NeedsRequest> {
-  const {
-    provider: providers,
-    module: modules,
-    cli: clis,
-    tool: tools,
-    platform: platforms,
-    client,
-    exclude = [],
-  } = options;
-  const lists = { providers, modules, clis, tools };
+  const { provider, module, cli, tool, platform: platforms, client, exclude = [] } = options;
+  const lists = { providers: provider, modules: module, clis: cli, tools: tool } satisfies Record<ListKind, unknown>;
   const roots =
     paths.length === 0 && !Object.values(lists).some(Boolean) ? ['.'] : paths.filter((path) => path !== '-');
   const files = await findFiles(roots, exclude);

@@ -9,12 +9,12 @@ import { LOCK_FILE } from '../terraform/file-kinds.ts';
 import { FileTree } from '../terraform/file-tree.ts';
 import type { CliName, ConfigFile } from '../terraform/input.ts';
 import { CLI_NAMES, problemOf } from '../terraform/input.ts';
-import type { Coverage, Needs } from '../terraform/needs.ts';
+import { type Coverage, LIST_KINDS, type ListKind, type Needs } from '../terraform/needs.ts';
 import { Parser, type Workers } from '../terraform/parser.ts';
 import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
 import { generateStacks } from '../terraform/terragrunt-stack.ts';
-import { isWarmList, LIST_KINDS, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
+import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
 import { Findings, type OnItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
 import { Programs } from './programs.ts';
@@ -147,13 +147,17 @@ class Planner {
 
   /** Adds what operators list themselves. */
   async addList(entries: readonly ListEntry[]): Promise<void> {
+    const add: Record<ListKind, (source: string, constraints: string) => Promise<void>> = {
+      providers: (source, constraints) => this.addListed('providers', source, constraints),
+      modules: (source, constraints) => this.addListed('modules', source, constraints),
+      clis: (name, constraints) => this.programs.addCli(name, constraints),
+      tools: (name, version) => this.programs.addTool(name, version),
+    };
     for (const { kind, text, file, line } of entries) {
       await this.context.parser.pause();
       const [, source = '', constraints = ''] = /^(\S*)\s*(.*)/s.exec(text) ?? [];
       try {
-        if (kind === 'clis') await this.programs.addCli(source, constraints);
-        else if (kind === 'tools') await this.programs.addTool(source, constraints);
-        else await this.addListed(kind, source, constraints);
+        await add[kind](source, constraints);
       } catch (error) {
         this.findings.report([{ file, line, message: explain(error) }]);
       }

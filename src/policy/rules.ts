@@ -1,5 +1,5 @@
 import type { Cli } from '../address/cli.ts';
-import { hostnameHint, isHostname, Pattern } from '../address/pattern.ts';
+import { hostnameHint, isHostname, type KindName, Pattern } from '../address/pattern.ts';
 import { TOOL_HOST, ToolList } from '../address/tool.ts';
 import { isPossible } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
@@ -171,8 +171,13 @@ function withHost(text: string, config: Config): Pattern {
 /** Lists the hosts whose addresses have versions. */
 function registriesOf(config: Config): string[] {
   const { clis, upstreams, tools } = config;
-  const registries = [...Object.keys({ ...clis, ...upstreams.hosts }), ...listOwnHosts(config)];
-  return tools.releases.length > 0 ? [...registries, TOOL_HOST] : registries;
+  const hosts: Record<KindName, string[]> = {
+    provider: Object.keys({ ...clis, ...upstreams.hosts }),
+    module: [...Object.keys(upstreams.hosts), ...listOwnHosts(config)],
+    repository: [],
+    tool: tools.releases.length > 0 ? [TOOL_HOST] : [],
+  };
+  return Object.values(hosts).flat();
 }
 
 /** Returns the hostname of the modules that this mirror makes from git tags, if it makes any. */

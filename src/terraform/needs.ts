@@ -1,6 +1,7 @@
 /** The request of `warm` and `gaps`, and the parts that their answers share. */
 import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
+import type { KindName, PLURALS } from '../address/pattern.ts';
 import { type Infer, kind } from '../schemas.ts';
 import { CLI_NAMES, problemSchema } from './input.ts';
 
@@ -16,13 +17,21 @@ const fileSchema = z.strictObject({
   error: z.string().optional().describe('Why the sender could not read the file'),
 });
 
-/** What operators want to have: what configurations need, and what they list themselves. */
-export const needsSchema = z.strictObject({
-  files: z.array(fileSchema).max(100_000).optional(),
+/** A field of a request, and a section of a warm list, that names something to fetch. A repository is named as a module. */
+export type ListKind = (typeof PLURALS)[Exclude<KindName, 'repository'>] | 'clis';
+
+const lists = {
   providers: entries.describe('SOURCE or SOURCE CONSTRAINTS, such as "hashicorp/aws ~> 5.0"'),
   modules: entries.describe('Such as "terraform-aws-modules/vpc/aws 5.1.0"'),
   clis: entries.describe('Such as "terraform 1.11.4" or "tofu ~> 1.12.0"'),
   tools: entries.describe('Such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0"'),
+} satisfies Record<ListKind, unknown>;
+export const LIST_KINDS = Object.keys(lists) as readonly ListKind[];
+
+/** What operators want to have: what configurations need, and what they list themselves. */
+export const needsSchema = z.strictObject({
+  files: z.array(fileSchema).max(100_000).optional(),
+  ...lists,
   platforms: z.array(platformSchema).max(100).optional(),
   ownPlatform: platformSchema.optional().describe('Counts when neither platforms nor warm.platforms names one'),
   client: z

@@ -5,6 +5,7 @@ import { isToolAddress, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { explain } from '../errors.ts';
 import { kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
+import { LIST_KINDS, type ListKind } from './needs.ts';
 import { isTree, YamlFile } from './yaml.ts';
 
 export interface WarmList {
@@ -13,17 +14,15 @@ export interface WarmList {
   readonly problems: Problem[];
 }
 
-/** The sections of a list that name something to fetch. A request has fields with the same names. */
-export const LIST_KINDS = ['providers', 'modules', 'clis', 'tools'] as const;
-
 export interface ListEntry {
-  readonly kind: (typeof LIST_KINDS)[number];
+  readonly kind: ListKind;
   /** `SOURCE` or `SOURCE CONSTRAINTS`. */
   readonly text: string;
   readonly file: string;
   readonly line: number | undefined;
 }
 
+const SECTIONS = [...LIST_KINDS, 'platforms' as const];
 const MAX_LENGTH = 2 ** 20;
 /** Recognizes a list in YAML or JSON. In a list with one address on each line, no colon is followed by a space. */
 const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
@@ -42,7 +41,7 @@ export function isWarmList({ path, link, error }: ConfigFile): boolean {
 /** Returns a file name for a text that has none, by what it holds. */
 export function guessName(text: string): string {
   if (/^\s*\{/.test(text))
-    return /^\s*\{\s*"(?:providers|modules|clis|tools|platforms)"/.test(text) ? 'list.json' : 'main.tf.json';
+    return new RegExp(`^\\s*\\{\\s*"(?:${SECTIONS.join('|')})"`).test(text) ? 'list.json' : 'main.tf.json';
   // These two may hold secrets, which are removed only from files of their kinds.
   if (/^[ \t]*\[\[?(?:tools|env|vars|tasks|settings)[\].]/m.test(text)) return 'mise.toml';
   if (/^(?:plugin[ \t]+[\w"-]+|tflint)[ \t]*\{/m.test(text)) return '.tflint.hcl';
@@ -73,7 +72,7 @@ function readSections({ path: file, text }: ConfigFile, { entries, platforms, pr
   if (typeof yaml.value === 'string')
     problems.push({ file, message: 'this is no YAML or JSON; comments begin with #' });
   for (const [section, items = []] of Object.entries(isTree(yaml.value) ? yaml.value : {})) {
-    const kind = [...LIST_KINDS, 'platforms' as const].find((known) => known === section);
+    const kind = SECTIONS.find((known) => known === section);
     if (!kind) {
       const message = `${JSON.stringify(section)} is unknown; a list has ${LIST_KINDS.join(', ')} and platforms`;
       problems.push({ file, line: yaml.findLine([section]), message });
@@ -109,7 +108,7 @@ function readLines({ path: file, text: lines }: ConfigFile, { entries, problems 
   }
 }
 
-function guessKind(text: string): ListEntry['kind'] | undefined {
+function guessKind(text: string): ListKind | undefined {
   const [address = ''] = text.split(/\s|\/\//, 1);
   if (isToolAddress(address) || WELL_KNOWN_TOOLS.has(address)) return 'tools';
   const [first = '', ...rest] = address.split('/');

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { ItemProgress, Job, JobSummary } from '../jobs/jobs.ts';
+import type { ListKind } from '../terraform/needs.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from './components.tsx';
 import { parsePlatforms, Scope } from './gaps.tsx';
@@ -11,12 +12,13 @@ import { type Column, FilteredTable } from './table.tsx';
 const ITEM_STATES = { failed: 'bad', waiting: '', stored: 'good', present: '' };
 const ORDER = Object.keys(ITEM_STATES);
 
-const KINDS = {
-  Provider: { field: 'providers', example: 'hashicorp/aws ~> 5.0' },
-  Module: { field: 'modules', example: 'terraform-aws-modules/vpc/aws 5.1.0' },
-  CLI: { field: 'clis', example: 'tofu 1.11.5' },
-  Tool: { field: 'tools', example: 'terragrunt 1.0.6' },
+const LISTS: Record<ListKind, { label: string; example: string }> = {
+  providers: { label: 'Provider', example: 'hashicorp/aws ~> 5.0' },
+  modules: { label: 'Module', example: 'terraform-aws-modules/vpc/aws 5.1.0' },
+  clis: { label: 'CLI', example: 'tofu 1.11.5' },
+  tools: { label: 'Tool', example: 'terragrunt 1.0.6' },
 };
+const FIELDS = Object.keys(LISTS) as ListKind[];
 
 const titleOf = ({ operation, name }: Pick<Job, 'operation' | 'name'>): string =>
   `${operation === 'warm' ? 'Warm' : 'Verify'} ${name ?? 'job'}`;
@@ -66,18 +68,25 @@ export function Jobs({ id }: PageProps): VNode {
 }
 
 function WarmByName(): VNode {
-  const [kind, setKind] = useState<keyof typeof KINDS>('Provider');
+  const [label, setLabel] = useState(LISTS.providers.label);
   const [name, setName] = useState('');
   const [platforms, setPlatforms] = useState('');
-  const { field, example } = KINDS[kind];
+  const field = FIELDS.find((each) => LISTS[each].label === label) ?? 'providers';
   return (
     <div class="panel">
       <Form
         action="Warm"
         run={() => startJob('warm', { [field]: [name.trim()], platforms: parsePlatforms(platforms) })}
       >
-        <Choice name="Kind" options={['Provider', 'Module', 'CLI', 'Tool']} value={kind} onChange={setKind} />
-        <Field name="Name and version" example={example} value={name} onChange={setName} isWide isRequired />
+        <Choice name="Kind" options={FIELDS.map((each) => LISTS[each].label)} value={label} onChange={setLabel} />
+        <Field
+          name="Name and version"
+          example={LISTS[field].example}
+          value={name}
+          onChange={setName}
+          isWide
+          isRequired
+        />
         <Field name="Platforms" example="as configured" value={platforms} onChange={setPlatforms} />
       </Form>
     </div>

@@ -227,6 +227,24 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
     await expectServed(closed);
   });
 
+  test('is missed by gaps when a list names it, and fetched by warm with an option', async () => {
+    // A repository is needed as the source of a module.
+    const source = `git::https://${sample.address}.git`;
+    const [text, option] =
+      kind === 'repository' ? [`modules: ['${source}']`, `--module=${source}`] : [name, `--${kind}=${name}`];
+    const findGaps = () =>
+      mirror.admin('POST', '/gaps', { files: [{ path: 'list.txt', text }], client: 'terraform', platforms });
+
+    await mirror.admin('POST', '/purge', { patterns: [name] });
+    const missing = [{ subject: { kind, address: sample.address }, code: 'SEALED' }];
+    expect(await findGaps()).toMatchObject({ missing, problems: [] });
+    const warm = await mirror.command(['warm', option, '--platform=linux_amd64', '--client=terraform']);
+    expect(warm).toMatchObject({ exitCode: 0 });
+    expect(await findGaps()).toMatchObject({ missing: [], problems: [] });
+    await mirror.admin('PUT', '/seal', { sealed: true });
+    await expectServed(mirror);
+  });
+
   test('is gone when it is purged', async () => {
     const file = join(mirror.data, await findFile());
     await mirror.admin('PUT', '/seal', { sealed: true });
