@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
-import { LarderError } from '../errors.ts';
+import { Pattern } from '../address/pattern.ts';
+import { explain, LarderError } from '../errors.ts';
+import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
 import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
@@ -28,10 +30,13 @@ export const blockCommand: Command = serverCommand<Options>(
     const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
     const downloads = usage ? [...describeUsage(usage), []] : [];
     const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
+    // A block is sent first, because listing a large store takes time.
+    const answer = options.dryRun ? undefined : await send(server, patterns, options);
     const notes = describeProposals(proposals ?? []);
-    if (options.dryRun)
+    for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
+    if (!answer)
       return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
-    const value = { ...(await send(server, patterns, options)), usage, proposals };
+    const value = { ...answer, usage, proposals };
     const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
     const isChanged = patterns.length > 0 || undefined;
     const removed = options.remove ? patterns.map((pattern) => [pattern, 'the block was removed']) : [];
@@ -47,6 +52,21 @@ export const blockCommand: Command = serverCommand<Options>(
   .option('--reason <text>', 'what users are told')
   .option('--dry-run', 'only show who has downloaded what would be blocked')
   .option('--remove', 'lift the blocks with these patterns');
+
+/** A pattern that fits nothing may block a release ahead, or have a typing error. */
+async function noteIfUnknown(server: Server, text: string): Promise<string[]> {
+  const pattern = new Pattern(text);
+  // With a whole address or with constraints, the inventory would select less than a block covers.
+  const query = new URLSearchParams({ pattern: pattern.parts.slice(0, 2).join('/') });
+  try {
+    if ((await readUsage(server, [text], 1)).total > 0) return [];
+    const stored = await server.json<InventoryEntry[]>(`/admin/inventory?${query}`);
+    if (stored.some(({ address, version }) => pattern.covers({ address, version: version || undefined }))) return [];
+    return [`${text} fits nothing that is stored or was downloaded; check its spelling, unless you block ahead`];
+  } catch (error) {
+    return [`it was not checked whether ${text} fits anything: ${explain(error)}`];
+  }
+}
 
 function describeOrigin({ source, by, at, origin }: Block): string {
   if (source === 'settings') return 'blocked in the settings';

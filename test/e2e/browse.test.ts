@@ -179,3 +179,25 @@ test('the commands usage and block say who has downloaded a version', async () =
   expect(block.output).toMatch(/team +1 download.*blocked by/s);
   await expect(larder.admin('GET', '/usage?pattern=acme/widget')).rejects.toThrow('begin with the registry');
 });
+
+test('block accepts a pattern that fits nothing, and says so', async () => {
+  const findNoted = async (...args: string[]) => {
+    const { exitCode, output } = await larder.command(['block', ...args]);
+    expect(exitCode, output).toBe(0);
+    return output.match(/(?<=^larder: ).*(?= fits nothing that is stored or was downloaded)/gm);
+  };
+  const [stored, purged] = ['stored', 'purged'].map((name) => registry.provider(`${HOST}/acme/${name}`));
+  await get(archiveOf(`${purged}`, '1.0.0'));
+  await larder.command(['warm', '--provider', `${stored}`]);
+  await expect.poll(() => larder.admin('GET', `/inventory?pattern=${purged}`)).toHaveLength(1);
+  await larder.admin('POST', '/purge', { patterns: [`${purged}`] });
+
+  // As a block, three parts also cover the modules of that name.
+  const known = ['*/acme/stored', '*/acme/purged 1.0.0', '*/acme/net'];
+  const unknown = ['*/acme/storde', '*/acme/stored 1.0.1'];
+  expect(await findNoted(...known, ...unknown, '--dry-run')).toEqual(unknown);
+  expect(await findNoted(...known, ...unknown, '--reason', 'old')).toEqual(unknown);
+  const { blocks } = await larder.admin('GET', '/blocks');
+  expect(blocks.map(({ pattern }) => pattern)).toEqual(expect.arrayContaining(unknown));
+  expect(await findNoted('--remove', ...unknown)).toBeNull();
+});
