@@ -27,6 +27,15 @@ const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
     if (!addresses || !roles.includes('admin')) continue;
     warn(path, 'addresses limit only reading; with the role admin it can change everything');
   }
+  const { releases, github } = config.tools;
+  for (const [index, release] of releases.entries()) {
+    // Only a warning, because a mirror that is filled by import needs no token.
+    if (release.private && !github.token && !github.tokenFile && !config.sealed)
+      warn(
+        ['tools', 'releases', index, 'private'],
+        'a private repository cannot be fetched without tools.github.token',
+      );
+  }
   for (const [index, { address }] of config.cooldown.patterns.entries()) {
     if (!isOnRegistry(new Pattern(address), config))
       warn(['cooldown', 'patterns', index], 'it names none of upstreams.hosts');

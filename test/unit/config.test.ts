@@ -75,3 +75,15 @@ test('plain HTTP without the address that clients use gets a warning', () => {
   loadConfig(file, {}, (message) => warnings.push(message));
   expect(warnings).toEqual([expect.stringContaining('publicUrl')]);
 });
+
+test('a private tool without a token gets a warning, unless the mirror is sealed', () => {
+  const warningsFor = (github: string, sealed: boolean): string[] => {
+    const releases = '[tflint, { repository: acme/deployer, private: true }]';
+    writeFileSync(file, `tools: { releases: ${releases}, github: ${github} }\nsealed: ${sealed}`);
+    const warnings: string[] = [];
+    loadConfig(file, {}, (message) => warnings.push(message));
+    return warnings;
+  };
+  expect(warningsFor('{}', false)).toEqual([expect.stringMatching(/releases\W1\W+private.*tools.github.token/)]);
+  expect([...warningsFor('{ token: t }', false), ...warningsFor('{}', true)]).toEqual([]);
+});
