@@ -11,8 +11,17 @@ export function admin(routes: readonly Route[]): Router {
   for (const route of routes) {
     const { method, path, role, body, takesBytes = false } = route;
     router[method](path, requireRole(role), isJson(body) ? readBody(takesBytes) : [], respond(route));
+    if (role === 'refresh') router.all(path, refuseMethod(method.toUpperCase()));
   }
   return router;
+}
+
+/** For requests that people write into pipelines and webhooks, where a 404 would look like a wrong URL. */
+function refuseMethod(allowed: string): RequestHandler {
+  return (req, res) => {
+    const errors = [`${req.baseUrl}${req.path} takes ${allowed}, not ${req.method}`];
+    res.status(405).set('Allow', allowed).json({ errors, code: 'INVALID_REQUEST' });
+  };
 }
 
 function respond({ run, isChange, answer, status }: Route): RequestHandler {
