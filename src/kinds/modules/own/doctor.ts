@@ -1,10 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { Module } from '../../../address/address.ts';
+import { compareVersions } from '../../../address/version.ts';
 import { LarderError } from '../../../errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
-import { ALL_RIGHTS, gitUpstream, Remote, settingsOf } from '../../../upstream/git/remote.ts';
+import { fetchRevision } from '../../../upstream/git/fetch.ts';
+import { findObjects } from '../../../upstream/git/process.ts';
+import { ALL_RIGHTS, gitUpstream, Remote, type RemoteOptions, settingsOf } from '../../../upstream/git/remote.ts';
 import type { DoctorParts } from '../../kind.ts';
 import { repositoryUrl } from '../../repositories/address.ts';
 import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
@@ -26,11 +29,6 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
     const subject = `${own.hostname}/${namespace}`;
     const named = modules.filter((module) => `${module}`.startsWith(`${subject}/`));
     const checks = named.map((module): Step => [`tags of ${module.path}`, () => checkModule(parts, templates, module)]);
-    const { directory } = templates.settings;
-    // The list of tags says nothing about their commits, so tags that fit may still be no versions.
-    const checkDirectory = async (): Outcome => ({
-      notChecked: `a tag without ${directory} is no version; larder warm --module ${named[0] ?? `${subject}/NAME/SYSTEM`} tries it`,
-    });
     const checkAny = async (): Outcome =>
       monorepo
         ? checkTags(parts, templates, monorepo)
@@ -42,7 +40,6 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       steps: usesSsh ? [] : connectionSteps(client, upstream, new URL(settings.url ?? `https://${host}`)),
       targets: [
         ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
-        ...(directory ? [['directory', checkDirectory] as const] : []),
         ['bindings', () => checkBindings(parts, namespace)],
       ],
     };
@@ -54,31 +51,44 @@ async function checkModule(parts: DoctorParts, templates: Templates, module: Mod
   return checkTags(parts, templates, templates.repositoryOf(module), module);
 }
 
-/** Asks the git host for its tags, and fetches nothing. @param module by default all modules of a monorepo */
+/** Asks the git host for its tags, and stores nothing. @param module by default all modules of a monorepo */
 async function checkTags(parts: DoctorParts, templates: Templates, repository: URL, module?: Module): Outcome {
   const { config, client } = parts;
   const url = repositoryUrl(config.git, repository);
   const rightsFor = ({ host }: URL) =>
     host === url.host ? ALL_RIGHTS : { privateNetwork: false, withheld: 'it has moved to another host' };
   const scratch = await createScratch(parts);
-  const remote = new Remote(url, {
-    hosts: config.git,
-    client,
-    rightsFor,
-    scratch,
-    signal: AbortSignal.timeout(GIT_MS),
+  const options = { hosts: config.git, client, rightsFor, scratch, signal: AbortSignal.timeout(GIT_MS) };
+  return readTags(url, options, templates, module).finally(() => rm(scratch, { recursive: true, force: true }));
+}
+
+/** Counts the tags that fit. With `directory`, fetches the commit of the highest version and looks for it there. */
+async function readTags(url: URL, options: RemoteOptions, templates: Templates, module?: Module): Outcome {
+  const remote = new Remote(url, options);
+  const listed = await remote.listRefs(options.scratch, ['refs/tags/*']);
+  const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
+  const fitting = tags.flatMap((tag) => {
+    const parsed = templates.parseTag(tag);
+    return parsed && (!module || templates.keyOf(parsed) === templates.keyOf(module)) ? [{ tag, ...parsed }] : [];
   });
-  const listed = await remote
-    .listRefs(scratch, ['refs/tags/*'])
-    .finally(() => rm(scratch, { recursive: true, force: true }));
-  const written = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
-  const tags = written.map((tag) => templates.parseTag(tag));
-  const fitting = tags.filter((tag) => tag && (!module || templates.keyOf(tag) === templates.keyOf(module)));
   const form = module ? templates.describeTags(module) : templates.settings.tag;
-  if (fitting.length > 0) return `${fitting.length} of the ${tags.length} tags of ${remote} fit ${form}`;
-  const example = written.length > 0 ? `; one of them is ${JSON.stringify(written.at(-1)?.slice(0, 100))}` : '';
-  throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}${example}`, {
-    hint: 'push a tag with a version like 1.2.3, or correct the setting tag',
+  const newest = fitting.sort((a, b) => compareVersions(a.version, b.version)).at(-1);
+  if (!newest) {
+    const example = tags.length > 0 ? `; one of them is ${JSON.stringify(tags.at(-1)?.slice(0, 100))}` : '';
+    throw new LarderError('NOT_FOUND', `none of the ${tags.length} tags of ${remote} fits ${form}${example}`, {
+      hint: 'push a tag with a version like 1.2.3, or correct the setting tag',
+    });
+  }
+  const found = `${fitting.length} of the ${tags.length} tags of ${remote} fit ${form}`;
+  const { name = '{name}', system = templates.settings.system ?? '{system}' } = { ...module, ...newest };
+  const directory = templates.directoryOf({ name, system });
+  if (directory === '') return found;
+  if (directory.includes('{')) return { notChecked: `${found}; name a module to have its directory checked` };
+  const revision = await fetchRevision(url, `refs/tags/${newest.tag}`, options);
+  const [object] = await findObjects(revision.directory, [`${revision.commit}:${directory}`]);
+  if (object) return `${found}, and ${newest.tag} has the directory ${directory}`;
+  throw new LarderError('NOT_FOUND', `the tag ${newest.tag} of ${remote} has no directory ${directory}`, {
+    hint: 'such a tag is no version; check the name of the module, and the setting directory',
   });
 }
 
