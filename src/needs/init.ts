@@ -12,7 +12,7 @@ import type { Parser } from '../terraform/parser.ts';
 import { RequiredProviders, rootInputs } from '../terraform/root-files.ts';
 import { filesOf } from '../terraform/roots.ts';
 import { isLocal, parseModuleSource } from '../terraform/sources.ts';
-import { parseRegistrySource, type Unit, workingDirectory } from '../terraform/terragrunt.ts';
+import { keptFromRegistry, parseRegistrySource, type Unit, workingDirectory } from '../terraform/terragrunt.ts';
 import { notAmongFiles } from '../terraform/terragrunt-file.ts';
 import type { Copied } from '../terraform/terragrunt-stack.ts';
 import { type Findings, unavailable } from './findings.ts';
@@ -169,8 +169,11 @@ export class Init {
     if (!usesInputs) this.settled.add(id);
   }
 
-  /** Adds the package of a module. Returns the module's directory in it, if the mirror can serve the package. */
-  private async fetch(source: string, constraints: string): Promise<Place | undefined> {
+  /**
+   * Adds the package of a module. Returns the module's directory in it, if the mirror can serve the package.
+   * @param unit the file of the Terragrunt unit, if the source is its `tfr://` address
+   */
+  private async fetch(source: string, constraints: string, unit?: string): Promise<Place | undefined> {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
     const parsed = parseModuleSource(source, this.cli);
@@ -178,7 +181,10 @@ export class Init {
       ? await resolver.module(this.atRegistry(parsed.module), constraints)
       : await resolver.repository(source);
     findings.add(item, this.root);
-    if (read) return enter({ tree: await read(), directory: subdir }, parsed?.subdir ?? '');
+    if (read) {
+      const place = { tree: await read(), directory: subdir };
+      return enter(unit === undefined ? place : keptFromRegistry(place, unit), parsed?.subdir ?? '');
+    }
     this.mayNeedMore = true;
   }
 
@@ -203,7 +209,7 @@ export class Init {
         const fix = 'write tfr:///, or add the name to warm.mirrorNames if your DNS leads it to this mirror';
         this.report(file.path, `source: Terragrunt asks ${hostname} itself, whatever host blocks say; ${fix}`);
       }
-      return await this.fetch(`${registriesByName.get(hostname) ?? hostname}/${path}`, version);
+      return await this.fetch(`${registriesByName.get(hostname) ?? hostname}/${path}`, version, file.path);
     } catch (error) {
       this.report(file.path, `source: ${explain(error)}`);
     }

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { LarderError } from '../errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
 import type { Inputs } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
@@ -98,6 +99,23 @@ export function parseRegistrySource(address: string): { hostname: string; path: 
   if (path === undefined) return undefined;
   const version = new URLSearchParams(query).get('version') ?? '';
   return { hostname: hostname.toLowerCase(), path, version };
+}
+
+/**
+ * Returns what Terragrunt keeps of a package for a `tfr://` source: only the directory that the registry's location
+ * names. Its `resolve` throws INVALID_REQUEST for a path that leaves that directory.
+ * @param unit the path of the unit's file, for that error
+ */
+export function keptFromRegistry({ tree, directory: top }: Place, unit: string): Place {
+  const resolve = (directory: string, path: string): string => {
+    const resolved = tree.resolve(directory, path);
+    if (top === '' || posix.relative(top, resolved).split('/')[0] !== '..') return resolved;
+    const message = `for the tfr:// source of ${unit}, Terragrunt keeps only ${top} of the package, so ${path} is missing`;
+    const hint =
+      'call the module from a module block in the unit, or give the module a link to that directory and call the link';
+    throw new LarderError('INVALID_REQUEST', message, { hint });
+  };
+  return { tree: { name: tree.name, filesIn: tree.filesIn.bind(tree), resolve }, directory: top };
 }
 
 async function readSource(

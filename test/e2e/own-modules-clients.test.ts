@@ -1,8 +1,9 @@
 /** Runs the recipes of docs/own-modules.md with the real clients, which have no git credentials and no host block. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { describe, expect } from 'vitest';
 import { parse } from 'yaml';
+import { writeFiles } from '../support/freeze.ts';
 import { startLarder } from '../support/larder.ts';
 import { GIT_HOST, listVersions, MONOREPO, READER_TOKEN, readRecipe, startCompanyGit } from '../support/own-modules.ts';
 import { startDeadEnd } from '../support/proxy.ts';
@@ -36,7 +37,12 @@ function configure(name: string): string {
 }
 
 /** Runs a program that can reach only 127.0.0.1, and has a token for the name. */
-async function run([program, ...args]: string[], cwd: string, name = larder.name, { settings = '', env = {} } = {}) {
+async function run(
+  [program, ...args]: string[],
+  cwd: string,
+  name = larder.name,
+  { settings = '', env = {}, exitCode = 0 } = {},
+) {
   const home = temporaryDirectory();
   writeFileSync(join(home, 'cli.tfrc'), readRecipe('Clients', { 'larder.corp.example': name })[0] + settings);
   const trust = { SSL_CERT_FILE: ca, CURL_CA_BUNDLE: ca, HTTPS_PROXY: deadEnd, NO_PROXY: '127.0.0.1' };
@@ -49,7 +55,7 @@ async function run([program, ...args]: string[], cwd: string, name = larder.name
     ...env,
   };
   const { exited, output } = start(program, args, { cwd, env: all });
-  expect(await exited, output()).toBe(0);
+  expect(await exited, output()).toBe(exitCode);
   return output();
 }
 
@@ -88,17 +94,41 @@ test('a range picks the newest tag, and a new one after the refresh request', as
     expect(await install(cli, directories[index]), cli).toBe('network 1.2.0, queue 1.2.0');
 });
 
-test('Terragrunt gets a module of the monorepo by tfr://, with the one that it links to, and gaps knows that source', async () => {
-  const directory = temporaryDirectory();
-  const main = 'module "labels" { source = "./labels" }\noutput "release" { value = module.labels.release }';
-  const files = { 'modules/worker/main.tf': main, 'modules/worker/labels': '-> ../labels' };
-  repositories.commit(MONOREPO, files, 'modules/worker/v1.1.0');
-  await larder.admin('POST', '/refresh?module=infra/worker/aws');
-  writeFileSync(join(directory, 'terragrunt.hcl'), readRecipe('Clients', { 'larder.corp.example': larder.name })[1]);
+describe('Terragrunt', () => {
+  const [, recipe, wrapper] = readRecipe('Clients', { 'larder.corp.example': larder.name });
   const [settings] = readRecipe('Clients', { 'larder.corp.example': '127.0.0.1' }); // it leaves out the port
-  expect(await run(['terragrunt', 'plan', '-no-color'], directory, larder.name, { settings })).toContain('queue 1.2.0');
-  const { exitCode, output } = await larder.command(['gaps', directory]);
-  expect(exitCode, output).toBe(0);
+  const plan = (unit, exitCode = 0) =>
+    run(['terragrunt', 'plan', '-no-color'], unit, larder.name, { settings, exitCode });
+  const call = (source) => `module "m" { source = "${source}" }\noutput "release" { value = module.m.release }`;
+
+  test('loses what a tfr:// module calls outside of its directory, which gaps foresees and a module block avoids', async () => {
+    const unit = writeFiles({ 'terragrunt.hcl': recipe.replace('worker', 'queue') });
+    expect(await plan(unit, 1)).toContain('Unreadable module directory');
+    const foreseen = /terragrunt.hcl.* Terragrunt keeps only modules\/queue .*\.\.\/labels.*module block/;
+    for (const command of ['warm', 'gaps']) {
+      const { exitCode, output } = await larder.command([command, unit]);
+      expect([exitCode, output], command).toEqual([1, expect.stringMatching(foreseen)]);
+    }
+
+    const output = 'output "release" { value = module.queue.release }';
+    const mended = writeFiles({ 'terragrunt.hcl': '', 'main.tf': wrapper + output });
+    expect(await plan(mended)).toContain('queue 1.1.0');
+    expect(await larder.command(['gaps', mended])).toMatchObject({ exitCode: 0 });
+  });
+
+  test('gets a tfr:// module that has a link to each module that it reaches', async () => {
+    const files = {
+      'modules/worker/main.tf': call('./role'),
+      'modules/worker/role': '-> ../role',
+      'modules/worker/labels': '-> ../labels',
+      'modules/role/main.tf': call('../labels'),
+    };
+    repositories.commit(MONOREPO, files, 'modules/worker/v1.1.0');
+    await larder.admin('POST', '/refresh?module=infra/worker/aws');
+    const unit = writeFiles({ 'terragrunt.hcl': recipe });
+    expect(await plan(unit)).toContain('queue 1.2.0');
+    expect(await larder.command(['gaps', unit])).toMatchObject({ exitCode: 0 });
+  });
 });
 
 test('a second Larder serves them under its own name, keeps them private, and inherits blocks', async () => {
