@@ -1,0 +1,55 @@
+/** Own modules with several replicas on a bucket, and with a git host that never answers. */
+import { expect } from 'vitest';
+import { askAsReader, download, GIT_HOST, listVersions, MONOREPO, startCompanyGit } from '../support/own-modules.ts';
+import { testWith } from '../support/resources.ts';
+import { startS3 } from '../support/s3.ts';
+
+const test = testWith('git', 'minio');
+const { registry, repositories, git, startOwn } = await startCompanyGit();
+
+const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
+const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
+
+test('replicas on a bucket share the binding of a version, and the end of that binding', async () => {
+  const { settings, env } = await startS3();
+  const keys = { accessKeyId: env.AWS_ACCESS_KEY_ID, secretAccessKey: env.AWS_SECRET_ACCESS_KEY };
+  const config = { s3: { ...settings, ...keys, region: 'us-east-1' } };
+  const first = await startOwn(config);
+  const second = await startOwn(config, first.name);
+  const module = 'platform/shared/aws';
+  const readAt = async (replica) => (await download(replica, module, '1.0.0')).files['main.tf'];
+
+  release('shared', 'v1.0.0', '# first');
+  await first.admin('POST', `/refresh?module=${module}`);
+  git(repositoryOf('shared'), ['tag', '--delete', 'v1.0.0']);
+  release('shared', 'v1.0.0', '# second');
+  // The second replica has never seen the tag at its first commit.
+  await expect.poll(() => readAt(second)).toBe('# first');
+  const listStored = () => first.admin('GET', `/inventory?pattern=${first.name}`);
+  await expect.poll(listStored).toHaveLength(1);
+  expect((await first.admin('GET', '/status')).warnings).toEqual([expect.stringContaining('v1.0.0 has moved')]);
+
+  await first.admin('POST', '/purge', { patterns: [`${first.name}/${module} 1.0.0`], rebind: true });
+  for (const replica of [second, first]) await expect.poll(() => readAt(replica)).toBe('# second');
+});
+
+test('while the git host never answers, known lists are served, and only the first one waits', async () => {
+  const larder = await startOwn({ freshness: { versions: '0s' } });
+  release('silent', 'v1.0.0');
+  repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');
+  const modules = ['platform/silent/aws', 'infra/queue/aws'];
+  for (const module of modules) await listVersions(larder, module);
+
+  const endSilence = registry.on(` ${GIT_HOST}/`, () => {});
+  for (const module of modules) {
+    const answer = await askAsReader(larder, `${module}/versions`);
+    expect(answer.json().modules[0].versions).toEqual([{ version: '1.0.0' }]);
+    expect(answer.headers.warning).toMatch(/^110 /);
+    await expect.poll(() => larder.output()).toContain('known answers are served at once');
+  }
+  expect((await download(larder, modules[1], '1.0.0')).files).toEqual({ 'modules/queue/main.tf': '# queue' });
+
+  release('silent', 'v1.1.0');
+  endSilence();
+  await expect.poll(() => listVersions(larder, modules[0]), { timeout: 60_000 }).toEqual(['1.0.0', '1.1.0']);
+});
