@@ -34,12 +34,21 @@ async function listQuarantined(server: Server): Promise<Report> {
   return { value: quarantined, rows: quarantined.map(({ id, size }) => [id, bytes(size)]) };
 }
 
-export const purgeCommand = serverCommand<{ platform?: string; unused?: string; pinned?: boolean; dryRun?: true }>(
+interface PurgeOptions {
+  platform?: string;
+  unused?: string;
+  pinned?: boolean;
+  rebind?: true;
+  dryRun?: true;
+}
+
+export const purgeCommand = serverCommand<PurgeOptions>(
   'purge <patterns...>',
   'remove what fits from the store',
   "larder purge 'registry.terraform.io/hashicorp/aws < 4.0'",
-  async (server, patterns, { platform, unused, pinned, dryRun }) => {
-    const value = await server.json<Purged>('/admin/purge', 'POST', { patterns, platform, unused, pinned, dryRun });
+  async (server, patterns, { platform, unused, pinned, rebind, dryRun }) => {
+    const request = { patterns, platform, unused, pinned, rebind, dryRun };
+    const value = await server.json<Purged>('/admin/purge', 'POST', request);
     const outcome = dryRun ? 'would be removed' : 'removed';
     const rows = [
       ...value.purged.map((name) => [
@@ -56,6 +65,7 @@ export const purgeCommand = serverCommand<{ platform?: string; unused?: string; 
   .option(...UNUSED)
   .option('--pinned', 'also what is pinned; the default without --platform and --unused')
   .option('--no-pinned', 'keep what is pinned')
+  .option('--rebind', 'also let versions of own modules take the commits that their tags have now')
   .option('--dry-run', 'show what would be removed, and remove nothing');
 
 export const verifyCommand = serverCommand<{ heal: boolean }>(

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import { platformOf } from '../address/format.ts';
 import { parsePatterns } from '../address/pattern.ts';
+import { LarderError } from '../errors.ts';
 import { type Infer, patterns } from '../schemas.ts';
 import { duration } from '../settings/schema.ts';
 import type { Content } from '../storage/layout.ts';
@@ -14,6 +15,7 @@ export const purgeRequestSchema = z.strictObject({
   platform: z.string().transform(parsePlatform).optional().describe('Only the archives of this platform'),
   unused: duration.optional().describe('Only what nobody has used for so long, such as 90d'),
   pinned: z.boolean().optional().describe('Also what is pinned; by default, unless platform or unused is given'),
+  rebind: z.boolean().optional().describe('Also let versions of own modules take the commits that their tags have now'),
   dryRun: z.boolean().optional().describe('Remove nothing'),
 });
 type PurgeRequest = Infer<typeof purgeRequestSchema>;
@@ -30,16 +32,18 @@ export type Purged = Infer<typeof purgedSchema>;
 
 /**
  * Removes what the request selects. Without `platform` and `unused` it also removes the records of the versions, so that
- * one which its registry has published again, or whose tag has moved, can be fetched. A package stays while another version needs it.
- * @throws INVALID_ADDRESS, STORAGE
+ * one which its registry has published again can be fetched. Only `rebind` ends bindings. A package stays while another
+ * version needs it.
+ * @throws INVALID_ADDRESS, INVALID_REQUEST, STORAGE
  */
 export async function purge(
   { catalog, kinds }: Store,
   pins: readonly string[],
   request: PurgeRequest,
 ): Promise<Purged> {
-  const { patterns, platform, unused, dryRun = false } = request;
+  const { patterns, platform, unused, rebind = false, dryRun = false } = request;
   const isWhole = platform === undefined && unused === undefined;
+  if (rebind && !isWhole) throw new LarderError('INVALID_REQUEST', 'rebind cannot be combined with platform or unused');
   const isNamed = parsePatterns(patterns);
   const isSpared = parsePatterns((request.pinned ?? isWhole) ? [] : pins);
   const isMeant = ({ contents, platform: built, usedAt }: StoredFile): boolean =>
@@ -51,7 +55,7 @@ export async function purge(
   catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
   const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
-  const bound = isWhole ? (await Promise.all(kinds.map((kind) => kind.listBound()))).flat().filter(isNamed) : [];
+  const bound = rebind ? (await Promise.all(kinds.map((kind) => kind.listBound()))).flat().filter(isNamed) : [];
   const unbound = bound.filter((version) => !isSpared(version));
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
   const records = named.filter((record) => !isSpared(record));

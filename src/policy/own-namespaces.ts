@@ -49,6 +49,11 @@ export class OwnNamespaces {
     return own ? Module.at(own.hostname, path.toLowerCase()) : Module.at(this.defaultRegistry, path);
   }
 
+  /** Whether a module from `resolve` is in an own namespace. */
+  includes({ hostname, namespace }: Module): boolean {
+    return this.namespaces.get(namespace)?.hostname === hostname;
+  }
+
   /** Whether an address is in an own namespace that anonymous clients may not read. */
   isPrivate(address: string): boolean {
     if (this.namespaces.size === 0) return false;

@@ -68,7 +68,7 @@ export class StoredFiles {
     return records;
   }
 
-  /** Lists the versions that are bound to their first content by something else than a record. Only a purge ends that. */
+  /** Lists the versions that are bound to their first content by something else than a record. Only `purge --rebind` ends that. */
   async listBound(): Promise<Content[]> {
     return [];
   }

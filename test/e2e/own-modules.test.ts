@@ -184,7 +184,7 @@ describe('the package of a module in a monorepo', () => {
 });
 
 describe('a version never changes', () => {
-  test('after its tag has moved: not at a replica without the clone, and not after eviction, until it is purged', async () => {
+  test('after its tag has moved: not at a replica without the clone, and not after eviction or a purge, until it is rebound', async () => {
     const own = await startOwn();
     const [module, address] = ['platform/moved/aws', `${own.name}/platform/moved/aws`];
     const commit = release('moved', 'v1.0.0', '# first');
@@ -210,9 +210,46 @@ describe('a version never changes', () => {
     expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
     await untilStored(module, '1.0.0', own);
 
+    writeFileSync(join(own.data, `modules/${address}/1.0.0.tar.gz`), 'damaged');
+    expect(await own.command(['verify'])).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
     expect(await own.command(['purge', `${address} 1.0.0`])).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', own);
+    expect(await own.command(['purge', '*'])).toMatchObject({ exitCode: 0 });
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/502 .*no longer has the commit.*--rebind/);
+
+    const rebind = ['purge', '--rebind', `${address} 1.0.0`];
+    expect((await own.command([...rebind, '--unused', '1d'])).output).toContain('rebind cannot be combined');
+    expect(await warningsAbout(module, own)).toEqual([expect.stringContaining(`purge --rebind '${address} 1.0.0'`)]);
+    expect(await own.command(rebind)).toMatchObject({ exitCode: 0 });
     expect((await download(own, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
     expect(await warningsAbout(module, own)).toEqual([]);
+  });
+
+  test('at a mirror that has imported it and then reaches git; one that has bound another commit refuses the import', async () => {
+    const [module, address] = ['platform/carried/aws', `${larder.name}/platform/carried/aws`];
+    release('carried', 'v1.0.0', '# first');
+    const first = await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    const carried = temporaryDirectory();
+    expect(await larder.command(['export', carried, address])).toMatchObject({ exitCode: 0 });
+    git(repositoryOf('carried'), ['tag', '--delete', 'v1.0.0']);
+    release('carried', 'v1.0.0', '# second');
+
+    const second = await startOwn({}, larder.name);
+    expect(await second.command(['import', carried])).toMatchObject({ exitCode: 0 });
+    await refresh(module, second);
+    expect(await warningsAbout(module, second)).toEqual([expect.stringContaining('its tag v1.0.0 has moved')]);
+    await second.admin('POST', '/purge', { patterns: ['*'], unused: '0s' });
+    expect((await download(second, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', second);
+
+    await second.admin('POST', '/purge', { patterns: [address], rebind: true });
+    await refresh(module, second);
+    const refused = await second.command(['import', carried]);
+    expect(refused).toEqual({ exitCode: 1, output: expect.stringMatching(/is bound to commit .* --rebind/) });
+    expect((await download(second, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
   });
 
   test('when its commit is lost everywhere, the download fails', async () => {
@@ -345,7 +382,7 @@ describe('an own namespace never falls through', () => {
     registry.on(repositoryOf('hidden'), status(404));
     await expect(refresh('platform/hidden/aws')).rejects.toThrow(/502 .*the mirror may not read it/);
     expect(await listVersions(larder, 'platform/hidden/aws')).toEqual(['1.0.0']);
-    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/platform/hidden/aws`] });
+    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/platform/hidden/aws`], rebind: true });
     await expect(listVersions(larder, 'platform/hidden/aws')).rejects.toThrow(/^404 /);
   });
 });
@@ -402,6 +439,12 @@ describe('the refresh request', async () => {
     expect(readFileSync(join(larder.data, 'state/tokens.json'), 'utf8')).not.toContain('refresh');
   });
 
+  test('with another method than POST is told so', async () => {
+    const answer = await larder.get('/admin/refresh', { headers: { authorization: `Bearer ${token}` } });
+    expect([answer.status, answer.headers.allow]).toEqual([405, 'POST']);
+    expect(answer.json().errors).toEqual(['/admin/refresh takes POST, not GET']);
+  });
+
   test('is the webhook of GitHub and of GitLab, and reaches another replica', async () => {
     const replica = await startOwn({ data: larder.data }, larder.name);
     const url = `https://${GIT_HOST}/${repositoryOf('hooked')}`;
@@ -444,19 +487,24 @@ describe('the refresh request', async () => {
   });
 });
 
-test('doctor counts the tags that fit, and says what it has not checked', async () => {
+test('doctor counts the tags that fit, looks for the directory in the newest one, and says what it has not checked', async () => {
   release('checked', 'v1.0.0');
   release('checked', 'nightly');
   release('unfit', 'release-1.0');
-  const targets = ['platform/checked', 'platform/unfit', 'together/old'].map((path) => `${larder.name}/${path}/aws`);
+  repositories.commit('infra/together.git', { 'checked/main.tf': '' }, 'v1.10.0');
+  repositories.commit(MONOREPO, { 'modules/newest/main.tf': '' }, 'modules/newest/v9.0.0');
+  const targets = ['platform/checked', 'platform/unfit', 'together/checked', 'together/typo'].map(
+    (path) => `${larder.name}/${path}/aws`,
+  );
   const { output } = await larder.command(['doctor', ...targets]);
   expect(output).toMatch(/failed.*none of the 1 tags .* one of them is "release-1.0"/);
-  expect(output).toMatch(/not checked .*together +directory .* larder warm --module \S+\/together\/old\/aws/);
-  expect(output).not.toMatch(/platform +directory/);
+  expect(output).toMatch(/ok .*together\/checked.* v1.10.0 has the directory checked/);
+  expect(output).toMatch(/failed .*together\/typo.* v1.10.0 .* has no directory typo/);
+  expect(output).toMatch(/ok .*infra .* modules\/newest\/v9.0.0 has the directory modules\/newest/);
   expect(output).toMatch(/1 of the 2 tags of .*terraform-aws-checked.git fit \{version\}/);
   expect(output).toMatch(/failed.*lost.git|lost.*failed/);
   expect((await larder.command(['doctor', 'platform/checked/aws'])).output).toContain(`write ${targets[0]}`);
-  expect((await larder.command(['doctor'])).output).toContain(
-    `name a module, as in larder doctor ${larder.name}/platform/network/aws`,
-  );
+  const unnamed = (await larder.command(['doctor'])).output;
+  expect(unnamed).toContain(`name a module, as in larder doctor ${larder.name}/platform/network/aws`);
+  expect(unnamed).toMatch(/not checked .*together .* fit \{version\}; name a module to have its directory checked/);
 });

@@ -22,6 +22,8 @@ import { moduleLayout, parseModulePath } from './layout.ts';
 import type { ModuleParts } from './mirrored-module.ts';
 import { MirroredModule } from './mirrored-module.ts';
 import { ModuleAtRegistry } from './origin.ts';
+import { Bindings } from './own/bindings.ts';
+import { CarriedBindings } from './own/carried-bindings.ts';
 import { examineNamespaces } from './own/doctor.ts';
 import { OwnModules } from './own/own-modules.ts';
 import { refreshRoute } from './own/refresh-route.ts';
@@ -100,7 +102,8 @@ export class Modules implements Kind {
       isSealed: view.isSealed,
       list: (module) => this.open(module, view).versions(),
     });
-    return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
+    const bindings = new CarriedBindings(new Bindings(this.parts.stateStore), this.parts.ownNamespaces);
+    return [refresh, ...moduleTransferRoutes(parts, bindings), ...moduleUploadRoutes(parts)];
   }
 
   async readExpected(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {

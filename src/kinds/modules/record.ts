@@ -22,11 +22,16 @@ export const moduleReleaseSchema = z.looseObject({
 
 export const SHA256 = /^[0-9a-f]{64}$/;
 
+/** A git tag, and the commit that it leads to. */
+export const taggedSchema = z.object({ tag: z.string(), commit: z.string().regex(/^[0-9a-f]{40,64}$/) });
+
 /** The record in an export: a version whose package is stored. */
 export const exportedVersionSchema = z.object({
   package: z.string().regex(/^[^/.]+\/[^/.]+\/[^/.]+\/[^/]+$/),
   subdir: z.string(),
   sha256: z.string().regex(SHA256),
   anyCase: z.boolean().optional(),
+  /** Of a version of an own module. Its directory is `subdir`. */
+  binding: taggedSchema.extend({ date: z.number() }).optional(),
 });
 export type ExportedVersion = z.infer<typeof exportedVersionSchema>;

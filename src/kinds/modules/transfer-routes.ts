@@ -7,6 +7,7 @@ import type { TransferParts } from '../../http/transfer.ts';
 import { sendStored, uploadIn } from '../../http/transfer.ts';
 import { packagePath } from './layout.ts';
 import type { MirroredModule } from './mirrored-module.ts';
+import type { CarriedBindings } from './own/carried-bindings.ts';
 import { moduleIn } from './params.ts';
 import { exportedVersionSchema } from './record.ts';
 
@@ -17,7 +18,7 @@ const nothing = z.object({});
 export type ModuleTransferParts = TransferParts<Module, MirroredModule>;
 
 /** Carries versions and packages from one mirror to another. A package is compared with its version's record, so that comes first. */
-export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
+export function moduleTransferRoutes(parts: ModuleTransferParts, bindings: CarriedBindings): Route[] {
   const { open, openSealed } = parts;
   return [
     route({
@@ -26,7 +27,10 @@ export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
       summary: 'Export the version of a module',
       role: 'admin',
       answer: z.union([exportedVersionSchema.partial({ sha256: true }), z.object({ elsewhere: z.string() })]),
-      handle: ({ params }) => open(moduleIn(params)).locate(parseVersion(params.version)),
+      handle: async ({ params }) => {
+        const [module, version] = [open(moduleIn(params)), parseVersion(params.version)];
+        return { ...(await module.locate(version)), binding: await bindings.export(module.address, version) };
+      },
     }),
     route({
       method: 'put',
@@ -37,7 +41,9 @@ export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
       body: exportedVersionSchema,
       answer: nothing,
       handle: async ({ params, body }) => {
-        await open(moduleIn(params)).importVersion(parseVersion(params.version), body);
+        const [module, version] = [open(moduleIn(params)), parseVersion(params.version)];
+        await bindings.import(module.address, version, body);
+        await module.importVersion(version, body);
         return {};
       },
     }),

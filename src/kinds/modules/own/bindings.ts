@@ -5,6 +5,7 @@ import { remember } from '../../../remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
 import type { StateStore } from '../../../storage/state-store.ts';
+import { taggedSchema } from '../record.ts';
 
 /** Below `state/`, so that `limits.disk` never removes a binding, and a backup of the state has them all. */
 const ROOT = 'state/own-modules';
@@ -12,15 +13,13 @@ const SUFFIX = '.json';
 const DAMAGED_HINT =
   'correct or restore the file. If you remove it instead, each version is bound to the commit that its tag has then';
 
-const tagged = { tag: z.string(), commit: z.string().regex(/^[0-9a-f]{40,64}$/) };
-const bindingSchema = z.object({
-  ...tagged,
+const bindingSchema = taggedSchema.extend({
   /** Of the module in the repository; empty for its top. */
   directory: z.string(),
   /** Of the tag, in milliseconds since the epoch. */
   date: z.number(),
   /** The tags of this version that were last seen at another commit. */
-  conflicts: z.array(z.object(tagged)).optional(),
+  conflicts: z.array(taggedSchema).optional(),
 });
 const boundSchema = z.record(z.string(), bindingSchema);
 
@@ -51,11 +50,20 @@ export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
   return result;
 }
 
+/** Abbreviates a commit for messages. */
+export function short(commit: string): string {
+  return commit.slice(0, 12);
+}
+
+/** Returns the command that ends the binding of a version. */
+export function rebindCommand(address: string, version: Version): string {
+  return `larder purge --rebind '${address} ${version}'`;
+}
+
 /** Returns one sentence for each tag that disagrees with the binding of a version. */
 export function describeConflicts(address: string, version: Version, binding: Binding): string[] {
-  const short = (commit: string): string => commit.slice(0, 12);
   const kept = `${address} ${version} stays at commit ${short(binding.commit)}`;
-  const purge = `larder purge '${address} ${version}'`;
+  const purge = rebindCommand(address, version);
   return (binding.conflicts ?? []).map(({ tag, commit }) =>
     tag === binding.tag
       ? `${kept}, although its tag ${tag} has moved to ${short(commit)}; move the tag back, or accept it with ${purge}`

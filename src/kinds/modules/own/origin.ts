@@ -107,7 +107,9 @@ export class ModuleInGit implements ModuleOrigin {
     const revision = commit && (await repository.findRevision(commit));
     if (!revision) {
       const message = `${repository.address} no longer has the commit ${commit} that this version of ${module} is bound to`;
-      throw new LarderError('INTEGRITY', message, { hint: 'push it again, or purge the version to accept its tag' });
+      throw new LarderError('INTEGRITY', message, {
+        hint: 'push it again, or accept its tag with larder purge --rebind',
+      });
     }
     // Whoever can push may name any repository as a submodule, so it gets what a private registry's module would.
     const rightsFor = (url: URL): Rights =>
@@ -161,7 +163,8 @@ export class ModuleInGit implements ModuleOrigin {
       const hint = `check the name, and the credentials under git.${templates.host}`;
       if (templates.monorepo) throw new LarderError('UPSTREAM_REFUSED', message, { hint, cause });
       if (Object.keys(bound).length === 0) throw new LarderError('NOT_FOUND', message, { hint, cause });
-      throw new LarderError('UPSTREAM_REFUSED', message, { hint: `${hint}; if it is gone, purge ${module}`, cause });
+      const ifGone = `if it is gone, run larder purge --rebind ${module}`;
+      throw new LarderError('UPSTREAM_REFUSED', message, { hint: `${hint}; ${ifGone}`, cause });
     }
   }
 
