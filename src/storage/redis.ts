@@ -5,6 +5,7 @@ import KeyvRedis, { type RedisClientType } from '@keyv/redis';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { remember } from '../remember.ts';
 import { Guard } from './guard.ts';
 import { unsharedLeases } from './metrics.ts';
 import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
@@ -42,9 +43,7 @@ export class Redis {
 
   /** Returns a store for Keyv, which works as long as the current connection. @throws STORAGE */
   openStore(namespace: string): KeyvRedis<string> {
-    const store = this.stores.get(namespace) ?? new KeyvRedis(this.client, { namespace, throwOnErrors: true });
-    this.stores.set(namespace, store);
-    return store;
+    return remember(this.stores, namespace, () => new KeyvRedis(this.client, { namespace, throwOnErrors: true }));
   }
 
   /** Takes a lease, which everybody gets when Redis fails. Returns what ends it; undefined while another process has it. */

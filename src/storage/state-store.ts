@@ -4,6 +4,7 @@ import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { remember } from '../remember.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
 import { stateProblems, storeUp } from './metrics.ts';
 import { State, type StateFile } from './state.ts';
@@ -54,9 +55,7 @@ export class StateStore {
 
   /** Returns the state in a file, the same one for each call. It is not known before its first `read`. */
   follow<T>(file: StateFile<T>): State<T> {
-    const state = this.states.get(file.path) ?? new State<unknown>(this, file);
-    this.states.set(file.path, state);
-    return state as State<T>;
+    return remember(this.states, file.path, () => new State<unknown>(this, file)) as State<T>;
   }
 
   /** Undefined before `start`, and for a new store that is full. */

@@ -1,12 +1,11 @@
 import { createHash } from 'node:crypto';
-import { createReadStream } from 'node:fs';
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import { blockListSchema } from '../policy/block-list.ts';
-import { computeSha256 } from '../storage/files.ts';
+import { hashFile as hashExistingFile } from '../storage/files.ts';
 import { decodeText } from '../text.ts';
 
 export const MANIFEST_FILE = 'larder-export.json';
@@ -103,10 +102,7 @@ export async function listPaths(root: string): Promise<string[]> {
 
 /** Returns the SHA-256 in hexadecimal; undefined when there is no such file. */
 export function hashFile(file: string): Promise<string | undefined> {
-  async function* read(): AsyncGenerator<Buffer> {
-    yield* createReadStream(file);
-  }
-  return computeSha256({ read }).catch(ignoreMissing);
+  return hashExistingFile(file).catch(ignoreMissing);
 }
 
 export function hashBytes(bytes: string | Buffer): string {

@@ -90,6 +90,7 @@ function inside(directory: string, name: string): string {
   return directory === '' ? name : `${directory}/${name}`;
 }
 
-function parentOf(path: string): string {
+/** Returns an empty text for a file at the top. */
+export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }

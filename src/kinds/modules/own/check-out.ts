@@ -8,7 +8,14 @@ import { Parser, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
 import { readBlobs } from '../../../upstream/git/blobs.ts';
 import { isWithin, type Revision, readTrees, type Tree, writeTrees } from '../../../upstream/git/checkout.ts';
-import { LINK, listTreeFiles, MAX_LINK_BYTES, readTreeFiles, type TreeFile } from '../../../upstream/git/tree-files.ts';
+import {
+  LINK,
+  listTreeFiles,
+  MAX_LINK_BYTES,
+  parentOf,
+  readTreeFiles,
+  type TreeFile,
+} from '../../../upstream/git/tree-files.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';
 import type { Layout } from '../../../upstream/repack.ts';
 import { createCounter } from '../../../upstream/unpack.ts';
@@ -158,9 +165,4 @@ class PartialCheckout {
     }
     return targets;
   }
-}
-
-/** Returns an empty text for a file at the top. */
-function parentOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
