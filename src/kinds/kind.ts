@@ -63,6 +63,11 @@ export interface Expected {
   readonly isHashValid: boolean;
 }
 
+/** The `readExpected` of a kind whose hash files hold the SHA-256. */
+export async function readExpectedFromHashFile(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+  return { sha256: hashFile, isHashValid: hashFile !== undefined };
+}
+
 /** How a kind with versions is opened by the text of an address: for its pages, its dates, and to refresh its lists. */
 export interface Versioned<M extends Mirrored = Mirrored> {
   /** Returns the address in its usual spelling; undefined when it is of another kind. @throws INVALID_ADDRESS */

@@ -191,7 +191,7 @@ export class Init {
   /** Returns the address of a module at its registry, also when it is written with a name of the mirror. */
   private atRegistry({ hostname, path }: Module): Module {
     const { registriesByName, ownNamespaces } = this.context;
-    return ownNamespaces.resolve(Module.at(registriesByName.get(hostname) ?? hostname, path));
+    return ownNamespaces.resolve(Module.at(`${registriesByName.get(hostname) ?? hostname}/${path}`));
   }
 
   /** Adds the module that is the `source` of a Terragrunt unit. Returns the module's directory, if that is known. */

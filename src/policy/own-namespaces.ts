@@ -46,7 +46,7 @@ export class OwnNamespaces {
     const { hostname, namespace, path } = module;
     const own = this.namespaces.get(namespace.toLowerCase());
     if (!this.isOwnName(hostname) && hostname !== own?.hostname) return module;
-    return own ? Module.at(own.hostname, path.toLowerCase()) : Module.at(this.defaultRegistry, path);
+    return own ? Module.at(`${own.hostname}/${path.toLowerCase()}`) : Module.at(`${this.defaultRegistry}/${path}`);
   }
 
   /** Whether a module from `resolve` is in an own namespace. */

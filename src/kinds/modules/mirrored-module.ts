@@ -124,7 +124,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   /** Stores the twin's package, and returns its record. The twin is the spelling that was fetched first; undefined if that is this one. */
   private async findTwin(version: Version): Promise<StoredRelease | undefined> {
     const { hostname, path } = this.address;
-    const open = (spelling: string): MirroredModule => this.parts.openTwin(Module.at(hostname, spelling), this.view);
+    const open = (spelling: string): MirroredModule =>
+      this.parts.openTwin(Module.at(`${hostname}/${spelling}`), this.view);
     const lowerCase = path.toLowerCase();
     // Earlier releases of Larder did not note which spelling came first, so a stored lower-case one counts as first.
     const findFirst = async (): Promise<string> =>

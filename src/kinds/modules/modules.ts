@@ -15,7 +15,7 @@ import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
 import { storing } from '../../storage/files.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
-import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import { type Damage, type Kind, readExpectedFromHashFile, type SharedParts, type Versioned } from '../kind.ts';
 import type { Repositories } from '../repositories/repositories.ts';
 import { Readmes } from './details.ts';
 import { moduleLayout, parseModulePath } from './layout.ts';
@@ -42,11 +42,12 @@ export class Modules implements Kind {
   static readonly ownsTarget = () => false;
 
   readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
+  readonly readExpected = readExpectedFromHashFile;
   readonly stored: StoredPackages;
   readonly versioned: Versioned<MirroredModule> = {
     identify: (text) =>
-      text.split('/').length === 4 ? `${this.parts.ownNamespaces.resolve(parseModule(text))}` : undefined,
-    open: (address, view) => this.open(parseModule(address), view),
+      text.split('/').length === 4 ? `${this.parts.ownNamespaces.resolve(Module.at(text))}` : undefined,
+    open: (address, view) => this.open(Module.at(address), view),
   };
   /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
   confirmPackage = async (_path: string): Promise<void> => {};
@@ -106,10 +107,6 @@ export class Modules implements Kind {
     return [refresh, ...moduleTransferRoutes(parts, bindings), ...moduleUploadRoutes(parts)];
   }
 
-  async readExpected(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {
-    return { sha256: hashFile, isHashValid: hashFile !== undefined };
-  }
-
   async repair(file: StoredFile, damage: Damage): Promise<void> {
     // A package without a hash file is left alone: another process may be storing it, and about to write that file.
     if (damage === 'damaged') await this.distrust(file);
@@ -146,9 +143,4 @@ export class Modules implements Kind {
       await Promise.all([stored.close(), rm(copy, { force: true })]);
     }
   }
-}
-
-function parseModule(address: string): Module {
-  const [hostname = '', namespace = '', name = '', system = ''] = address.split('/');
-  return Module.parse(hostname, namespace, name, system);
 }

@@ -17,7 +17,7 @@ import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import { ALL_RIGHTS, gitUpstream } from '../../upstream/git/remote.ts';
-import type { Expected, Kind, SharedParts } from '../kind.ts';
+import { type Kind, readExpectedFromHashFile, type SharedParts } from '../kind.ts';
 import { readTemplates } from '../modules/own/templates.ts';
 import { Clones } from './clones.ts';
 import { git, sendToGit } from './git-protocol.ts';
@@ -60,6 +60,7 @@ export class Repositories implements Kind {
   }
 
   readonly doors: readonly Door[] = [{ label: 'git', urls: /^\/git\//, sendError: sendToGit }];
+  readonly readExpected = readExpectedFromHashFile;
   readonly stored: StoredFiles;
   readonly versioned = undefined;
   readonly clones: Clones;
@@ -92,10 +93,6 @@ export class Repositories implements Kind {
 
   adminRoutes(): Route[] {
     return repositoryTransferRoutes((url) => this.open(url, this.parts.views.sealedFor(OPERATOR)), this.clones);
-  }
-
-  async readExpected(_file: StoredFile, hashFile: string | undefined): Promise<Expected> {
-    return { sha256: hashFile, isHashValid: hashFile !== undefined };
   }
 
   /**
