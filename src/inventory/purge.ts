@@ -52,17 +52,18 @@ export async function purge(
     (platform === undefined || platformOf(built ?? '') === platformOf(platform)) &&
     (unused === undefined || usedAt <= Date.now() - unused);
 
+  const bound = rebind ? (await Promise.all(kinds.map((kind) => kind.listBound()))).flat().filter(isNamed) : [];
+  const unbound = bound.filter((version) => !isSpared(version));
+  // Bindings go first, so that the listing has every package of a commit that is being given up.
+  if (!dryRun) for (const each of kinds) await each.unbind(unbound.filter(({ kind }) => kind === each.layout.kind));
+
   catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
   const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
-  const bound = rebind ? (await Promise.all(kinds.map((kind) => kind.listBound()))).flat().filter(isNamed) : [];
-  const unbound = bound.filter((version) => !isSpared(version));
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
   const records = named.filter((record) => !isSpared(record));
   const purged = [...records, ...unbound, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
-    // Bindings go first, or a client could have a package stored again from the commit that is being given up.
-    for (const each of kinds) await each.unbind(unbound.filter(({ kind }) => kind === each.layout.kind));
     await removeStored(catalog, files);
     // Records go last: if the purge is interrupted, only they tell which version the remaining packages belong to.
     await catalog.removeAll(records.map(({ path }) => path));

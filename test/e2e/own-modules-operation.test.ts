@@ -20,7 +20,7 @@ test('replicas on a bucket share the binding of a version, and the end of that b
   const readAt = async (replica) => (await download(replica, module, '1.0.0')).files['main.tf'];
 
   release('shared', 'v1.0.0', '# first');
-  await first.admin('POST', `/refresh?module=${module}`);
+  await expect.poll(() => listVersions(first, module)).toEqual(['1.0.0']);
   git(repositoryOf('shared'), ['tag', '--delete', 'v1.0.0']);
   release('shared', 'v1.0.0', '# second');
   // The second replica has never seen the tag at its first commit.
@@ -33,7 +33,7 @@ test('replicas on a bucket share the binding of a version, and the end of that b
   for (const replica of [second, first]) await expect.poll(() => readAt(replica)).toBe('# second');
 });
 
-test('while the git host never answers, known lists are served, and only the first one waits', async () => {
+test('while the git host never answers, it counts as in trouble, and known lists and their packages are served', async () => {
   const larder = await startOwn({ freshness: { versions: '0s' } });
   release('silent', 'v1.0.0');
   repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');

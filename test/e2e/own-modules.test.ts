@@ -252,6 +252,20 @@ describe('a version never changes', () => {
     expect((await download(second, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
   });
 
+  test('after another replica has rebound it: the location that this one remembers makes no package', async () => {
+    const module = 'platform/rebound/aws';
+    release('rebound', 'v1.0.0', '# first');
+    await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    git(repositoryOf('rebound'), ['tag', '--delete', 'v1.0.0']);
+    release('rebound', 'v1.0.0', '# second');
+    // As in the middle of that replica's purge: the binding and the package are gone, and the record is still there.
+    writeFileSync(join(larder.data, `state/own-modules/${module}.json`), '{}');
+    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/${module}`], unused: '0s' });
+    await refresh(module);
+    await expect.poll(async () => (await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+  });
+
   test('when its commit is lost everywhere, the download fails', async () => {
     const module = 'platform/gone/aws';
     release('gone', 'v1.0.0', '# first');

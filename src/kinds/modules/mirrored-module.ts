@@ -283,7 +283,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
     if ('elsewhere' in location) throw this.noPackage(name);
-    const fetchFiles = (workspace: Workspace) => this.ask((origin) => origin.fetchFiles(location, workspace));
+    const fetchFiles = (workspace: Workspace) => this.ask((origin) => origin.fetchFiles(location, workspace, name));
     const file = await this.parts.packer.pack(nameOf(location.source), fetchFiles, { signal });
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }

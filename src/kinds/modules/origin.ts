@@ -20,8 +20,12 @@ export interface ModuleOrigin extends Origin {
   readonly sharesPackages: boolean;
   /** Returns where the files of a version are. @throws NOT_FOUND */
   location(listed: ListedVersion): Promise<ModuleLocation>;
-  /** Puts the files at a location into the workspace of `Packer.pack`. */
-  fetchFiles(location: ModulePackage, workspace: Workspace): Promise<Layout>;
+  /**
+   * Puts the files at a location into the workspace of `Packer.pack`.
+   * @param name the version or the shared package that they are for
+   * @throws NOT_FOUND when the location no longer holds
+   */
+  fetchFiles(location: ModulePackage, workspace: Workspace, name: string): Promise<Layout>;
   /** Returns what the page of a version shows about its origin. Asks no upstream. @throws STORAGE */
   describe?(version: Version): Promise<VersionFacts>;
 }

@@ -17,7 +17,7 @@ import type { ListedVersion, VersionList } from '../../../upstream/version-list.
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import { rightsOf } from '../fetch-source.ts';
 import type { ModuleOrigin, VersionFacts } from '../origin.ts';
-import { type Bindings, type Bound, bind, type Candidate, describeConflicts } from './bindings.ts';
+import { type Bindings, type Bound, bind, type Candidate, describeConflicts, short } from './bindings.ts';
 import { checkOutModule } from './check-out.ts';
 import type { Refreshes } from './refreshes.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
@@ -100,7 +100,7 @@ export class ModuleInGit implements ModuleOrigin {
     return { commit: binding.commit, warnings: describeConflicts(`${this.module}`, version, binding) };
   }
 
-  async fetchFiles({ source, subdir }: ModulePackage, workspace: Workspace): Promise<Layout> {
+  async fetchFiles({ source, subdir }: ModulePackage, workspace: Workspace, version: Version): Promise<Layout> {
     const { gitHosts: hosts, upstreamClient: client, workers } = this.parts;
     const { repository, module } = this;
     const commit = 'git' in source ? source.ref : undefined;
@@ -116,7 +116,22 @@ export class ModuleInGit implements ModuleOrigin {
       rightsOf({ hostname: module.hostname, privateNetwork: Object.hasOwn(hosts, url.host) }, hosts, url);
     const openSubmodule = (url: URL, ref: string | undefined): Promise<Revision> =>
       fetchRevision(url, ref, { ...workspace, hosts, client, rightsFor });
-    return checkOutModule({ url: repository.url, revision, directory: subdir, openSubmodule, workers }, workspace);
+    const checkout = { url: repository.url, revision, directory: subdir, openSubmodule, workers };
+    const layout = await checkOutModule(checkout, workspace);
+    await this.confirmBinding(version, revision.commit);
+    return layout;
+  }
+
+  /**
+   * A location may be cached from before a `purge --rebind`. A package made from it would be stored under the new binding,
+   * and change when it is made again. While the bindings cannot be read, they cannot be ended either.
+   * @throws NOT_FOUND unless the version is still bound to the commit
+   */
+  private async confirmBinding(version: Version, commit: string): Promise<void> {
+    const bound = await this.parts.bindings.read(this.module.path).catch(() => undefined);
+    if (!bound || bound[version]?.commit === commit) return;
+    const message = `${this.module} ${version} is no longer bound to commit ${short(commit)}`;
+    throw new LarderError('NOT_FOUND', message, { hint: 'try again' });
   }
 
   /**
