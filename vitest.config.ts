@@ -16,6 +16,7 @@ const slow = [
   'test/e2e/{egress,faults,kill,state,weekly-exports}.test.ts',
   'test/e2e/{bad-days,bucket-requests,chain,doctor,fleet,login,redis,repositories}.test.ts',
   'test/e2e/own-modules*.test.ts',
+  'test/e2e/tools-*.test.ts',
   'test/freeze/{generated,inputs,limits}.test.ts',
   'test/ui/*.test.ts',
   'test/upgrade/store.test.ts',

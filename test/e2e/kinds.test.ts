@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, inject } from 'vitest';
 import { KIND_NAMES, type KindName, PLURALS } from '../../src/address/pattern.ts';
+import { remember } from '../../src/remember.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
@@ -124,6 +125,7 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
   },
 ];
 
+const samples = new Map<object, Promise<Sample>>();
 const mirror = await startLarder({ registry, config: { ...SETTINGS, limits: { disk: '1MB' } } });
 const closed = await startLarder({ registry, config: { ...SETTINGS, sealed: true } });
 const platforms = ['linux_amd64'];
@@ -134,7 +136,8 @@ test('every kind has an entry', () => {
   expect(new Set(ENTRIES.map(({ kind }) => kind))).toEqual(new Set(KIND_NAMES));
 });
 
-describe.for(ENTRIES)('$name', ({ kind, publish }) => {
+describe.for(ENTRIES)('$name', (entry) => {
+  const { kind } = entry;
   let sample: Sample;
   /** The address and the version, which is also a pattern for it. */
   let name: string;
@@ -150,7 +153,7 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
 
   // Each test begins with a mirror that has only the sample.
   beforeEach(async () => {
-    sample ??= await publish();
+    sample = await sampleOf(entry);
     name = `${sample.address} ${sample.version}`.trim();
     await mirror.admin('PUT', '/seal', { sealed: false });
     const others = (await listStored(mirror)).filter((each) => each !== name);
@@ -253,6 +256,24 @@ describe.for(ENTRIES)('$name', ({ kind, publish }) => {
     await expect(sample.fetch(mirror)).rejects.toThrow('the mirror is sealed');
   });
 });
+
+test('every kind is served while its hosts accept connections and never answer', async () => {
+  const freshness = { discovery: '0s', versions: '0s', packages: '0s' };
+  const larder = await startLarder({ registry, config: { ...SETTINGS, freshness } });
+  const all = await Promise.all(ENTRIES.map(sampleOf));
+  await Promise.all(all.map((sample) => sample.fetch(larder)));
+  const names = all.map(({ address, version }) => `${address} ${version}`.trim());
+  await expect.poll(() => listStored(larder)).toEqual(expect.arrayContaining(names));
+  registry.on('', () => {});
+  const checks = all.map(async ({ fetch, content, address }) => (await fetch(larder)).includes(content) || address);
+  expect(await Promise.all(checks)).toEqual(all.map(() => true));
+  await larder.kill(); // it would wait for its requests
+});
+
+/** Publishes the sample of an entry, once. */
+function sampleOf(entry: (typeof ENTRIES)[number]): Promise<Sample> {
+  return remember(samples, entry, entry.publish);
+}
 
 async function listStored(larder: Larder): Promise<string[]> {
   const entries = await larder.admin('GET', '/inventory');

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { TOOL_HOST, type Tool, type ToolChecks } from '../../address/tool.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import type { HostState } from '../../cache/metadata-cache.ts';
+import type { HostState, Trouble } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { filesOf } from '../../upstream/health.ts';
@@ -31,8 +31,14 @@ export class ToolAtGitHub implements Origin {
     return this.github.api;
   }
 
+  /** A rate limit is trouble until it is reset, although GitHub answers probes meanwhile. */
   get listHost(): HostState {
-    return this.github.client.health.of(API_HOST);
+    const host = this.github.client.health.of(API_HOST);
+    const findTrouble = (): Trouble | undefined => {
+      const error = this.github.findPause();
+      return error ? { kind: 'failing', error } : host.findTrouble();
+    };
+    return { ...host, findTrouble };
   }
 
   get releaseHosts(): HostState {
