@@ -305,7 +305,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
-      hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/',
+      hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
     });
   });
   app.use(errorHandler(logger, failures));
