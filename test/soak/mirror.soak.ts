@@ -3,14 +3,18 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
+import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
-import { expect, test } from 'vitest';
+import { expect, inject, test } from 'vitest';
+import { GitRepositories } from '../support/git-host.ts';
+import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
 import { cutAfter, type Handler, startRegistry, status, wrongBit } from '../support/registry.ts';
+import { atEnd } from '../support/resources.ts';
 import { type Fault as BucketFault, s3Error, startS3, unreachable } from '../support/s3.ts';
 import { zip } from '../support/zip.ts';
 
@@ -40,6 +44,12 @@ const config = {
   ...(s3 && { s3: { ...s3.settings, cache: '30MB' } }), // a third of all, so that copies come and go
   access: { anonymous: 'none', tokens },
   redis: { url: redis.url },
+  tools: toolSettings(['acme/*']),
+  git: { 'git.example.test': { ca: join(inject('identity'), 'ca.pem') } },
+  modules: {
+    hostname: 'larder.example.test',
+    namespaces: { own: { repository: 'git.example.test/own/terraform-{system}-{name}.git' } },
+  },
   freshness: { discovery: '5s', versions: '5s', packages: '5s' },
 };
 const collect = 'gc();let{heapUsed,external}=process.memoryUsage();console.log(`live`,heapUsed+external)';
@@ -65,6 +75,18 @@ const modules = Array.from({ length: 10 }, (_, index) => {
   const url = registry.serve(`https://files.example.test/m${index}.zip`, zip({ 'main.tf': content }));
   return { path: registry.module(`acme/m${index}/aws`, { '1.0.0': url }).replace('/', '/v1/modules/'), content };
 });
+const repositories = new GitRepositories();
+atEnd(() => repositories.remove());
+registry.on(' git.example.test/', repositories.serve);
+const own = {
+  path: 'larder.example.test/v1/modules/own/net/aws',
+  content: Buffer.from(randomBytes(50_000).toString('hex')),
+};
+repositories.commit('own/terraform-aws-net.git', { 'data.txt': `${own.content}` }, 'v1.0.0');
+modules.push(own);
+const TOOL = 'github.com/acme/tool';
+const program = randomBytes(2e5);
+await new GitHub(registry).release('acme/tool', 'v1.0.0', { tool_linux_amd64: program }, { checksums: 'SHA256SUMS' });
 const counts = { right: 0, explained: 0 };
 const problems: string[] = [];
 /** Measures stalls of this process, which also runs the registry. */
@@ -80,7 +102,7 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
   const startedAt = performance.now();
   const outcome = await isRight(path).then(Boolean, (error: Error) => error.message);
   const ms = Math.round(performance.now() - startedAt);
-  const isOfOperator = !/^\/(?:providers|registry)\//.test(path);
+  const isOfOperator = !/^\/(?:providers|registry|tools)\//.test(path);
   const until = Math.max(
     explainedUntil.registry,
     isOfOperator || disk ? explainedUntil.store : 0,
@@ -140,9 +162,15 @@ async function work(random: typeof faults): Promise<void> {
       const { pathname } = new URL(`${(await get(path)).headers['x-terraform-get']}`);
       return gunzipSync((await get(pathname)).body).includes(module.content);
     },
+    [`/tools/${TOOL}/platforms/linux_amd64/latest`]: async (path: string) => {
+      const { status, body } = await get(path);
+      if (status !== 200) throw new Error(`${status} ${body}`);
+      return (await get(`${body}`.trim().split(' ')[2])).body.equals(program);
+    },
   };
+  const purged = pick(random, [`${provider}`, `${provider}`, TOOL, 'larder.example.test/own/net/aws']);
   const ofOperators = {
-    '/purge': (path: string) => larder.admin('POST', path, { patterns: [`${provider}`] }),
+    '/purge': (path: string) => larder.admin('POST', path, { patterns: [purged] }),
     '/warm': (path: string) => larder.admin('POST', path, { providers: [`${provider}`] }),
     '/inventory': (path: string) => larder.admin('GET', path),
   };
@@ -181,6 +209,8 @@ const FAULTS: Record<keyof typeof explainedUntil, Record<string, Fault>> = {
     slow: misbehave((_req, _res, next) => delay(3_000).then(() => next())),
     'registry silent': silence('registry.terraform.io'),
     'file host silent': silence('files.example.test'),
+    'GitHub silent': silence('api.github.com'),
+    'git host silent': silence('git.example.test'),
     'late reset': misbehave((_req, res) => delay(5_000).then(() => res.destroy())),
     'cut off': misbehave(cutAfter(100_000)),
     'wrong bits': misbehave((req, ...rest) => (/^files/.test(`${req.headers.host}`) ? wrongBit : proper)(req, ...rest)),
