@@ -181,10 +181,15 @@ test('packs the content of Git LFS files, or names LFS', async () => {
 test.each([
   [`http://${host}/acme/net.git/info/refs`, 'from https to http'],
   ['/users/sign_in', 'such as a login'],
-  ['/away/net.git/info/refs', 'more than 10 times'],
+  ['/away/net.git/info/refs', 'in a loop'],
 ])('refuses a redirect to %s', async (location, why) => {
   registry.on('/away/', status(302, { location }));
   await expect(pack(git('away/net.git'))).rejects.toThrow(why);
+});
+
+test('refuses redirects that lead on and on', async () => {
+  registry.on('/onward', (req, res) => res.writeHead(302, { location: req.url.replace('/net', '/x/net') }).end());
+  await expect(pack(git('onward/net.git'))).rejects.toThrow('more than 10 times');
 });
 
 test('makes the same bytes from the same files, however they arrive', async () => {
