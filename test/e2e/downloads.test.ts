@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
 const registry = await startRegistry();
@@ -20,10 +20,24 @@ function publish(type: string, size = 1_000_000) {
   return { name, bytes, sha256, directory, path: `${directory}/${name}`, fetches };
 }
 
-test('50 clients share one download and read it while it arrives', { timeout: 60_000 }, async () => {
+/**
+ * Returns clients that are connected already. This process is also the registry, which a burst of handshakes would make
+ * so slow that Larder probes it, and a probe counts as a request.
+ */
+function connect(count: number) {
+  const clients = Array.from({ length: count }, async () => {
+    const agent = new Agent({ keepAlive: true });
+    atEnd(() => agent.destroy());
+    await larder.get('/healthz', { agent });
+    return agent;
+  });
+  return Promise.all(clients);
+}
+
+test('50 clients share one download and read it while it arrives', async () => {
   await larder.get(publish('first').path); // a mirror that has been running for a while
   const memory = larder.memory().now;
-  const { name, bytes, path, directory, fetches } = publish('shared', 15_000_000);
+  const { name, bytes, path, directory } = publish('shared', 15_000_000);
   registry.on(name, (_req, _res, next) =>
     next(async function* (body) {
       yield body.subarray(0, 1_000_000);
@@ -31,7 +45,8 @@ test('50 clients share one download and read it while it arrives', { timeout: 60
       yield body.subarray(1_000_000);
     }),
   );
-  const opened = Promise.all(Array.from({ length: 50 }, () => larder.open(path)));
+  const agents = await connect(50);
+  const opened = Promise.all(agents.map((agent) => larder.open(path, { agent })));
   const lengths = (await opened).map(async (answer) => {
     let position = 0;
     for await (const chunk of answer) {
@@ -42,21 +57,20 @@ test('50 clients share one download and read it while it arrives', { timeout: 60
   });
   expect((await larder.get(`${directory}/1.0.0.json`)).status).toBe(200);
   expect(new Set(await Promise.all(lengths))).toEqual(new Set([bytes.length]));
-  expect(fetches()).toBe(1);
+  // On a busy machine the registry closes a connection that Larder has not read for 5 s. The rest then comes with 206.
+  expect(registry.requests.filter((each) => each.path.endsWith(name) && each.status === 200)).toHaveLength(1);
   expect(larder.memory().peak - memory).toBeLessThan(150_000_000);
 });
 
 test('100 clients that need the same 6 providers cost one request for each thing', async () => {
   const published = Array.from({ length: 6 }, (_, index) => publish(`popular${index}`, 10_000));
   const { length } = registry.requests;
-  const clients = Array.from({ length: 100 }, async () => {
-    const agent = new Agent({ keepAlive: true });
+  const clients = (await connect(100)).map(async (agent) => {
     for (const { directory, path, bytes } of published) {
       for (const file of ['index.json', '1.0.0.json'])
         expect((await larder.get(`${directory}/${file}`, { agent })).status).toBe(200);
       expect((await larder.get(path, { agent })).body.equals(bytes)).toBe(true);
     }
-    agent.destroy();
   });
   await Promise.all(clients);
   const asked = registry.requests.slice(length).map(({ host, path }) => host + path);
