@@ -9,23 +9,32 @@ export const statusCommand = serverCommand<ServerOptions>(
   'larder status --server https://larder.corp.example',
   async (server, _args, options) => {
     const value = await server.json<Status>('/admin/status');
-    const { sealed, warnings = [], unknown = [], registries, stored } = value;
+    const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
-    const known = KIND_NAMES.filter((kind) => stored[PLURALS[kind]] !== undefined); // the server may be older
-    const counts = known
-      .map((kind) => `${stored[PLURALS[kind]]} ${stored[PLURALS[kind]] === 1 ? kind : PLURALS[kind]}`)
-      .join(', ');
     const withoutTrouble = options.server
       ? 'no trouble'
       : 'not checked; only the running mirror knows, so use --server';
+    const describeTrouble = ({ lastTrouble }: Status['registries'][number]): string =>
+      lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble;
     const rows = [
       ...warnings.map((warning) => ['warning', warning]),
       ['sealed', sealed ? 'yes' : 'no'],
-      ['stored', unknown.includes('stored') ? 'not known' : `${counts}, ${bytes(stored.bytes)}${limit}`],
-      ...registries.map(({ hostname, lastTrouble }) => {
-        return [hostname, lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble];
-      }),
+      [
+        'stored',
+        unknown.includes('stored') ? 'not known' : `${describeCounts(stored)}, ${bytes(stored.bytes)}${limit}`,
+      ],
+      ...registries.map((host) => [host.hostname, describeTrouble(host)]),
+      ...otherHosts.map((host) => [`${host.hostname} (${host.serves})`, describeTrouble(host)]),
     ];
     return { value, rows };
   },
 );
+
+/** An older server leaves out the counts that it does not know. */
+function describeCounts(stored: Status['stored']): string {
+  const counts = { ...stored, providers: stored.providers - (stored.clis ?? 0) };
+  const describe = (count: number | undefined, one: string, several: string): string[] =>
+    count === undefined ? [] : [`${count} ${count === 1 ? one : several}`];
+  const ofKinds = KIND_NAMES.flatMap((kind) => describe(counts[PLURALS[kind]], kind, PLURALS[kind]));
+  return [...ofKinds, ...describe(stored.clis, 'CLI', 'CLIs')].join(', ');
+}

@@ -1,20 +1,28 @@
 import * as z from 'zod';
 import { minuteSchema, type Traffic } from '../activity/traffic.ts';
+import { TOOL_HOST } from '../address/tool.ts';
 import { within } from '../async.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { countStored, NOTHING_STORED, type Store, storedCountsSchema } from '../inventory/inventory.ts';
 import { type Infer, time } from '../schemas.ts';
+import { listClis } from '../settings/clis.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
 const AUDIT_LOG_MS = 2_000;
 
+const hostSchema = z.object({
+  hostname: z.string(),
+  lastTrouble: z.object({ at: time, message: z.string() }).optional(),
+});
+
 export const statusSchema = z.object({
   sealed: z.boolean(),
   warnings: z.array(z.string()).describe('What fails although clients are served, such as Redis'),
-  registries: z.array(
-    z.object({ hostname: z.string(), lastTrouble: z.object({ at: time, message: z.string() }).optional() }),
-  ),
+  registries: z.array(hostSchema),
+  otherHosts: z
+    .array(hostSchema.extend({ serves: z.enum(['CLIs', 'tools', 'git']) }))
+    .describe('The hosts that are no registries. A git host is listed if it is in the settings or has been in trouble'),
   stored: storedCountsSchema.extend({ limit: z.number().nullable() }),
   traffic: z.array(minuteSchema),
   unknown: z
@@ -25,16 +33,17 @@ export type Status = Infer<typeof statusSchema>;
 type Figures = Status['unknown'][number];
 
 /**
- * Says what is wrong, what is stored, when each registry was last in trouble, and what the last hour was like. Sizes are
+ * Says what is wrong, what is stored, when each host was last in trouble, and what the last hour was like. Sizes are
  * in bytes. It also answers while the store fails: a warning then says which figures are missing.
  * @param listWarnings tells what is wrong with background work, and with the content of each kind
  */
 export async function readStatus(
   inventory: Store,
   traffic: Traffic,
-  { config: { upstreams, limits, log }, client, redis, store, isSealed }: Dependencies,
+  { config, client, redis, store, isSealed }: Dependencies,
   listWarnings: () => Promise<readonly string[]>,
 ): Promise<Status> {
+  const { upstreams, limits, log } = config;
   const unknown: Figures[] = [];
   const unknownWarnings: string[] = [];
   const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
@@ -69,10 +78,30 @@ export async function readStatus(
       hostname,
       lastTrouble: client.troubles.get(hostname),
     })),
+    otherHosts: listOtherHosts(config, client.troubles),
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
     unknown,
   };
+}
+
+function listOtherHosts(
+  { clis, tools, git }: Dependencies['config'],
+  troubles: Dependencies['client']['troubles'],
+): Status['otherHosts'] {
+  const troubledGitHosts = [...troubles.keys()].flatMap((key) => /^git (.+)/.exec(key)?.[1] ?? []);
+  const describe = (serves: 'CLIs' | 'tools' | 'git', hostnames: string[]) =>
+    Array.from(new Set(hostnames), (hostname) => {
+      return { hostname, serves, lastTrouble: troubles.get(serves === 'git' ? `git ${hostname}` : hostname) };
+    });
+  return [
+    ...describe(
+      'CLIs',
+      listClis(clis).map(({ hostname }) => hostname),
+    ),
+    ...describe('tools', tools.releases.length > 0 ? [TOOL_HOST] : []),
+    ...describe('git', [...Object.keys(git), ...troubledGitHosts]),
+  ];
 }
 
 function findAuditLogFailures(file: string): Promise<string[]> {

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { Cli } from '../address/cli.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
 import { type Infer, kind, time } from '../schemas.ts';
@@ -54,10 +55,10 @@ export async function listInventory(
     .map((entry) => (isPinned(entry) ? { ...entry, pinned: true } : entry));
 }
 
-const countNames = [...Object.values(PLURALS), 'files', 'bytes'] as const;
+const countNames = [...Object.values(PLURALS), 'clis', 'files', 'bytes'] as const;
 type CountName = (typeof countNames)[number];
 
-/** How many addresses of each kind are stored, and the number and size of all artifacts. */
+/** How many addresses of each kind are stored, and the number and size of all artifacts. `providers` includes `clis`. */
 export const storedCountsSchema = z.object(
   Object.fromEntries(countNames.map((name) => [name, z.number()])) as Record<CountName, z.ZodNumber>,
 );
@@ -72,6 +73,7 @@ export async function countStored({ catalog, kinds }: Store): Promise<StoredCoun
     const counting = (await kind.listDirectories()).map(async ([directory, summary]) => {
       const addresses = await kind.countIn(directory, summary);
       counts[PLURALS[kind.layout.kind]] += addresses;
+      if (Cli.at(directory.slice(kind.layout.root.length + 1))) counts.clis += addresses;
       counts.files += summary.artifacts;
     });
     await Promise.all(counting);

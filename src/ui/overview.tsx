@@ -14,7 +14,7 @@ const TROUBLE_MS = 600_000;
 const troubleAt = ({ lastTrouble }: Registry): number => Date.parse(lastTrouble?.at ?? '') || 0;
 
 const REGISTRY_COLUMNS: Column<Registry>[] = [
-  { name: 'Registry', type: 'short', cell: ({ hostname }) => hostname },
+  { name: 'Host', type: 'short', cell: ({ hostname }) => hostname },
   {
     name: 'State',
     type: 'short',
@@ -34,7 +34,8 @@ const REGISTRY_COLUMNS: Column<Registry>[] = [
 export function Overview() {
   const { value, error } = useData<Status>('status');
   if (!value) return <Loading error={error} />;
-  const { registries, sealed, stored, traffic, unknown = [], warnings } = value;
+  const { registries, otherHosts = [], sealed, stored, traffic, unknown = [], warnings } = value;
+  const others = otherHosts.map((host) => ({ ...host, hostname: `${host.hostname} (${host.serves})` }));
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   const [hits, files] = [sum('hits'), sum('hits') + sum('misses')];
   return (
@@ -56,10 +57,10 @@ export function Overview() {
         </p>
       )}
 
-      <h2>Registries</h2>
+      <h2>Hosts</h2>
       <Table
         columns={REGISTRY_COLUMNS}
-        items={registries.toSorted((a, b) => troubleAt(b) - troubleAt(a))}
+        items={[...registries, ...others].sort((a, b) => troubleAt(b) - troubleAt(a))}
         keyOf={({ hostname }) => hostname}
       />
 
@@ -91,6 +92,7 @@ export function Overview() {
             {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
           </Figure>
           <Figure name="Providers" value={stored.providers.toLocaleString()}>
+            {stored.clis > 0 && `with ${plural(stored.clis, 'CLI')}. `}
             <a href="#/stored?kind=provider">See all</a>
           </Figure>
           <Figure name="Modules" value={stored.modules.toLocaleString()}>

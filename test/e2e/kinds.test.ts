@@ -9,7 +9,7 @@ import { remember } from '../../src/remember.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
-import { startRegistry } from '../support/registry.ts';
+import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
@@ -268,6 +268,23 @@ test('every kind is served while its hosts accept connections and never answer',
   const checks = all.map(async ({ fetch, content, address }) => (await fetch(larder)).includes(content) || address);
   expect(await Promise.all(checks)).toEqual(all.map(() => true));
   await larder.kill(); // it would wait for its requests
+});
+
+test('status names each host that has failed, and counts a CLI apart from providers', async () => {
+  const larder = await startLarder({ registry, config: SETTINGS });
+  const [cli, ...others] = await Promise.all(
+    ['a CLI', 'a repository', 'a tool'].map((wanted) => sampleOf(ENTRIES.find(({ name }) => name === wanted))),
+  );
+  await cli.fetch(larder);
+  await larder.stored(1);
+  registry.on('', status(401));
+  for (const sample of others) await expect(sample.fetch(larder)).rejects.toThrow();
+  const { output } = await larder.command(['status']);
+  expect(output).toMatch(/^stored +0 providers, .*, 1 CLI, /m);
+  expect(output).toMatch(/^get\.opentofu\.org \(CLIs\) +no trouble$/m);
+  expect(output).toMatch(/^github\.com \(tools\) +\S+: api\.github\.com .*401/m);
+  expect(output).toMatch(/^git\.example\.test \(git\) +\S+: git cannot fetch/m);
+  expect((await larder.admin('GET', '/status')).stored).toMatchObject({ providers: 1, clis: 1 });
 });
 
 /** Publishes the sample of an entry, once. */

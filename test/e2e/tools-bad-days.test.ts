@@ -41,6 +41,9 @@ test('while GitHub is silent, installs that have succeeded succeed, and only the
   for (const repository of repositories) expect(await install(larder, repository)).toBe('1.0.0');
   // A client that waits has sent a request, and each install needs a list and a release.
   expect(registry.count('/repos/') - asked).toBeLessThan(2 * repositories.length);
+  await expect
+    .poll(async () => (await larder.command(['status'])).output, { timeout: 30_000 })
+    .toMatch(/^github\.com \(tools\) +\S+: api\.github\.com /m);
   repair();
   await expect.poll(() => install(larder, 'acme/a'), { timeout: 30_000 }).toBe('1.1.0');
 });

@@ -99,7 +99,8 @@ export class Remote {
       // Each hop starts git twice, so a loop must not run until the limit. Git keeps no cookie that could end one.
       if (asked.has(this.url.href)) throw this.invalid('redirects in a loop');
       asked.add(this.url.href);
-      const connection = await this.connect();
+      const host = { hostname: `git ${this.url.host}` }; // `status` tells it from a registry of the same name
+      const connection = await client.watchTrouble(host, () => this.connect());
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
       const run = (): Promise<string | URL> =>
@@ -120,7 +121,7 @@ export class Remote {
         restart,
         cancelled: this.options.signal,
       };
-      const result = await client.health.watch(request, run);
+      const result = await client.watchTrouble(host, () => client.health.watch(request, run));
       if (typeof result === 'string') return result;
       this.url = result;
     }
