@@ -1,10 +1,11 @@
 /** Chooses the files that the commands and the web UI send to the server. Runs in browsers, too. */
 
-import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf } from './file-kinds.ts';
+import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf, TOOL_FILE_KINDS } from './file-kinds.ts';
 import type { ConfigFile } from './input.ts';
 import { providersInState } from './state.ts';
 import { withoutMiseSecrets } from './tools/mise.ts';
 import { withoutTflintSecrets } from './tools/tflint-secrets.ts';
+import { withoutVersionSecrets } from './tools/version-files.ts';
 
 export interface ChosenFile extends ConfigFile {
   /** Whether the user has chosen this very file, and not its directory. */
@@ -23,12 +24,13 @@ export function hasWantedName(path: string): boolean {
   return kind !== 'variables' || isLoadedAutomatically(path);
 }
 
-/** Returns the configuration of mise or tflint without its secrets, and any other file as it is. */
+/** Returns a file that names tools without its secrets, and any other file as it is. */
 export function withoutToolSecrets(file: ConfigFile): ConfigFile {
   if (file.link !== undefined || file.error !== undefined) return file;
   const kind = kindOf(file.path);
   if (kind === 'mise') return withoutMiseSecrets(file);
-  return kind === 'tflint' ? withoutTflintSecrets(file) : file;
+  if (kind === 'tflint') return withoutTflintSecrets(file);
+  return kind && TOOL_FILE_KINDS.includes(kind) ? withoutVersionSecrets(file) : file;
 }
 
 /** Leaves out what may be secret and is not needed: the resources of states, values, and the files of other tools. */
