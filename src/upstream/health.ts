@@ -87,9 +87,9 @@ export class HostHealth {
     return { findTrouble: () => findTroubled()?.findTrouble(), mayRefresh: () => findTroubled()?.mayRefresh() ?? true };
   }
 
-  /** Returns one sentence for each host in trouble. */
+  /** Returns one sentence for each host in trouble. They may name private addresses, so they are for operators. */
   describe(): string[] {
-    return [...this.hosts.values()].flatMap((host) => host.findTrouble()?.error.message ?? []);
+    return [...this.hosts.values()].flatMap((host) => host.findReason()?.message ?? []);
   }
 
   /** Starts the probes that are due, and reports changes. */
@@ -122,6 +122,8 @@ class Host {
   /** Whether the log has its current trouble. */
   private isReported = false;
   private trouble: Trouble | undefined;
+  /** The whole error of the request that has failed last. */
+  private lastFailure: LarderError | undefined;
   /** The requests that began after the last prompt answer and still wait, the oldest first. */
   private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
   /** How each path went wrong since the last prompt answer. */
@@ -140,6 +142,12 @@ class Host {
   findTrouble(): Trouble | undefined {
     if (this.trouble || !this.hasWaitedFor(SLOW_MS, (request) => !request.isDownload)) return this.trouble;
     return { kind: 'silent', error: this.tooSlow() };
+  }
+
+  /** Returns the error of the current trouble with all its details, for operators. */
+  findReason(): LarderError | undefined {
+    const trouble = this.findTrouble();
+    return trouble?.kind === 'failing' ? this.lastFailure : trouble?.error;
   }
 
   /** Lets one refresh through every few seconds, which shows when only some paths of the host fail. */
@@ -191,14 +199,15 @@ class Host {
   }
 
   fail(error: LarderError): void {
-    this.trouble = { kind: 'failing', error };
+    this.lastFailure = error;
+    this.trouble = { kind: 'failing', error: this.withoutAddress(error) };
     if (error.retryAfter === undefined) return;
     this.nextProbeAt = performance.now() + pauseAfter(error);
     this.nextRefreshAt = this.nextProbeAt;
   }
 
   reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
-    const error = this.findTrouble()?.error;
+    const error = this.findReason();
     if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
     if (!error && this.isReported) logger.info('a host is back', { host: this.name });
     this.isReported = error !== undefined;
@@ -269,6 +278,13 @@ class Host {
   private hasWaitedFor(ms: number, counts: (request: HostRequest) => boolean): boolean {
     for (const { request, startedAt } of this.waiting) if (counts(request)) return performance.now() - startedAt >= ms;
     return false;
+  }
+
+  /** Other clients get the error of a host in trouble, and must not learn from it what one client has asked for. */
+  private withoutAddress(error: LarderError): LarderError {
+    if (error.connection) return error; // it names only the host
+    const said = error.answer ? `answered ${error.answer.status} to another request` : 'has failed another request';
+    return new LarderError(error.code, `${this.name} ${said}`, error);
   }
 
   private tooSlow(): LarderError {

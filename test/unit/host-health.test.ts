@@ -9,12 +9,13 @@ import { pass, sleep, timed, useFakeClock } from './clock.ts';
 useFakeClock();
 
 const unreachable = (details: object) => new LarderError('UPSTREAM_UNREACHABLE', 'no luck', details);
+const noConnection = (reason: string) => unreachable({ cause: reason, connection: { reason } });
 const BEHAVIOURS = {
   good: () => sleep(80),
   slow: () => sleep(3_000),
   endless: () => sleep(120_000),
-  silent: () => sleep(7_000).then(() => Promise.reject(unreachable({ cause: 'timeout' }))),
-  refusing: () => sleep(600).then(() => Promise.reject(unreachable({ cause: 'ECONNREFUSED' }))),
+  silent: () => sleep(7_000).then(() => Promise.reject(noConnection('timeout'))),
+  refusing: () => sleep(600).then(() => Promise.reject(noConnection('ECONNREFUSED'))),
   failing: () => sleep(600).then(() => Promise.reject(unreachable({}))),
   sealed: () => Promise.reject(new LarderError('SEALED', 'the mirror is sealed')),
   busy: () => sleep(80).then(() => Promise.reject(unreachable({ retryAfter: 3_600 }))),
@@ -156,4 +157,23 @@ test('the trouble of a host is not reported for ever while the seal keeps the pr
   host.behaviour = 'sealed';
   await pass(5_000);
   expect(hosts.findTrouble()).toBeUndefined();
+});
+
+test('only operators learn which address a host has failed for', async () => {
+  const health = new HostHealth();
+  const send = (path: string) => {
+    const error = new LarderError('UPSTREAM_UNREACHABLE', `503 for ${path}`, {
+      retryAfter: 1,
+      answer: { status: 503 },
+    });
+    const fail = () => Promise.reject(error);
+    const url = new URL(path, 'https://registry.test');
+    health.relate('api', url);
+    return health.watch({ url, registry: 'r', isDownload: false, probe: fail }, fail).catch(({ message }) => message);
+  };
+  for (const path of ['/a', '/b', '/private']) expect(await send(path)).toBe(`503 for ${path}`);
+  const forClients = 'registry.test answered 503 to another request';
+  expect(await send('/public')).toBe(`${forClients}; it is asked again in a few seconds`);
+  expect(health.of('api').findTrouble().error.message).toBe(forClients);
+  expect(health.describe()).toEqual(['503 for /private']);
 });
