@@ -222,6 +222,25 @@ test('replicas create one mirror at the same time, and fetch a commit that anoth
   expect(`${(await replica.get('/git/github.com/acme/both/git-upload-pack', want(commit))).body}`).toContain('PACK');
 });
 
+test('a fetch is repeated when another replica has locked a ref of their clone', async () => {
+  const larder = await startLarder({ registry, config: { ...config, freshness: { versions: '0s' } } });
+  repositories.commit('acme/locked.git', { 'a.tf': '' });
+  await listRefs(larder, 'locked');
+  const commit = repositories.commit('acme/locked.git', { 'b.tf': '' });
+  const lock = join(larder.data, 'git/github.com/acme%2Flocked.git/refs/heads/main.lock');
+  writeFileSync(lock, '');
+  let commands = 0; // ls-remote, the fetch that finds the lock, and the next one
+  registry.on(/acme\/locked.*\/info\/refs/, (_req, _res, next) => {
+    commands += 1;
+    if (commands === 3) rmSync(lock);
+    next();
+  });
+  const answer = await larder.get('/git/github.com/acme/locked/git-upload-pack', want(commit));
+  expect(`${answer.body}`).toContain('PACK');
+  expect(readFileSync(lock.replace('.lock', ''), 'utf8')).toContain(commit);
+  expect(larder.output()).not.toContain('cannot lock');
+});
+
 test('git ends when its client leaves, before or during the answer', async () => {
   const larder = await startLarder({ registry, config });
   const commit = repositories.commit('acme/large.git', { noise: randomBytes(2_000_000).toString('base64') });

@@ -3,6 +3,7 @@ import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import { LarderError } from '../../errors.ts';
 import { CONFIG_DIRECTORY } from '../../installation.ts';
 import { NICE_INCREMENT } from '../../priority.ts';
@@ -11,6 +12,9 @@ import { storageError } from '../../storage/files.ts';
 /** Longer than any git command that makes progress should take. */
 export const LONGEST_GIT_MS = 3_600_000;
 const MAX_OUTPUT_BYTES = 64e6;
+/** What git says when another process has locked a ref or has just changed it. */
+const REF_IS_BUSY = /cannot lock ref|\.lock': File exists/;
+const PAUSES_FOR_BUSY_REF_MS = [50, 200, 800];
 
 /** No prompts, and none of the machine's settings or credentials. */
 const ENVIRONMENT = {
@@ -70,7 +74,6 @@ export async function* streamGit(
   child.stderr.setEncoding('utf8').on('data', (text) => {
     stderr = (stderr + text).slice(-100_000);
   });
-  const isStream = typeof input !== 'string' && !Buffer.isBuffer(input);
   const written = pipeline(Readable.from(input), child.stdin).catch((error) => error);
   const kill = (): void => {
     try {
@@ -83,7 +86,7 @@ export async function* streamGit(
   try {
     yield* child.stdout;
     const [status, inputError] = await Promise.all([ended, written]);
-    if (inputError && isStream && status === 0) throw inputError; // git takes it for the end of the input
+    if (inputError && isStream(input) && status === 0) throw inputError; // git takes it for the end of the input
     if (/^(?:fatal|error): .*(?:No space left|quota exceeded)/m.test(stderr)) throw storageError({ code: 'ENOSPC' });
     if (status !== 0) throw new GitError(status === null ? 'it takes too long' : stderr);
   } finally {
@@ -93,8 +96,28 @@ export async function* streamGit(
   }
 }
 
-/** Runs git in a bare repository and returns what it writes, without the last line break. @throws as `streamGit` */
-export async function runGit(directory: string, args: readonly string[], options?: RunOptions): Promise<string> {
+/**
+ * Runs git in a bare repository and returns what it writes, without the last line break. Replicas with a common data
+ * directory share their clones, so a command that has lost a ref to another process is run again.
+ * @throws as `streamGit`
+ */
+export async function runGit(directory: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
+  for (const pauseMs of isStream(options.input ?? '') ? [] : PAUSES_FOR_BUSY_REF_MS) {
+    try {
+      return await readOutput(directory, args, options);
+    } catch (error) {
+      if (!(error instanceof GitError && REF_IS_BUSY.test(error.stderr))) throw error;
+      await delay(pauseMs);
+    }
+  }
+  return readOutput(directory, args, options);
+}
+
+function isStream(input: NonNullable<RunOptions['input']>): boolean {
+  return typeof input !== 'string' && !Buffer.isBuffer(input);
+}
+
+async function readOutput(directory: string, args: readonly string[], options: RunOptions): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of streamGit(directory, args, options)) {
