@@ -108,7 +108,8 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
     isOfOperator || disk ? explainedUntil.store : 0,
     larder === restarted ? explainedUntil.restarted : 0,
   );
-  const isExplained = startedAt < until && /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected/.test(`${outcome}`);
+  const ofOutages = /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected|^only stored versions/;
+  const isExplained = startedAt < until && ofOutages.test(`${outcome}`);
   const isLate = path.endsWith('.json') && ms > 15_000; // clients wait for 10 s, but this process may be slow itself
   if (!isLate && (outcome === true || isExplained)) counts[isExplained ? 'explained' : 'right'] += 1;
   else {
@@ -145,8 +146,14 @@ async function work(random: typeof faults): Promise<void> {
     return answer;
   };
   const ofClients = {
-    [`/providers/${provider}/index.json`]: async (path: string) =>
-      `${Object.keys((await get(path)).json().versions)}` === `${VERSIONS}`,
+    [`/providers/${provider}/index.json`]: async (path: string) => {
+      const answer = await get(path);
+      const listed = Object.keys(answer.json().versions).sort();
+      if (`${listed}` === `${VERSIONS}`) return true;
+      // In an outage, a replica that has lost the list with Redis offers what is stored, and says so.
+      const isPart = answer.headers.warning && listed.length > 0 && listed.every((each) => VERSIONS.includes(each));
+      throw new Error(isPart ? `only stored versions: ${listed}` : `a wrong list: ${listed}`);
+    },
     [`/providers/${provider}/${version}.json`]: async (path: string) => {
       const { archives } = (await get(path)).json();
       const digestOf = (platform: string) => `zh:${provider.archive(version, platform).sha256}`;
