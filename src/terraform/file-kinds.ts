@@ -57,3 +57,8 @@ export function hasTerragruntNeeds(text: string): boolean {
     text,
   );
 }
+
+/** Returns whether a text has a `plugin` or `tflint` block, as tflint's configuration does in the native syntax. */
+export function hasTflintBlock(text: string): boolean {
+  return /^\uFEFF?(?:plugin[ \t]+[\w"-]+|tflint)[ \t]*\{/m.test(text);
+}

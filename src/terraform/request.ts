@@ -1,6 +1,13 @@
 /** Chooses the files that the commands and the web UI send to the server. Runs in browsers, too. */
 
-import { hasTerragruntNeeds, isCache, isLoadedAutomatically, kindOf, TOOL_FILE_KINDS } from './file-kinds.ts';
+import {
+  hasTerragruntNeeds,
+  hasTflintBlock,
+  isCache,
+  isLoadedAutomatically,
+  kindOf,
+  TOOL_FILE_KINDS,
+} from './file-kinds.ts';
 import type { ConfigFile } from './input.ts';
 import { providersInState } from './state.ts';
 import { withoutMiseSecrets } from './tools/mise.ts';
@@ -39,6 +46,7 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
   const variables = new Set(chosen.flatMap(({ text }) => text.match(/(?<=\bvar(?:\.|\[\\?"))[\p{L}\d_-]+/gu) ?? []));
   return chosen.flatMap(({ isNamed, ...file }): ConfigFile[] => {
     if (file.link !== undefined || file.error !== undefined) return [file];
+    if (isMisnamedTflintConfig(file)) return isNamed ? [{ ...file, text: '', error: MISNAMED_TFLINT_CONFIG }] : [];
     switch (kindOf(file.path)) {
       case 'repository':
         return [{ ...file, text: '' }];
@@ -57,6 +65,16 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
         return [withoutToolSecrets(file)];
     }
   });
+}
+
+const MISNAMED_TFLINT_CONFIG =
+  'it looks like a configuration of tflint, so it was not sent; name it .tflint.NAME.hcl, or use --stdin-name .tflint.hcl';
+
+/** Under another name, tflint's configuration would be sent with its secrets. A file of Terragrunt may quote one. */
+function isMisnamedTflintConfig({ path, text }: ConfigFile): boolean {
+  const kind = kindOf(path);
+  if (kind !== undefined && kind !== 'shared') return false;
+  return hasTflintBlock(text) && !hasTerragruntNeeds(text) && !/^[ \t\uFEFF]*(?:locals|inputs)\b/m.test(text);
 }
 
 function withoutResources({ path, text }: ConfigFile): ConfigFile {

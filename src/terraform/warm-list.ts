@@ -3,7 +3,7 @@ import { type Platform, parsePlatform } from '../address/address.ts';
 import { WELL_KNOWN_CLIS } from '../address/cli.ts';
 import { isToolAddress, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { explain } from '../errors.ts';
-import { kindOf } from './file-kinds.ts';
+import { hasTflintBlock, kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
 import { LIST_KINDS, type ListKind } from './needs.ts';
 import { isTree, YamlFile } from './yaml.ts';
@@ -44,7 +44,7 @@ export function guessName(text: string): string {
     return new RegExp(`^\\s*\\{\\s*"(?:${SECTIONS.join('|')})"`).test(text) ? 'list.json' : 'main.tf.json';
   // These two may hold secrets, which are removed only from files of their kinds.
   if (/^[ \t]*\[\[?(?:tools|env|vars|tasks|settings)[\].]/m.test(text)) return 'mise.toml';
-  if (/^(?:plugin[ \t]+[\w"-]+|tflint)[ \t]*\{/m.test(text)) return '.tflint.hcl';
+  if (hasTflintBlock(text)) return '.tflint.hcl';
   if (/^provider +"[^"/\n]+\//m.test(text)) return '.terraform.lock.hcl';
   return /^[ \t]*\w[\w \t"-]*\{/m.test(text) ? 'main.tf' : 'list.txt';
 }

@@ -177,3 +177,16 @@ test('a TOML file with an unknown name is not sent', () => {
   const file = { path: 'config.toml', text: '[env]\nTOKEN = "hunter2"', isNamed: true };
   expect(prepareFiles([file])).toEqual([{ path: 'config.toml', text: '' }]);
 });
+
+test.for(['lint.hcl', '.tflint.HCL', 'tflint.conf'])('a configuration of tflint named %s is not sent', (path) => {
+  const file = { path, text: `\uFEFF${plugin} secret_key = "hunter2"\n}` };
+  const error = expect.stringContaining('--stdin-name .tflint.hcl');
+  expect(prepareFiles([{ ...file, isNamed: true }])).toEqual([{ path, text: '', error }]);
+  const unit = { path: 'terragrunt.hcl', text: '' };
+  expect(prepareFiles([unit, file])).toEqual([unit]);
+});
+
+test.for(['generate "lint" {', 'locals {', 'inputs = {'])('a file of Terragrunt may quote one in %s', (start) => {
+  const file = { path: 'root.hcl', text: `${start}\n contents = <<EOT\n${plugin}}\nEOT\n}` };
+  expect(prepareFiles([{ ...file, isNamed: true }])).toEqual([file]);
+});
