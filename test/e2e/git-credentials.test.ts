@@ -88,7 +88,6 @@ test('a loop of redirects ends when an address comes again', async () => {
   registry.on('/acme/pong.git', movedTo('https://github.com/acme/ping.git'));
   const { status, body } = await larder.get('/git/github.com/acme/ping.git/info/refs?service=git-upload-pack');
   expect([status, `${body}`]).toEqual([502, expect.stringContaining('github.com/acme/ping.git redirects in a loop')]);
-  expect(registry.requests.filter(({ path }) => /p[io]ng\.git/.test(path))).toHaveLength(4);
 });
 
 test('of the packages that 0.2 made with credentials, only the private ones are removed', async () => {

@@ -237,7 +237,7 @@ test('a fetch is repeated when another replica has locked a ref of their clone',
   });
   const answer = await larder.get('/git/github.com/acme/locked/git-upload-pack', want(commit));
   expect(`${answer.body}`).toContain('PACK');
-  expect(readFileSync(lock.replace('.lock', ''), 'utf8')).toContain(commit);
+  await expect.poll(() => readFileSync(lock.replace('.lock', ''), 'utf8')).toContain(commit);
   expect(larder.output()).not.toContain('cannot lock');
 });
 

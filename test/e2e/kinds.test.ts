@@ -276,7 +276,7 @@ test('status names each host that has failed, and counts a CLI apart from provid
     ['a CLI', 'a repository', 'a tool'].map((wanted) => sampleOf(ENTRIES.find(({ name }) => name === wanted))),
   );
   await cli.fetch(larder);
-  await larder.stored(1);
+  await expect.poll(() => listStored(larder)).toHaveLength(1);
   registry.on('', status(401));
   for (const sample of others) await expect(sample.fetch(larder)).rejects.toThrow();
   const { output } = await larder.command(['status']);

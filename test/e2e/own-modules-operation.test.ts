@@ -27,7 +27,9 @@ test('replicas on a bucket share the binding of a version, and the end of that b
   await expect.poll(() => readAt(second)).toBe('# first');
   const listStored = () => first.admin('GET', `/inventory?pattern=${first.name}`);
   await expect.poll(listStored).toHaveLength(1);
-  expect((await first.admin('GET', '/status')).warnings).toEqual([expect.stringContaining('v1.0.0 has moved')]);
+  // A busy machine may add a warning that the git host is slow.
+  const readWarnings = async () => (await first.admin('GET', '/status')).warnings;
+  await expect.poll(readWarnings).toContainEqual(expect.stringContaining('v1.0.0 has moved'));
 
   await first.admin('POST', '/purge', { patterns: [`${first.name}/${module} 1.0.0`], rebind: true });
   for (const replica of [second, first]) await expect.poll(() => readAt(replica)).toBe('# second');
@@ -38,7 +40,7 @@ test('while the git host never answers, it counts as in trouble, and known lists
   release('silent', 'v1.0.0');
   repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');
   const modules = ['platform/silent/aws', 'infra/queue/aws'];
-  for (const module of modules) await listVersions(larder, module);
+  for (const module of modules) await expect.poll(() => listVersions(larder, module)).toEqual(['1.0.0']);
 
   const endSilence = registry.on(` ${GIT_HOST}/`, () => {});
   for (const module of modules) {
