@@ -30,7 +30,7 @@ export const blockCommand: Command = serverCommand<Options>(
     const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
     const downloads = usage ? [...describeUsage(usage), []] : [];
     const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
-    // A block is sent first, because listing a large store takes time.
+    // The block goes before `noteIfUnknown`, which takes time in a large store.
     const answer = options.dryRun ? undefined : await send(server, patterns, options);
     const notes = describeProposals(proposals ?? []);
     for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
@@ -53,7 +53,7 @@ export const blockCommand: Command = serverCommand<Options>(
   .option('--dry-run', 'only show who has downloaded what would be blocked')
   .option('--remove', 'lift the blocks with these patterns');
 
-/** A pattern that fits nothing may block a release ahead, or have a typing error. */
+/** Returns a note if a pattern fits nothing. That is no error, because a release can be blocked before it appears. */
 async function noteIfUnknown(server: Server, text: string): Promise<string[]> {
   const pattern = new Pattern(text);
   // With a whole address or with constraints, the inventory would select less than a block covers.

@@ -16,10 +16,16 @@ export interface Filter {
   readonly exclude: readonly Pattern[];
 }
 
+interface RegistryRules {
+  /** An address has to pass all of them. A host has two if it is in both `clis` and `upstreams.hosts`. */
+  readonly filters: readonly Filter[];
+  readonly forwardsToken: boolean;
+}
+
 /** The rules of the settings, with their patterns read. */
 export interface Rules {
   /** By hostname. The publishers of the CLIs count as registries, and so does this mirror if it has own modules. */
-  readonly registries: ReadonlyMap<string, { filters: readonly Filter[]; forwardsToken: boolean }>;
+  readonly registries: ReadonlyMap<string, RegistryRules>;
   readonly ownNamespaces: OwnNamespaces;
   readonly clis: readonly Cli[];
   /** The repositories that clients may clone, by hostname. */
@@ -36,10 +42,9 @@ export function readRules(config: Config): Rules {
   const parse = (texts: readonly string[], host: string) => texts.map((text) => new Pattern(text, host));
   const { clis, upstreams } = config;
   const entries = [...Object.entries(clis), ...Object.entries(upstreams.hosts)];
-  const registries = new Map<string, { filters: readonly Filter[]; forwardsToken: boolean }>();
+  const registries = new Map<string, RegistryRules>();
   for (const [host, settings] of entries) {
     if (!settings) continue;
-    // A publisher may be listed as a registry too. The filters of both entries then apply.
     const filter = { include: parse(settings.include, host), exclude: parse(settings.exclude, host) };
     const filters = [...(registries.get(host)?.filters ?? []), filter];
     registries.set(host, { filters, forwardsToken: settings.credentials.forward === true });

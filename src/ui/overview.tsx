@@ -6,14 +6,14 @@ import { bytes, Failure, Loading, moment, plural } from './components.tsx';
 import { type Column, Table } from './table.tsx';
 
 type Minute = Status['traffic'][number];
-type Registry = Status['registries'][number];
+type Host = Status['registries'][number];
 
 /** How long a registry counts as in trouble, because only requests show that it is well again. */
 const TROUBLE_MS = 600_000;
 
-const troubleAt = ({ lastTrouble }: Registry): number => Date.parse(lastTrouble?.at ?? '') || 0;
+const troubleAt = ({ lastTrouble }: Host): number => Date.parse(lastTrouble?.at ?? '') || 0;
 
-const REGISTRY_COLUMNS: Column<Registry>[] = [
+const HOST_COLUMNS: Column<Host>[] = [
   { name: 'Host', type: 'short', cell: ({ hostname }) => hostname },
   {
     name: 'State',
@@ -59,7 +59,7 @@ export function Overview() {
 
       <h2>Hosts</h2>
       <Table
-        columns={REGISTRY_COLUMNS}
+        columns={HOST_COLUMNS}
         items={[...registries, ...others].sort((a, b) => troubleAt(b) - troubleAt(a))}
         keyOf={({ hostname }) => hostname}
       />

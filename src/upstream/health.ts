@@ -89,7 +89,7 @@ export class HostHealth {
 
   /** Returns one sentence for each host in trouble. They may name private addresses, so they are for operators. */
   describe(): string[] {
-    return [...this.hosts.values()].flatMap((host) => host.findReason()?.message ?? []);
+    return [...this.hosts.values()].flatMap((host) => host.findFullError()?.message ?? []);
   }
 
   /** Starts the probes that are due, and reports changes. */
@@ -122,7 +122,7 @@ class Host {
   /** Whether the log has its current trouble. */
   private isReported = false;
   private trouble: Trouble | undefined;
-  /** The whole error of the request that has failed last. */
+  /** The error of the request that has failed last, with the address that `trouble` leaves out. */
   private lastFailure: LarderError | undefined;
   /** The requests that began after the last prompt answer and still wait, the oldest first. */
   private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
@@ -145,7 +145,7 @@ class Host {
   }
 
   /** Returns the error of the current trouble with all its details, for operators. */
-  findReason(): LarderError | undefined {
+  findFullError(): LarderError | undefined {
     const trouble = this.findTrouble();
     return trouble?.kind === 'failing' ? this.lastFailure : trouble?.error;
   }
@@ -207,7 +207,7 @@ class Host {
   }
 
   reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
-    const error = this.findReason();
+    const error = this.findFullError();
     if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
     if (!error && this.isReported) logger.info('a host is back', { host: this.name });
     this.isReported = error !== undefined;

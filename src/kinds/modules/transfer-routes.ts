@@ -28,7 +28,8 @@ export function moduleTransferRoutes(parts: ModuleTransferParts, bindings: Carri
       role: 'admin',
       answer: z.union([exportedVersionSchema.partial({ sha256: true }), z.object({ elsewhere: z.string() })]),
       handle: async ({ params }) => {
-        const [module, version] = [open(moduleIn(params)), parseVersion(params.version)];
+        const module = open(moduleIn(params));
+        const version = parseVersion(params.version);
         return { ...(await module.locate(version)), binding: await bindings.export(module.address, version) };
       },
     }),
@@ -41,7 +42,8 @@ export function moduleTransferRoutes(parts: ModuleTransferParts, bindings: Carri
       body: exportedVersionSchema,
       answer: nothing,
       handle: async ({ params, body }) => {
-        const [module, version] = [open(moduleIn(params)), parseVersion(params.version)];
+        const module = open(moduleIn(params));
+        const version = parseVersion(params.version);
         await bindings.import(module.address, version, body);
         await module.importVersion(version, body);
         return {};

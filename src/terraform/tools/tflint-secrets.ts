@@ -4,9 +4,17 @@
  */
 import type { ConfigFile } from '../input.ts';
 
-/** The only words and strings that are sent, each by the path that ends with it. */
-const ALLOWED =
-  /^(?:\nplugin(?:\n.*(?:\nsource(?:\n[^@\n]*)?|\n(?:version|enabled)(?:\n.*)?)?)?|\nconfig(?:\nplugin_dir(?:\n.*)?)?|\ntflint(?:\nrequired_version(?:\n.*)?)?)$/;
+/**
+ * The paths of the only words and strings that are sent. A path has a line for each block type, label, argument and value
+ * up to a token, such as `\nplugin\naws\nversion\n0.38.0`. A `source` with `@` may have a password.
+ */
+const ALLOWED_PATHS = [
+  /^\nplugin(?:\n.*)?$/,
+  /^\nplugin\n.*\nsource(?:\n[^@\n]*)?$/,
+  /^\nplugin\n.*\n(?:version|enabled)(?:\n.*)?$/,
+  /^\nconfig(?:\nplugin_dir(?:\n.*)?)?$/,
+  /^\ntflint(?:\nrequired_version(?:\n.*)?)?$/,
+];
 const KEYWORDS = /^(?:true|false|null|for|in|if)$/;
 /** Longer than any allowed path. */
 const MAX_PATH_LENGTH = 1_000;
@@ -26,11 +34,11 @@ const TOKENS = new RegExp(
 );
 
 /**
- * Returns the file with a placeholder for each word and string that is not `ALLOWED`, and without comments. Punctuation
+ * Returns the file with a placeholder for each word and string that is not allowed, and without comments. Punctuation
  * and line ends stay, so that a syntax error keeps its line. Reads the native syntax and JSON alike.
  */
 export function withoutTflintSecrets({ path: file, text }: ConfigFile): ConfigFile {
-  /** The path of each open bracket. A path has a line for each block type, label, argument and value that leads there. */
+  /** The path of each open bracket. */
   const open: string[] = [];
   let path = '';
   let count = 0;
@@ -47,7 +55,8 @@ export function withoutTflintSecrets({ path: file, text }: ConfigFile): ConfigFi
     }
     if (closingQuote === '') return '"';
     if (path.length < MAX_PATH_LENGTH) path += `\n${token.replaceAll('"', '')}`;
-    const isAllowed = path.length < MAX_PATH_LENGTH && ALLOWED.test(path) && !token.includes('${');
+    const isAllowed =
+      path.length < MAX_PATH_LENGTH && ALLOWED_PATHS.some((allowed) => allowed.test(path)) && !token.includes('${');
     if (isAllowed || KEYWORDS.test(token)) return token;
     if (closingQuote) return '"(not sent)"';
     return /^[\d-]/.test(token) ? '0' : `x${++count}`; // arguments need different names

@@ -98,7 +98,7 @@ export async function* streamGit(
 
 /**
  * Runs git in a bare repository and returns what it writes, without the last line break. Replicas with a common data
- * directory share their clones, so a command that has lost a ref to another process is run again.
+ * directory share their clones, so a command is run again when another process has locked one of its refs.
  * @throws as `streamGit`
  */
 export async function runGit(directory: string, args: readonly string[], options: RunOptions = {}): Promise<string> {

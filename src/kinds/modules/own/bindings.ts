@@ -51,7 +51,7 @@ export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
 }
 
 /** Abbreviates a commit for messages. */
-export function short(commit: string): string {
+export function shortCommit(commit: string): string {
   return commit.slice(0, 12);
 }
 
@@ -62,12 +62,12 @@ export function rebindCommand(address: string, version: Version): string {
 
 /** Returns one sentence for each tag that disagrees with the binding of a version. */
 export function describeConflicts(address: string, version: Version, binding: Binding): string[] {
-  const kept = `${address} ${version} stays at commit ${short(binding.commit)}`;
+  const kept = `${address} ${version} stays at commit ${shortCommit(binding.commit)}`;
   const purge = rebindCommand(address, version);
   return (binding.conflicts ?? []).map(({ tag, commit }) =>
     tag === binding.tag
-      ? `${kept}, although its tag ${tag} has moved to ${short(commit)}; move the tag back, or accept it with ${purge}`
-      : `${kept} of the tag ${binding.tag}, although the tag ${tag} is at ${short(commit)}; delete ${tag}, or delete ${binding.tag} and run ${purge}`,
+      ? `${kept}, although its tag ${tag} has moved to ${shortCommit(commit)}; move the tag back, or accept it with ${purge}`
+      : `${kept} of the tag ${binding.tag}, although the tag ${tag} is at ${shortCommit(commit)}; delete ${tag}, or delete ${binding.tag} and run ${purge}`,
   );
 }
 

@@ -3,7 +3,7 @@ import type { Version } from '../../../address/version.ts';
 import { LarderError } from '../../../errors.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { ExportedVersion } from '../record.ts';
-import { type Bindings, rebindCommand, short } from './bindings.ts';
+import { type Bindings, rebindCommand, shortCommit } from './bindings.ts';
 
 /**
  * Carries the binding of a version with its package, from export to import. A mirror that has the namespace from another
@@ -28,8 +28,8 @@ export class CarriedBindings {
       const own = module.hostname === this.namespaces.hostname ? bound[version] : undefined;
       if (!own) return { ...bound, [version]: { ...binding, directory } };
       if (own.commit === binding.commit && own.directory === directory) return bound;
-      const here = `${short(own.commit)} ${own.directory}`.trim();
-      const there = `${short(binding.commit)} ${directory}`.trim();
+      const here = `${shortCommit(own.commit)} ${own.directory}`.trim();
+      const there = `${shortCommit(binding.commit)} ${directory}`.trim();
       throw new LarderError(
         'INTEGRITY',
         `${module} ${version} is bound to commit ${here}, and in the export to ${there}`,

@@ -17,7 +17,7 @@ import type { ListedVersion, VersionList } from '../../../upstream/version-list.
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import { rightsOf } from '../fetch-source.ts';
 import type { ModuleOrigin, VersionFacts } from '../origin.ts';
-import { type Bindings, type Bound, bind, type Candidate, describeConflicts, short } from './bindings.ts';
+import { type Bindings, type Bound, bind, type Candidate, describeConflicts, shortCommit } from './bindings.ts';
 import { checkOutModule } from './check-out.ts';
 import type { Refreshes } from './refreshes.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
@@ -123,14 +123,14 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   /**
-   * A location may be cached from before a `purge --rebind`. A package made from it would be stored under the new binding,
-   * and change when it is made again. While the bindings cannot be read, they cannot be ended either.
+   * Keeps a location that was cached before a `purge --rebind` from making a package of the old commit. Bindings that
+   * cannot be read count as unchanged, because no purge can end them meanwhile.
    * @throws NOT_FOUND unless the version is still bound to the commit
    */
   private async confirmBinding(version: Version, commit: string): Promise<void> {
     const bound = await this.parts.bindings.read(this.module.path).catch(() => undefined);
     if (!bound || bound[version]?.commit === commit) return;
-    const message = `${this.module} ${version} is no longer bound to commit ${short(commit)}`;
+    const message = `${this.module} ${version} is no longer bound to commit ${shortCommit(commit)}`;
     throw new LarderError('NOT_FOUND', message, { hint: 'try again' });
   }
 
