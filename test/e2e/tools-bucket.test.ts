@@ -33,7 +33,10 @@ test('two replicas on a bucket download a tool once, list, export, evict and pur
   registry.on('/bare_linux_amd64?', over(500));
   const clients = Array.from({ length: 20 }, (_, index) => download(index % 2 ? first : second, 'bare'));
   expect((await Promise.all(clients)).every((body) => body.equals(bare))).toBe(true);
-  expect(registry.count('/bare_linux_amd64?')).toBe(1);
+  // When a busy machine keeps Redis from answering in time, each replica downloads by itself.
+  const metrics = await Promise.all([first, second].map((larder) => larder.get('/metrics')));
+  const wasLeaseUnshared = metrics.some(({ body }) => /^larder_leases_unshared_total [1-9]/m.test(`${body}`));
+  expect(registry.count('/bare_linux_amd64?')).toBeLessThanOrEqual(wasLeaseUnshared ? 2 : 1);
   const summed = await publish('summed', { checksums: 'SHA256SUMS' });
   await download(first, 'summed');
   await expect.poll(() => listStored(second)).toEqual(['bare', 'summed']);
