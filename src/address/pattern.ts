@@ -99,6 +99,9 @@ export function parsePatterns(texts: readonly string[]): (subject: Subject) => b
 /** Says how to correct a pattern that begins with no registry, or with one that is not mirrored. */
 export function hostnameHint({ parts, constraints }: Pattern): string {
   const path = (isHostname(parts[0] ?? '') ? parts.slice(1) : parts).join('/') || '*';
+  // A version outside the quotes of its pattern looks like a hostname. The hint below would propose '*/*' for it.
+  if (path === '*' && parts.length === 1)
+    return "name a mirrored host; a version belongs inside the quotes of its pattern, as in '*/acme/widget 2.1.0'";
   const rest = `${path} ${constraints}`.trim().slice(0, 100);
   // After a hostname, a single name is read as a namespace: a block of '*/terragrunt 1.0.6' would not stop Terragrunt.
   if (parts.length === 1 && !isHostname(path))

@@ -54,6 +54,9 @@ test('operators see what is stored, and purge it', async () => {
   await expect(larder.admin('POST', '/purge', { patterns: ['acme/widget'] })).rejects.toThrow(
     'begin with the registry',
   );
+  await expect(larder.admin('PUT', '/blocks', { patterns: ['*/acme/widget', '2.1.0'], reason: 'bad' })).rejects.toThrow(
+    'a version belongs inside the quotes',
+  );
   const { purged } = await larder.admin('POST', '/purge', { patterns: [`${provider} < 2`] });
   expect(purged.sort()).toEqual([`${provider} 1.0.0`, `${provider} 1.1.0`]);
   expect((await list()).map(({ version }) => version).sort()).toEqual(['1.0.0', '2.0.0']);
