@@ -65,7 +65,7 @@ export class Remote {
    * @throws UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID, NOT_FOUND, SEALED, STORAGE
    */
   run(directory: string, ...args: string[]): Promise<string> {
-    return this.runWatched(directory, args, { signal: this.options.signal, isDownload: true });
+    return this.watchTrouble(() => this.runWatched(directory, args, { signal: this.options.signal, isDownload: true }));
   }
 
   /** Creates an empty local repository to fetch into. @throws as `run` */
@@ -81,10 +81,13 @@ export class Remote {
   listRefs(directory: string, patterns: readonly string[], limitMs?: number): Promise<string> {
     const { signal } = this.options;
     const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
-    return this.runWatched(directory, ['ls-remote', '--symref', 'origin', 'HEAD', ...patterns], {
-      signal: until,
-      isDownload: false,
-    });
+    const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...patterns];
+    return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false }));
+  }
+
+  /** Notes a failure for `status`, under a name that tells the git host from a registry of the same name. */
+  private watchTrouble<T>(work: () => Promise<T>): Promise<T> {
+    return this.options.client.watchTrouble({ hostname: `git ${this.url.host}` }, work);
   }
 
   /** Follows redirects, and notes how each host answers. */
@@ -99,8 +102,7 @@ export class Remote {
       // Each hop starts git twice, so a loop must not run until the limit. Git keeps no cookie that could end one.
       if (asked.has(this.url.href)) throw this.invalid('redirects in a loop');
       asked.add(this.url.href);
-      const host = { hostname: `git ${this.url.host}` }; // `status` tells it from a registry of the same name
-      const connection = await client.watchTrouble(host, () => this.connect());
+      const connection = await this.connect();
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
       const run = (): Promise<string | URL> =>
@@ -112,7 +114,7 @@ export class Remote {
       const restart = (isBack: boolean): void => {
         if (isBack && !isReceiving(directory)) restarting.abort();
       };
-      const probe = (): Promise<void> => this.probe(connection);
+      const probe = (): Promise<void> => this.watchTrouble(() => this.probe(connection));
       const request = {
         url: connection.target,
         registry: 'git',
@@ -121,7 +123,7 @@ export class Remote {
         restart,
         cancelled: this.options.signal,
       };
-      const result = await client.watchTrouble(host, () => client.health.watch(request, run));
+      const result = await client.health.watch(request, run);
       if (typeof result === 'string') return result;
       this.url = result;
     }
