@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, vi } from 'vitest';
 import { parse } from 'yaml';
 import { movedTo } from '../support/git-host.ts';
+import { startLarder } from '../support/larder.ts';
 import {
   askAsReader,
   download,
@@ -250,6 +251,18 @@ describe('a version never changes', () => {
     const refused = await second.command(['import', carried]);
     expect(refused).toEqual({ exitCode: 1, output: expect.stringMatching(/is bound to commit .* --rebind/) });
     expect((await download(second, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+    await untilStored(module, '1.0.0', second);
+    const stored = await second.command(['import', carried]);
+    expect(stored).toEqual({ exitCode: 1, output: expect.stringMatching(/is stored from commit .* --rebind/) });
+
+    // A mirror that knows the first one only as a registry would serve the module without a token.
+    const plain = await startLarder({
+      registry,
+      config: { sealed: true, upstreams: { hosts: { [larder.name]: {} } } },
+    });
+    const open = await plain.command(['import', carried]);
+    expect(open).toEqual({ exitCode: 1, output: expect.stringContaining('set modules.namespaces.platform.registry') });
+    expect((await plain.get(`/registry/${larder.name}/v1/modules/${module}/versions`)).status).toBe(503);
   });
 
   test('after another replica has rebound it: the location that this one remembers makes no package', async () => {

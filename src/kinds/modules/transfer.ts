@@ -14,6 +14,7 @@ import { hashBytes } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { upgradeModuleRecord } from './format-1.ts';
 import { hostnameIn, moduleLayout, packagePath, parseModulePath, recordBeside, recordName } from './layout.ts';
+import { rebindCommand, shortCommit } from './own/bindings.ts';
 import type { ExportedVersion } from './record.ts';
 import { exportedVersionSchema } from './record.ts';
 
@@ -89,13 +90,27 @@ async function importVersion(path: string, importer: Importer, named: Set<string
   if (!isLeftOut) await reader.verify(file);
   const target = routeOfPackage(path);
   importer.targets.set(path, target);
-  if (await importer.findTag(target)) return 'present';
+  const routeOfRecord = `/admin/files/modules/${module}/${version}.json`;
+  if (await importer.findTag(target)) {
+    if (record.binding) checkSameCommit(module, version, await server.json<ExportedVersion>(routeOfRecord), record);
+    return 'present';
+  }
   if (importer.isDryRun) return 'stored';
-  await server.json(`/admin/files/modules/${module}/${version}.json`, 'PUT', record);
+  await server.json(routeOfRecord, 'PUT', record);
   if (await importer.findTag(target)) return 'stored'; // the mirror has the package for another module
   if (isLeftOut) throw importer.explainSkippedExport(file, `${module}`);
   await importer.upload(file, `/admin/files/${upgradeExportedPath(file)}`);
   return 'stored';
+}
+
+/** @throws INTEGRITY when the mirror and the export have a version of an own module from different commits */
+function checkSameCommit(module: Module, version: Version, stored: ExportedVersion, exported: ExportedVersion): void {
+  const [here, there] = [stored.binding?.commit, exported.binding?.commit];
+  if (!here || !there || here === there) return;
+  const message = `${module} ${version} is stored from commit ${shortCommit(here)}, and in the export from ${shortCommit(there)}`;
+  throw new LarderError('INTEGRITY', message, {
+    hint: `to accept the export, run ${rebindCommand(`${module}`, version)} and import it again`,
+  });
 }
 
 /** Imports a package that no record names. */

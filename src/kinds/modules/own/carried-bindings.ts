@@ -21,9 +21,17 @@ export class CarriedBindings {
     return binding ? { tag: binding.tag, commit: binding.commit, date: binding.date } : undefined;
   }
 
-  /** @throws INTEGRITY when this mirror makes the version from git, and has bound it to other files; STORAGE */
+  /**
+   * @throws NOT_ALLOWED when this mirror would serve an own module as any other, to anonymous clients too; INTEGRITY when
+   * it makes the version from git, and has bound it to other files; STORAGE
+   */
   async import(module: Module, version: Version, { binding, subdir: directory }: ExportedVersion): Promise<void> {
-    if (!binding || !this.namespaces.includes(module)) return;
+    if (!binding) return;
+    if (!this.namespaces.includes(module)) {
+      throw new LarderError('NOT_ALLOWED', `${module} is an own module, and this mirror would not keep it private`, {
+        hint: `set modules.namespaces.${module.namespace}.registry to ${module.hostname}`,
+      });
+    }
     await this.bindings.update(module.path, (bound) => {
       const own = module.hostname === this.namespaces.hostname ? bound[version] : undefined;
       if (!own) return { ...bound, [version]: { ...binding, directory } };
