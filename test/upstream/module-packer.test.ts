@@ -13,6 +13,7 @@ import type { ModuleSource } from '../../src/upstream/module-source.ts';
 import { repack } from '../../src/upstream/repack.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { startRegistry, status, wrongBit } from '../support/registry.ts';
+import { atEnd } from '../support/resources.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'packer-'));
 const token = 'secret-token';
@@ -115,12 +116,11 @@ test('includes submodules of submodules, each admitted first', async () => {
     '/lib/inner.git',
   ]);
 
-  const admitProgram = async (_: unknown, { pathname }: URL) => {
+  admit.mockImplementation(async (_, { pathname }) => {
     if (pathname === '/lib/inner.git') throw new LarderError('SEALED', 'not admitted');
-  };
-  await expect(pack(git('acme/app.git'), '', { client: { admitProgram, health: client.health } })).rejects.toThrow(
-    'the submodule in: not admitted',
-  );
+  });
+  atEnd(() => admit.mockReset());
+  await expect(pack(git('acme/app.git'))).rejects.toThrow('the submodule in: not admitted');
 });
 
 test('replaces links by what they lead to', async () => {
