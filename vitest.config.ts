@@ -14,7 +14,7 @@ const unit = ['test/unit/**/*.test.ts', 'test/architecture.test.ts'];
 const slow = [
   'test/differential/*.test.ts',
   'test/e2e/{egress,faults,kill,state,weekly-exports}.test.ts',
-  'test/e2e/{bad-days,bucket-requests,chain,doctor,fleet,login,redis,repositories}.test.ts',
+  'test/e2e/{bad-days,bucket-requests,carry,chain,doctor,downloads,fleet,login,oci,redis,repositories}.test.ts',
   'test/e2e/own-modules*.test.ts',
   'test/e2e/tools-*.test.ts',
   'test/freeze/{generated,inputs,limits}.test.ts',
