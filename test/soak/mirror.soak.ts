@@ -103,9 +103,11 @@ async function check(larder: Larder, path: string, isRight: (path: string) => Pr
   const outcome = await isRight(path).then(Boolean, (error: Error) => error.message);
   const ms = Math.round(performance.now() - startedAt);
   const isOfOperator = !/^\/(?:providers|registry|tools)\//.test(path);
+  // Only the store knows which commit a version of an own module is bound to, so git cannot stand in for it.
+  const needsStore = isOfOperator || disk || path.includes(own.path);
   const until = Math.max(
     explainedUntil.registry,
-    isOfOperator || disk ? explainedUntil.store : 0,
+    needsStore ? explainedUntil.store : 0,
     larder === restarted ? explainedUntil.restarted : 0,
   );
   const ofOutages = /\b5\d\d {|ECONN|EPIPE|aborted|hang up|disconnected|^only stored versions/;
