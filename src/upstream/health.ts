@@ -280,7 +280,7 @@ class Host {
     return false;
   }
 
-  /** Other clients get the error of a host in trouble, and must not learn from it what one client has asked for. */
+  /** Removes the requested path from an error. All clients of the host get this error, and the path may be private. */
   private withoutAddress(error: LarderError): LarderError {
     if (error.connection) return error; // it names only the host
     const said = error.answer ? `answered ${error.answer.status} to another request` : 'has failed another request';

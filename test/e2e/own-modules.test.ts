@@ -253,7 +253,7 @@ describe('a version never changes', () => {
     expect((await download(second, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
     await untilStored(module, '1.0.0', second);
     const stored = await second.command(['import', carried]);
-    expect(stored).toEqual({ exitCode: 1, output: expect.stringMatching(/is stored from commit .* --rebind/) });
+    expect(stored).toEqual({ exitCode: 1, output: expect.stringMatching(/is bound to commit .* --rebind/) });
 
     // A mirror that knows the first one only as a registry would serve the module without a token.
     const plain = await startLarder({

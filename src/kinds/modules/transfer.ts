@@ -14,7 +14,7 @@ import { hashBytes } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { upgradeModuleRecord } from './format-1.ts';
 import { hostnameIn, moduleLayout, packagePath, parseModulePath, recordBeside, recordName } from './layout.ts';
-import { rebindCommand, shortCommit } from './own/bindings.ts';
+import { importConflict, shortCommit } from './own/bindings.ts';
 import type { ExportedVersion } from './record.ts';
 import { exportedVersionSchema } from './record.ts';
 
@@ -107,10 +107,7 @@ async function importVersion(path: string, importer: Importer, named: Set<string
 function checkSameCommit(module: Module, version: Version, stored: ExportedVersion, exported: ExportedVersion): void {
   const [here, there] = [stored.binding?.commit, exported.binding?.commit];
   if (!here || !there || here === there) return;
-  const message = `${module} ${version} is stored from commit ${shortCommit(here)}, and in the export from ${shortCommit(there)}`;
-  throw new LarderError('INTEGRITY', message, {
-    hint: `to accept the export, run ${rebindCommand(`${module}`, version)} and import it again`,
-  });
+  throw importConflict(`${module}`, version, shortCommit(here), shortCommit(there));
 }
 
 /** Imports a package that no record names. */

@@ -99,7 +99,7 @@ export class Remote {
     const { client } = this.options;
     const asked = new Set<string>();
     while (asked.size <= MAX_REDIRECTS) {
-      // Each hop starts git twice, so a loop must not run until the limit. Git keeps no cookie that could end one.
+      // Stop at the first repeated URL, because each redirect costs two git processes. Without cookies, a loop never ends.
       if (asked.has(this.url.href)) throw this.invalid('redirects in a loop');
       asked.add(this.url.href);
       const connection = await this.connect();

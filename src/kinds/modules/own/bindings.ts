@@ -1,6 +1,7 @@
 import { bulkhead } from 'cockatiel';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
+import { LarderError } from '../../../errors.ts';
 import { remember } from '../../../remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
@@ -58,6 +59,13 @@ export function shortCommit(commit: string): string {
 /** Returns the command that ends the binding of a version. */
 export function rebindCommand(address: string, version: Version): string {
   return `larder purge --rebind '${address} ${version}'`;
+}
+
+/** Returns the error for an import of a version that this mirror has from other files. Both sides are named by their commit. */
+export function importConflict(address: string, version: Version, here: string, inExport: string): LarderError {
+  const message = `${address} ${version} is bound to commit ${here}, and in the export to ${inExport}`;
+  const hint = `to accept the export, run ${rebindCommand(address, version)} and import it again`;
+  return new LarderError('INTEGRITY', message, { hint });
 }
 
 /** Returns one sentence for each tag that disagrees with the binding of a version. */

@@ -3,7 +3,7 @@ import type { Version } from '../../../address/version.ts';
 import { LarderError } from '../../../errors.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { ExportedVersion } from '../record.ts';
-import { type Bindings, rebindCommand, shortCommit } from './bindings.ts';
+import { type Bindings, importConflict, shortCommit } from './bindings.ts';
 
 /**
  * Carries the binding of a version with its package, from export to import. A mirror that has the namespace from another
@@ -22,7 +22,7 @@ export class CarriedBindings {
   }
 
   /**
-   * @throws NOT_ALLOWED when this mirror would serve an own module as any other, to anonymous clients too; INTEGRITY when
+   * @throws NOT_ALLOWED when the namespace is not configured here, so that anonymous clients could read the module; INTEGRITY when
    * it makes the version from git, and has bound it to other files; STORAGE
    */
   async import(module: Module, version: Version, { binding, subdir: directory }: ExportedVersion): Promise<void> {
@@ -38,13 +38,7 @@ export class CarriedBindings {
       if (own.commit === binding.commit && own.directory === directory) return bound;
       const here = `${shortCommit(own.commit)} ${own.directory}`.trim();
       const there = `${shortCommit(binding.commit)} ${directory}`.trim();
-      throw new LarderError(
-        'INTEGRITY',
-        `${module} ${version} is bound to commit ${here}, and in the export to ${there}`,
-        {
-          hint: `to accept the export, run ${rebindCommand(`${module}`, version)} and import it again`,
-        },
-      );
+      throw importConflict(`${module}`, version, here, there);
     });
   }
 }

@@ -88,7 +88,7 @@ async function readTags(url: URL, options: RemoteOptions, templates: Templates, 
   const [object] = await findObjects(revision.directory, [`${revision.commit}:${directory}`]);
   if (object) return `${found}, and ${newest.tag} has the directory ${directory}`;
   throw new LarderError('NOT_FOUND', `the tag ${newest.tag} of ${remote} has no directory ${directory}`, {
-    hint: 'such a tag is no version; check the name of the module, and the setting directory',
+    hint: 'a tag without that directory does not count as a version; check the name of the module, and the setting directory',
   });
 }
 
