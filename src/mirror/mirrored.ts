@@ -2,6 +2,7 @@ import type * as z from 'zod';
 import type { KindName, Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { unlessLate } from '../async.ts';
+import type { Artifact } from '../cache/artifact.ts';
 import type { Answer, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import { LarderError } from '../errors.ts';
@@ -13,6 +14,7 @@ import { ClientRules } from './client-rules.ts';
 import { type Ages, type CooldownParts, explainMissingDates, readAges } from './cooldown.ts';
 import type { DatedAddress } from './dates.ts';
 import { type Publication, readDates } from './dates.ts';
+import type { Download } from './download.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
 import { leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
@@ -58,9 +60,9 @@ export abstract class Mirrored<
   countUses: ((count: number) => void) | undefined;
   /**
    * When the request began, by `performance.now()`. All waits of this object share one deadline that counts from here,
-   * so each request needs an object of its own.
+   * so each request needs an object of its own. Only `withNewDeadline` lets it count anew.
    */
-  protected readonly startedAt = performance.now();
+  protected startedAt = performance.now();
   protected readonly directory: string;
   protected readonly rules: ClientRules;
   protected readonly store: RequestStore;
@@ -204,6 +206,24 @@ export abstract class Mirrored<
     if (this.view.isSealed())
       throw new LarderError('SEALED', `the mirror is sealed and does not ask ${this.upstream.hostname}`);
     return question(this.origin);
+  }
+
+  /** Describes an artifact without fetching it. Each step of its download has a deadline of its own. */
+  protected downloadOf(artifact: Artifact): Promise<Download> {
+    return this.store.downloadOf({
+      ...artifact,
+      expectedSha256: () => this.withNewDeadline(() => artifact.expectedSha256()),
+      fetch: (offset, signal) => this.withNewDeadline(() => artifact.fetch(offset, signal)),
+    });
+  }
+
+  /**
+   * Gives the origin its full time for the documents that a step of a download needs. The store, another replica or an
+   * earlier transfer may have used up the deadline of the request.
+   */
+  protected withNewDeadline<T>(step: () => Promise<T>): Promise<T> {
+    this.startedAt = performance.now();
+    return step();
   }
 
   /** Returns what the origin lists for a version. @throws NOT_FOUND, SEALED; NOT_ALLOWED during its cooldown */

@@ -124,6 +124,21 @@ test('a bucket that falls silent leaves the registry time to answer', async () =
   expect([status, json().archives?.linux_amd64.hashes]).toEqual([200, [`zh:${provider.archive().sha256}`]]);
 });
 
+test('a download gives a slow registry its full time, however long the bucket was silent before', async () => {
+  const provider = registry.provider('acme/late');
+  await larder.get(`/providers/${provider}/1.0.0.json`); // the other replica gets the record, but not the list
+  let isBucketSilent = false;
+  s3.on(provider.archive().name, () => {
+    isBucketSilent = true;
+  });
+  registry.on('acme/late/versions', (_req, res, next) =>
+    isBucketSilent ? setTimeout(next, 3_500) : res.writeHead(403).end(),
+  );
+  const { status, body } = await redirecting.get(pathOf(provider));
+  expect(status, `${body}`).toBe(200);
+  expect(body).toEqual(provider.archive().bytes);
+});
+
 test('a sealed mirror stays sealed while the bucket is down, and serves its local copies', async () => {
   await larder.admin('PUT', '/seal', { sealed: true });
   await install(larder, 'mirror');

@@ -173,7 +173,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
     const place = this.stored.placeOf(path);
     if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
-    return this.store.downloadOf({
+    return this.downloadOf({
       ...place,
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
@@ -267,8 +267,10 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
 
   /** Makes a package. Asks the registry again if its location has expired: some are valid for seconds only. */
   private packWithRetry(path: string, name: string, signal: AbortSignal | undefined): Promise<Incoming> {
-    return this.pack(path, name, signal).catch((error) => {
-      if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return this.pack(path, name, signal, 0);
+    const pack = (freshMs?: number): Promise<Incoming> =>
+      this.withNewDeadline(() => this.pack(path, name, signal, freshMs));
+    return pack().catch((error) => {
+      if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND')) return pack(0);
       throw error;
     });
   }

@@ -191,7 +191,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
       },
       hash: (sha256) => (formatOf(build) === ZIP ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
     };
-    const download = await this.store.downloadOf(artifact);
+    const download = await this.downloadOf(artifact);
     return { ...download, sha256: download.sha256 ?? (await artifact.expectedSha256()) };
   }
 

@@ -141,7 +141,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       accept: (actual, bytes) => this.records.accept(version, file, proof, { sha256: actual, bytes }),
       hash: (actual) => actual,
     };
-    return { ...(await this.store.downloadOf(artifact)), sha256, proof };
+    return { ...(await this.downloadOf(artifact)), sha256, proof };
   }
 
   /** Returns the SHA-256 that the store has recorded for a file. Asks no upstream. @throws STORAGE */
