@@ -76,7 +76,7 @@ describe('versions', () => {
     expect(lists).toEqual([['1.0.0', '1.1.0'], ['1.1.0']]);
     const unknown = await larder.get('/v1/modules/together/other/aws/versions');
     expect([unknown.status, `${unknown.body}`]).toEqual([404, expect.stringContaining('with the directory other')]);
-    expect(registry.count('together.git/info/refs')).toBe(2); // `ls-remote`, and the fetch
+    expect(registry.count('together.git/info/refs')).toBe(1); // each fetch begins there
   });
 
   test('are answered from the cache of answers, as those of a mirrored module are', async () => {

@@ -272,3 +272,37 @@ test('a mirror fetches through another one, follows renames, and finds a loop', 
   });
   expect(`${(await inner.get(path)).body}`).toContain('check git.git.example.test.url');
 }, 60_000);
+
+test('comparing an unchanged repository with its host takes one request, and every change is noticed', async () => {
+  const larder = await startLarder({ registry, config });
+  const asIs = ['-c', 'user.name=test', '-c', 'user.email=test@example.test'];
+  repositories.commit('acme/compared.git', { 'main.tf': '' });
+  atHost('compared', ...asIs, 'tag', '--annotate', '--message=first', 'v1');
+  atHost('compared', 'branch', 'größe');
+  await listRefs(larder, 'compared');
+  const asked = registry.count('acme/compared');
+  await listRefs(larder, 'compared');
+  expect(registry.count('acme/compared') - asked).toBe(1);
+
+  atHost('compared', ...asIs, 'tag', '--annotate', '--force', '--message=second', 'v1');
+  expect(await listRefs(larder, 'compared')).toContain(`${atHost('compared', 'rev-parse', 'v1')}`.trim());
+  atHost('compared', 'checkout', 'größe');
+  expect(await listRefs(larder, 'compared')).toContain('symref=HEAD:refs/heads/größe');
+  atHost('compared', 'branch', '--delete', 'main');
+  expect(await listRefs(larder, 'compared')).not.toContain('refs/heads/main');
+});
+
+test('a host without version 2 of the git protocol is mirrored, and is tried with it only once', async () => {
+  const larder = await startLarder({ registry, config });
+  let withoutGit = 0;
+  registry.on('acme/older', (req, ...rest) => {
+    if (req.headers['user-agent']?.startsWith('Larder/')) withoutGit += 1;
+    delete req.headers['git-protocol'];
+    return repositories.serve(req, ...rest);
+  });
+  for (const text of ['first', 'second']) {
+    const commit = repositories.commit('acme/older.git', { 'main.tf': text });
+    expect(await listRefs(larder, 'older')).toContain(commit);
+  }
+  expect(withoutGit).toBe(1);
+});

@@ -42,7 +42,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
  * @throws as `Remote.run`
  */
 export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<string> {
-  const listed = await remote.listRefs(directory, ['refs/heads/*', 'refs/tags/*', `${MOVES}/*`], firstAnswerMs);
+  const listed = await remote.listRefs(directory, ['refs/heads/', 'refs/tags/', `${MOVES}/`], firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (!listed) await remote.requireRefs(directory);
   if (listed && (await isUpToDate(directory, listed, head))) return listed; // a client waits, and a fetch would ask again

@@ -3,21 +3,19 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { LarderError } from '../../errors.ts';
-import { type Config, readToken } from '../../settings/schema.ts';
+import { readToken } from '../../settings/schema.ts';
 import { storing } from '../../storage/files.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
-import { portOf, proxyFor } from '../proxy.ts';
 import { hideSecrets } from '../secret-paths.ts';
 import { authorities, readAuthorities } from '../trust.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
-import { viaHeader } from '../via.ts';
+import { type Connection, environmentOf, type GitHost } from './connection.ts';
+import { requestRefs } from './ls-refs.ts';
 import { GitError, runGit } from './process.ts';
 
 /** A git host that has not listed its refs after this time counts as silent. */
 export const SILENT_GIT_MS = 7_000;
-
-type GitHost = Partial<Config['git'][string]>;
 
 export interface RemoteOptions {
   /** By hostname, with the port unless it is the usual one. */
@@ -42,13 +40,11 @@ export interface Rights {
 /** The rights of a repository that an operator has named. */
 export const ALL_RIGHTS: Rights = { privateNetwork: true, withheld: undefined };
 
-/** Who is asked for a repository, and how. */
-interface Connection {
-  readonly target: URL;
-  readonly host: GitHost;
-  readonly authorization: string | undefined;
-  /** For requests that the mirror sends itself. */
-  readonly upstream: Upstream;
+interface WatchOptions {
+  readonly signal: AbortSignal;
+  readonly isDownload: boolean;
+  /** Tries to get the output of the command in a faster way. Git runs when this resolves to undefined. */
+  readonly withoutGit?: (connection: Connection) => Promise<string | undefined>;
 }
 
 /** A repository at its host. Git itself follows no redirect: each hop is admitted here and gets its own credentials. */
@@ -74,15 +70,17 @@ export class Remote {
   }
 
   /**
-   * Returns what `ls-remote` says about HEAD and the refs that fit the patterns.
+   * Returns what `ls-remote` says about HEAD and the refs that begin with one of the prefixes.
    * @param limitMs ends the wait for a silent host
    * @throws as `run`
    */
-  listRefs(directory: string, patterns: readonly string[], limitMs?: number): Promise<string> {
-    const { signal } = this.options;
+  listRefs(directory: string, prefixes: readonly string[], limitMs?: number): Promise<string> {
+    const { client, signal } = this.options;
     const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
-    const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...patterns];
-    return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false }));
+    const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...prefixes.map((prefix) => `${prefix}*`)];
+    const withoutGit = (connection: Connection): Promise<string | undefined> =>
+      requestRefs(client, connection, prefixes, AbortSignal.any([until, AbortSignal.timeout(SILENT_GIT_MS)]));
+    return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false, withoutGit }));
   }
 
   /** Notes a failure for `status`, under a name that tells the git host from a registry of the same name. */
@@ -94,7 +92,7 @@ export class Remote {
   private async runWatched(
     directory: string,
     args: readonly string[],
-    { signal, isDownload }: { signal: AbortSignal; isDownload: boolean },
+    { signal, isDownload, withoutGit }: WatchOptions,
   ): Promise<string> {
     const { client } = this.options;
     const asked = new Set<string>();
@@ -123,7 +121,7 @@ export class Remote {
         restart,
         cancelled: this.options.signal,
       };
-      const result = await client.health.watch(request, run);
+      const result = await client.health.watch(request, async () => (await withoutGit?.(connection)) ?? run());
       if (typeof result === 'string') return result;
       this.url = result;
     }
@@ -300,44 +298,4 @@ function readTrusted(name: string, { ca }: GitHost): string {
   } catch (cause) {
     throw new LarderError('UPSTREAM_UNREACHABLE', `git.${name}.ca cannot be read`, { cause });
   }
-}
-
-/** Returns the variables that tell git how to connect. Arguments would show secrets to other users of the machine. */
-function environmentOf({ target, host, authorization }: Connection, caFile: string): NodeJS.ProcessEnv {
-  const settings = [
-    ['remote.origin.url', target.href],
-    ['fetch.unpackLimit', '1'], // one file instead of one for each object
-    ['http.followRedirects', 'false'],
-    ['http.lowSpeedLimit', '1'], // less than a byte a second
-    ['http.lowSpeedTime', '60'], // for a minute
-    ['http.proxy', proxyOf(target)],
-    ['http.sslCAInfo', caFile],
-    ['http.proxySSLCAInfo', caFile],
-    ['http.extraHeader', `Via: ${viaHeader()}`],
-    ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),
-  ];
-  const variables = settings.flatMap(([key, value], index) => [
-    [`GIT_CONFIG_KEY_${index}`, key],
-    [`GIT_CONFIG_VALUE_${index}`, value],
-  ]);
-  const { sshKey, knownHosts } = host;
-  return {
-    ...Object.fromEntries(variables),
-    GIT_CONFIG_COUNT: `${settings.length}`,
-    GIT_SSH_COMMAND: [
-      'ssh -F none -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30',
-      ...(sshKey ? ['-o IdentitiesOnly=yes -i "$SSH_KEY"'] : []),
-      ...(knownHosts ? ['-o "UserKnownHostsFile=\\"$SSH_KNOWN_HOSTS\\""'] : []),
-    ].join(' '),
-    SSH_KEY: sshKey && resolve(sshKey),
-    SSH_KNOWN_HOSTS: knownHosts && resolve(knownHosts),
-  };
-}
-
-/** Spells the egress proxy for curl, which has other default ports and looks names up itself with `socks5:`. */
-function proxyOf(target: URL): string {
-  const proxy = proxyFor(target);
-  if (!proxy) return '';
-  const login = proxy.username && `${proxy.username}:${proxy.password}@`;
-  return `${proxy.protocol.replace('socks5:', 'socks5h:')}//${login}${proxy.hostname}:${portOf(proxy)}`;
 }

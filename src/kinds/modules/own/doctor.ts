@@ -65,7 +65,7 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
 /** Counts the tags that fit. With `directory`, fetches the commit of the highest version and looks for it there. */
 async function readTags(url: URL, options: RemoteOptions, templates: Templates, module?: Module): Outcome {
   const remote = new Remote(url, options);
-  const listed = await remote.listRefs(options.scratch, ['refs/tags/*']);
+  const listed = await remote.run(options.scratch, 'ls-remote', '--tags', 'origin'); // `listRefs` might not try git
   const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
   const fitting = tags.flatMap((tag) => {
     const parsed = templates.parseTag(tag);

@@ -1,0 +1,56 @@
+import { resolve } from 'node:path';
+import type { Config } from '../../settings/schema.ts';
+import { portOf, proxyFor } from '../proxy.ts';
+import type { Upstream } from '../upstream.ts';
+import { viaHeader } from '../via.ts';
+
+export type GitHost = Partial<Config['git'][string]>;
+
+/** Who is asked for a repository, and how. */
+export interface Connection {
+  readonly target: URL;
+  readonly host: GitHost;
+  readonly authorization: string | undefined;
+  /** For requests that the mirror sends itself. */
+  readonly upstream: Upstream;
+}
+
+/** Returns the variables that tell git how to connect. Arguments would show secrets to other users of the machine. */
+export function environmentOf({ target, host, authorization }: Connection, caFile: string): NodeJS.ProcessEnv {
+  const settings = [
+    ['remote.origin.url', target.href],
+    ['fetch.unpackLimit', '1'], // one file instead of one for each object
+    ['http.followRedirects', 'false'],
+    ['http.lowSpeedLimit', '1'], // less than a byte a second
+    ['http.lowSpeedTime', '60'], // for a minute
+    ['http.proxy', proxyOf(target)],
+    ['http.sslCAInfo', caFile],
+    ['http.proxySSLCAInfo', caFile],
+    ['http.extraHeader', `Via: ${viaHeader()}`],
+    ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),
+  ];
+  const variables = settings.flatMap(([key, value], index) => [
+    [`GIT_CONFIG_KEY_${index}`, key],
+    [`GIT_CONFIG_VALUE_${index}`, value],
+  ]);
+  const { sshKey, knownHosts } = host;
+  return {
+    ...Object.fromEntries(variables),
+    GIT_CONFIG_COUNT: `${settings.length}`,
+    GIT_SSH_COMMAND: [
+      'ssh -F none -o BatchMode=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=30',
+      ...(sshKey ? ['-o IdentitiesOnly=yes -i "$SSH_KEY"'] : []),
+      ...(knownHosts ? ['-o "UserKnownHostsFile=\\"$SSH_KNOWN_HOSTS\\""'] : []),
+    ].join(' '),
+    SSH_KEY: sshKey && resolve(sshKey),
+    SSH_KNOWN_HOSTS: knownHosts && resolve(knownHosts),
+  };
+}
+
+/** Spells the egress proxy for curl, which has other default ports and looks names up itself with `socks5:`. */
+function proxyOf(target: URL): string {
+  const proxy = proxyFor(target);
+  if (!proxy) return '';
+  const login = proxy.username && `${proxy.username}:${proxy.password}@`;
+  return `${proxy.protocol.replace('socks5:', 'socks5h:')}//${login}${proxy.hostname}:${portOf(proxy)}`;
+}

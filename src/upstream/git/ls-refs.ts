@@ -1,0 +1,87 @@
+/**
+ * Lists the refs of a repository with one request over a connection that stays open. `git ls-remote` needs a process, a
+ * handshake and two requests, and receives the refs of all pull requests, too.
+ * @see https://git-scm.com/docs/protocol-v2#_ls_refs
+ */
+import { LRUCache } from 'lru-cache';
+import { hasCode } from '../../errors.ts';
+import type { UpstreamClient } from '../http-client.ts';
+import type { Connection } from './connection.ts';
+
+const FLUSH = '0000';
+const DELIMITER = '0001';
+const LENGTH_DIGITS = 4;
+const HEADERS = {
+  accept: 'application/x-git-upload-pack-result',
+  'content-type': 'application/x-git-upload-pack-request',
+  'git-protocol': 'version=2',
+};
+const REF = /^([0-9a-f]{40}) (HEAD|refs\/[^\0- ]+)((?: [^\0- ]+)*)\n?$/;
+
+/**
+ * The URLs whose host has given another answer than a list. They are left to git for a while, so that a host does not
+ * get each refused login twice.
+ */
+const leftToGit = new LRUCache<string, true>({ max: 10_000, ttl: 600_000 });
+
+/**
+ * Returns HEAD and the refs with the given prefixes, in the format of `git ls-remote --symref`. Returns undefined for
+ * anything but a complete list, such as a redirect, an error or an older protocol. Git then deals with it.
+ * @throws SEALED
+ */
+export async function requestRefs(
+  client: UpstreamClient,
+  { target, authorization, upstream }: Connection,
+  prefixes: readonly string[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (target.protocol !== 'https:' || leftToGit.has(target.href)) return undefined;
+  const url = new URL(`${target.href.replace(/\/$/, '')}/git-upload-pack`);
+  const options = ['symrefs', 'peel', ...['HEAD', ...prefixes].map((prefix) => `ref-prefix ${prefix}`)];
+  const body = [toPacket('command=ls-refs'), DELIMITER, ...options.map(toPacket), FLUSH].join('');
+  try {
+    const answer = await client.postOnce(upstream, url, { headers: HEADERS, authorization, body, signal });
+    const listed = answer && readRefs(answer, prefixes);
+    if (!listed) leftToGit.set(target.href, true);
+    return listed || undefined;
+  } catch (error) {
+    if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
+  }
+}
+
+/** Converts an answer to `ls-refs` into the format of `git ls-remote --symref`. Returns undefined unless it is complete. */
+export function readRefs(answer: Buffer, prefixes: readonly string[]): string | undefined {
+  const packets = readPackets(answer);
+  if (!packets) return undefined;
+  const lines: string[] = [];
+  for (const packet of packets) {
+    const [, object, name, attributes = ''] = REF.exec(packet) ?? [];
+    if (!name) return undefined;
+    // A host may send more than was asked for.
+    if (name !== 'HEAD' && !prefixes.some((prefix) => name.startsWith(prefix))) continue;
+    const [, target] = / symref-target:([^ ]+)/.exec(attributes) ?? [];
+    const [, peeled] = / peeled:([0-9a-f]{40})/.exec(attributes) ?? [];
+    if (target) lines.push(`ref: ${target}\t${name}`);
+    lines.push(`${object}\t${name}`);
+    if (peeled) lines.push(`${peeled}\t${name}^{}`);
+  }
+  return lines.join('\n');
+}
+
+function toPacket(line: string): string {
+  const length = LENGTH_DIGITS + Buffer.byteLength(line) + 1;
+  return `${length.toString(16).padStart(LENGTH_DIGITS, '0')}${line}\n`;
+}
+
+/** Returns the texts of the packets before the flush packet; undefined unless the answer ends with that one. */
+function readPackets(answer: Buffer): string[] | undefined {
+  const packets: string[] = [];
+  for (let start = 0; start < answer.length; ) {
+    const digits = answer.toString('latin1', start, start + LENGTH_DIGITS);
+    if (digits === FLUSH) return start + LENGTH_DIGITS === answer.length ? packets : undefined;
+    const length = /^[0-9a-f]{4}$/.test(digits) ? Number.parseInt(digits, 16) : 0;
+    if (length <= LENGTH_DIGITS) return undefined;
+    packets.push(answer.toString('utf8', start + LENGTH_DIGITS, start + length));
+    start += length;
+  }
+}
