@@ -7,7 +7,7 @@ import { type Larder, startLarder } from '../test/support/larder.ts';
 import { startRegistry } from '../test/support/registry.ts';
 import { atEnd, temporaryDirectory } from '../test/support/resources.ts';
 import { init } from '../test/support/terraform.ts';
-import { recordUnder, repeat, report, time } from './figures.ts';
+import { median, recordUnder, repeat, report, time } from './figures.ts';
 import { publishModule } from './publish.ts';
 
 recordUnder('Good and bad days');
@@ -16,6 +16,8 @@ const ca = join(inject('identity'), 'ca.pem');
 const GIT_HOST = 'git.example.test';
 /** The defaults are 5 minutes and 1. These let fewer lists be refreshed in one period, and spare the wait. */
 const [FRESH_MS, refreshesPerSecond] = [4_000, 10];
+/** How often a round repeats each `init` that takes less than a few seconds. Their median counts. */
+const SHORT_RUNS = 3;
 
 const CASES = ['terraform', 'tofu'].flatMap((cli) => [
   { cli, door: 'mirror', modules: 0, repositories: 0, name: '10 providers, `network_mirror`' },
@@ -54,16 +56,19 @@ test.for(CASES)('$cli: $name', async ({ cli, door, name, ...counts }) => {
   };
   const git = { [GIT_HOST]: { ca } };
 
-  const ms = await repeat(2, async () => {
+  const ms = await repeat(3, async () => {
     const direct = await run();
     const freshness = { versions: `${FRESH_MS}ms` };
     const larder = await startLarder({ registry, config: { git, freshness, limits: { refreshesPerSecond } } });
     await larder.get(`/providers/${other}/${other.archive().name}`); // the process has worked before
     const cold = await run(larder);
     await run(larder);
-    await delay(FRESH_MS);
-    const old = await run(larder);
-    const fresh = await run(larder);
+    const [old, fresh]: [number[], number[]] = [[], []];
+    while (old.length < SHORT_RUNS) {
+      await delay(FRESH_MS);
+      old.push(await run(larder));
+      fresh.push(await run(larder));
+    }
     await larder.stop();
 
     // Without refreshing ahead, which would find the outage before a client does.
@@ -74,10 +79,12 @@ test.for(CASES)('$cli: $name', async ({ cli, door, name, ...counts }) => {
     registry.latencyMs = 80;
     const repair = registry.on('', () => {});
     const silent = await run(unaware);
-    const knownSilent = await run(unaware);
+    const knownSilent: number[] = [];
+    while (knownSilent.length < SHORT_RUNS) knownSilent.push(await run(unaware));
     repair();
     await unaware.kill();
-    return { direct, cold, fresh, old, wait: silent - fresh, knownSilent };
+    const wait = silent - median(fresh);
+    return { direct, cold, fresh: median(fresh), old: median(old), wait, knownSilent: median(knownSilent) };
   });
   report(`**${cli}, ${name}:** nothing stored, against direct, ms`, ms.cold, ms.direct);
   report('all stored and lists fresh, against direct', ms.fresh, ms.direct);

@@ -38,7 +38,7 @@ export function report(work: string, values: number[], others: number[] = []): v
   console.log(rows.at(-1));
 }
 
-function median(values: number[]): number {
+export function median(values: number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 }
 
