@@ -57,8 +57,7 @@ test('time and memory by the number of tags', async () => {
       });
       const megabytes = (larder.memory().peak - idle) / 1e6;
       const pack = await time(() => download(larder, modules[1], '1.24.0'));
-      // One fetch asks for the refs twice: with `ls-remote`, and with `fetch`.
-      const fetches = (registry.count(`mono-${tags}.git/info/refs`) - asked) / 2;
+      const fetches = registry.count(`mono-${tags}.git/info/refs`) - asked;
       expect(fetches).toBe(1);
 
       // Another replica has the bundle and no clone, and then has to store a new tag.
