@@ -6,11 +6,11 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { loadConfig } from '../../src/cli/load-config.ts';
-import { grantFor } from '../../src/policy/claims.ts';
-import { readWarmList } from '../../src/terraform/warm-list.ts';
-import { ROOT, readBlocks } from '../support/manual.ts';
-import { temporaryDirectory } from '../support/resources.ts';
+import { loadConfig } from '../src/cli/load-config.ts';
+import { grantFor } from '../src/policy/claims.ts';
+import { readWarmList } from '../src/terraform/warm-list.ts';
+import { ROOT, readBlocks } from './support/manual.ts';
+import { temporaryDirectory } from './support/resources.ts';
 
 // The keys and tokens that the examples name count as present.
 vi.mock('node:fs', async (original) => ({ ...(await original()), existsSync: () => true }));

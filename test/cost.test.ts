@@ -2,18 +2,18 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Pattern } from '../../src/address/pattern.ts';
-import { wildcardSource } from '../../src/address/wildcards.ts';
-import { purge } from '../../src/inventory/purge.ts';
-import { Retention } from '../../src/inventory/retention.ts';
-import { providerLayout } from '../../src/kinds/providers/layout.ts';
-import { describeWithheld } from '../../src/mirror/withheld.ts';
-import { Blocks } from '../../src/policy/blocks.ts';
-import { InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
-import { WithheldError } from '../../src/policy/withheld-error.ts';
-import { Catalog } from '../../src/storage/catalog.ts';
-import { StoredFiles } from '../../src/storage/stored-files.ts';
-import { MemoryFiles } from '../support/memory-files.ts';
+import { Pattern } from '../src/address/pattern.ts';
+import { wildcardSource } from '../src/address/wildcards.ts';
+import { purge } from '../src/inventory/purge.ts';
+import { Retention } from '../src/inventory/retention.ts';
+import { providerLayout } from '../src/kinds/providers/layout.ts';
+import { describeWithheld } from '../src/mirror/withheld.ts';
+import { Blocks } from '../src/policy/blocks.ts';
+import { InheritedBlocks } from '../src/policy/inherited-blocks.ts';
+import { WithheldError } from '../src/policy/withheld-error.ts';
+import { Catalog } from '../src/storage/catalog.ts';
+import { StoredFiles } from '../src/storage/stored-files.ts';
+import { MemoryFiles } from './support/memory-files.ts';
 
 test('a pattern may have many stars', () => {
   const pattern = new Pattern(`example.test/${'*a'.repeat(30)}*b/c`);
