@@ -306,3 +306,14 @@ test('a host without version 2 of the git protocol is mirrored, and is tried wit
   }
   expect(withoutGit).toBe(1);
 });
+
+test('git does not ask a host when the mirror was sealed during the request before it', async () => {
+  const larder = await startLarder({ registry, config });
+  repositories.commit('acme/sealing.git', { 'main.tf': '' });
+  registry.on('acme/sealing', async (_req, res) => {
+    await seal(larder);
+    res.writeHead(500).end();
+  });
+  expect(await listRefs(larder, 'sealing')).toContain('the mirror is sealed');
+  expect(registry.count('acme/sealing')).toBe(1);
+});

@@ -42,8 +42,8 @@ export async function requestRefs(
   try {
     const answer = await client.postOnce(upstream, url, { headers: HEADERS, authorization, body, signal });
     const listed = answer && readRefs(answer, prefixes);
-    if (!listed) leftToGit.set(target.href, true);
-    return listed || undefined;
+    if (listed) return listed;
+    leftToGit.set(target.href, true);
   } catch (error) {
     if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
   }

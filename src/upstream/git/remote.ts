@@ -44,7 +44,7 @@ interface WatchOptions {
   readonly signal: AbortSignal;
   readonly isDownload: boolean;
   /** Tries to get the output of the command in a faster way. Git runs when this resolves to undefined. */
-  readonly withoutGit?: (connection: Connection) => Promise<string | undefined>;
+  readonly withoutGit?: (connection: Connection, signal: AbortSignal) => Promise<string | undefined>;
 }
 
 /** A repository at its host. Git itself follows no redirect: each hop is admitted here and gets its own credentials. */
@@ -78,8 +78,8 @@ export class Remote {
     const { client, signal } = this.options;
     const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
     const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...prefixes.map((prefix) => `${prefix}*`)];
-    const withoutGit = (connection: Connection): Promise<string | undefined> =>
-      requestRefs(client, connection, prefixes, AbortSignal.any([until, AbortSignal.timeout(SILENT_GIT_MS)]));
+    const withoutGit = (connection: Connection, ended: AbortSignal): Promise<string | undefined> =>
+      requestRefs(client, connection, prefixes, AbortSignal.any([ended, AbortSignal.timeout(SILENT_GIT_MS)]));
     return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false, withoutGit }));
   }
 
@@ -103,10 +103,16 @@ export class Remote {
       const connection = await this.connect();
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
+      const attempt = async (until: AbortSignal): Promise<string | URL> => {
+        const output = await withoutGit?.(connection, until);
+        if (output !== undefined) return output;
+        client.admit(connection.upstream, connection.target); // the mirror may have been sealed meanwhile
+        return this.runOnce(connection, until, directory, args);
+      };
       const run = (): Promise<string | URL> =>
-        this.runOnce(connection, AbortSignal.any([signal, restarting.signal]), directory, args).catch((error) => {
+        attempt(AbortSignal.any([signal, restarting.signal])).catch((error) => {
           if (!restarting.signal.aborted) throw error;
-          return this.runOnce(connection, signal, directory, args);
+          return attempt(signal);
         });
       // A large fetch can itself make its host look silent, so only one that has received nothing is ended.
       const restart = (isBack: boolean): void => {
@@ -121,7 +127,7 @@ export class Remote {
         restart,
         cancelled: this.options.signal,
       };
-      const result = await client.health.watch(request, async () => (await withoutGit?.(connection)) ?? run());
+      const result = await client.health.watch(request, run);
       if (typeof result === 'string') return result;
       this.url = result;
     }
