@@ -13,6 +13,16 @@ export function unlessLate<T>(ms: number, promise: Promise<T>): Promise<T | unde
   return within(ms, promise, () => late).catch((error) => (error === late ? undefined : Promise.reject(error)));
 }
 
+/**
+ * Returns a signal that aborts with the given one, or after a time. `AbortSignal.timeout` cannot do that: in Node.js 20
+ * it is garbage-collected, and never aborts, when only `AbortSignal.any` refers to it.
+ */
+export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
+  const timeout = new AbortController();
+  setTimeout(() => timeout.abort(new DOMException('it takes too long', 'TimeoutError')), ms).unref();
+  return AbortSignal.any([signal, timeout.signal]);
+}
+
 /** Lets callers share work: whoever asks for a key while its work is under way gets the result of that run. */
 export class SingleFlight<T> {
   private readonly running = new Map<string, Promise<T>>();

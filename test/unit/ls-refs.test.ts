@@ -1,4 +1,8 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
+import { withTimeout } from '../../src/async.ts';
 import { readRefs } from '../../src/upstream/git/ls-refs.ts';
 
 const [COMMIT, TAG] = ['a'.repeat(40), 'b'.repeat(40)];
@@ -35,4 +39,14 @@ test.for([
   ['a login page', '<html>Sign in</html>'],
 ])('%s is no list of refs', ([, answer = '']) => {
   expect(read(answer)).toBeUndefined();
+});
+
+test('the deadline for a list of refs survives a garbage collection', async () => {
+  setFlagsFromString('--expose-gc');
+  const signal = withTimeout(new AbortController().signal, 100);
+  const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
+  await nextTurn(); // weak references hold until the turn ends
+  runInNewContext('gc')();
+  await aborted;
+  expect(signal.reason.name).toBe('TimeoutError');
 });

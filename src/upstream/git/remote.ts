@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { withTimeout } from '../../async.ts';
 import { LarderError } from '../../errors.ts';
 import { readToken } from '../../settings/schema.ts';
 import { storing } from '../../storage/files.ts';
@@ -76,10 +77,10 @@ export class Remote {
    */
   listRefs(directory: string, prefixes: readonly string[], limitMs?: number): Promise<string> {
     const { client, signal } = this.options;
-    const until = limitMs ? AbortSignal.any([signal, AbortSignal.timeout(limitMs)]) : signal;
+    const until = limitMs ? withTimeout(signal, limitMs) : signal;
     const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...prefixes.map((prefix) => `${prefix}*`)];
     const withoutGit = (connection: Connection, ended: AbortSignal): Promise<string | undefined> =>
-      requestRefs(client, connection, prefixes, AbortSignal.any([ended, AbortSignal.timeout(SILENT_GIT_MS)]));
+      requestRefs(client, connection, prefixes, withTimeout(ended, SILENT_GIT_MS));
     return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false, withoutGit }));
   }
 
