@@ -80,7 +80,8 @@ async function findHashes(
 
   const wanted = published.filter((platform) => platforms?.includes(platform) ?? true);
   const absent = fetch ? await storeArchives(mirrored, version, wanted) : [];
-  const known = (await mirrored.hashes(version)).value;
+  // The provider is opened again, because the downloads may have used up its deadline.
+  const known = (await mirror.openProvider(provider).hashes(version)).value;
   const all = new Set([
     ...wanted.flatMap((platform) => known[platform] ?? []),
     ...(allChecksums ? published : wanted).map(checksumOf),

@@ -19,8 +19,8 @@ const HEADERS = {
 const REF = /^([0-9a-f]{40}) (HEAD|refs\/[^\0- ]+)((?: [^\0- ]+)*)\n?$/;
 
 /**
- * The URLs whose host has given another answer than a list. They are left to git for a while, so that a host does not
- * get each refused login twice.
+ * The URLs for which this request has failed. They are left to git for a while, so that a host does not get each refused
+ * login twice, and so that git gets its turn behind a firewall that drops only this request.
  */
 const leftToGit = new LRUCache<string, true>({ max: 10_000, ttl: 600_000 });
 
@@ -43,10 +43,10 @@ export async function requestRefs(
     const answer = await client.postOnce(upstream, url, { headers: HEADERS, authorization, body, signal });
     const listed = answer && readRefs(answer, prefixes);
     if (listed) return listed;
-    leftToGit.set(target.href, true);
   } catch (error) {
     if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
   }
+  leftToGit.set(target.href, true);
 }
 
 /** Converts an answer to `ls-refs` into the format of `git ls-remote --symref`. Returns undefined unless it is complete. */
