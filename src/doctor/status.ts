@@ -9,6 +9,9 @@ import { listClis } from '../settings/clis.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
+/** For this long, a failure says more about an upstream than that it is slow. */
+const RECENT_FAILURE_MS = 60_000;
+
 const AUDIT_LOG_MS = 2_000;
 
 const hostSchema = z.object({
@@ -64,6 +67,7 @@ export async function readStatus(
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
+  const troubles = findTroubles(client);
   return {
     sealed: isSealed(),
     warnings: [
@@ -76,13 +80,24 @@ export async function readStatus(
     ],
     registries: Object.keys(upstreams.hosts).map((hostname) => ({
       hostname,
-      lastTrouble: client.troubles.get(hostname),
+      lastTrouble: troubles.get(hostname),
     })),
-    otherHosts: listOtherHosts(config, client.troubles),
+    otherHosts: listOtherHosts(config, troubles),
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
     unknown,
   };
+}
+
+/** Returns the last failure of each upstream. One that is slow or silent is in trouble before any request has failed. */
+function findTroubles({ troubles, health }: Dependencies['client']): Dependencies['client']['troubles'] {
+  const found = new Map(troubles);
+  for (const { name, registry, message } of health.listLate()) {
+    const upstream = registry === 'git' ? `git ${name}` : registry;
+    const hasJustFailed = Date.now() - Date.parse(troubles.get(upstream)?.at ?? '') < RECENT_FAILURE_MS;
+    if (!hasJustFailed) found.set(upstream, { at: new Date().toISOString(), message });
+  }
+  return found;
 }
 
 function listOtherHosts(

@@ -92,6 +92,15 @@ export class HostHealth {
     return [...this.hosts.values()].flatMap((host) => host.findFullError()?.message ?? []);
   }
 
+  /** Lists the hosts that are slow or silent now, each with the `registry` of its last request. */
+  listLate(): { name: string; registry: string; message: string }[] {
+    return [...this.hosts.values()].flatMap((host) => {
+      const trouble = host.findTrouble();
+      if (!trouble || trouble.kind === 'failing') return [];
+      return [{ name: host.name, registry: host.registry, message: trouble.error.message }];
+    });
+  }
+
   /** Starts the probes that are due, and reports changes. */
   private check(logger: Pick<Logger, 'info' | 'warn'>): void {
     const counts = new Map<string, number>();
@@ -137,7 +146,7 @@ class Host {
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
 
-  constructor(private readonly name: string) {}
+  constructor(readonly name: string) {}
 
   findTrouble(): Trouble | undefined {
     if (this.trouble || !this.hasWaitedFor(SLOW_MS, (request) => !request.isDownload)) return this.trouble;

@@ -223,3 +223,14 @@ test('the next step of a client is begun early, and dropped when only a bot has 
 
   expect((await larder.admin('GET', '/status')).warnings, 'a dropped download is no trouble').toEqual([]);
 });
+
+test('the status names a registry that is silent, before a request to it has failed', async () => {
+  const larder = await startLarder({ registry, config: { freshness: { versions: '0s' } } });
+  const module = publishModule('acme/unfailed/aws', ['1.0.0']);
+  await versionsOf(larder, module);
+  registry.on('registry.terraform.io', silent);
+  await versionsOf(larder, module);
+  const findRow = async () =>
+    (await larder.admin('GET', '/status')).registries.find(({ hostname }) => hostname === 'registry.terraform.io');
+  await expect.poll(findRow).toMatchObject({ lastTrouble: { message: expect.stringContaining('more than 1.5 s') } });
+});

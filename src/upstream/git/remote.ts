@@ -249,7 +249,12 @@ const MEANINGS = [
   ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
   [
     'UPSTREAM_REFUSED',
-    /could not read Username|Authentication failed|error: 40[13]|Permission denied|Host key verif/,
+    /could not read Username|Authentication failed|error: 401/,
+    'the host wants a login, or has refused the one it got; check the credentials configured for HOST under git',
+  ],
+  [
+    'UPSTREAM_REFUSED',
+    /error: 403|Permission denied|Host key verif/,
     'check the credentials configured for HOST under git',
   ],
   ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found/, undefined],
