@@ -283,7 +283,8 @@ async function runColumn(place: Place, prepare: typeof prepareSeal | typeof prep
     await announce();
     const listProblems = async () =>
       (await larder.admin('GET', '/status')).warnings.filter((warning) => /is (?:unre|damaged)/.test(warning));
-    await expect.poll(listProblems, { ...PATIENT, message: place.name }).toEqual([]);
+    // A failed write of counts is listed until the next write, which begins 30 s later.
+    await expect.poll(listProblems, { ...PATIENT, timeout: 60_000, message: place.name }).toEqual([]);
   };
 
   const damage = async ({ path, damage }: Row): Promise<Mend> => {
@@ -331,7 +332,7 @@ async function runColumn(place: Place, prepare: typeof prepareSeal | typeof prep
 }
 
 test('no state file fails open or silently: unreachable, unreadable or damaged; disk or bucket; running or restarting', {
-  timeout: 240_000,
+  timeout: 300_000,
 }, async () => {
   await Promise.all([
     runColumn(onDisk('disk seal'), prepareSeal),
