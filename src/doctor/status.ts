@@ -9,7 +9,7 @@ import { listClis } from '../settings/clis.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
-/** For this long, a failure says more about an upstream than that it is slow. */
+/** The status shows a failure of this age or less in place of the note that the upstream is slow. */
 const RECENT_FAILURE_MS = 60_000;
 
 const AUDIT_LOG_MS = 2_000;

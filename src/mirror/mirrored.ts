@@ -60,7 +60,7 @@ export abstract class Mirrored<
   countUses: ((count: number) => void) | undefined;
   /**
    * When the request began, by `performance.now()`. All waits of this object share one deadline that counts from here,
-   * so each request needs an object of its own. Only `withNewDeadline` lets it count anew.
+   * so each request needs an object of its own. Only `withNewDeadline` resets it.
    */
   protected startedAt = performance.now();
   protected readonly directory: string;

@@ -19,14 +19,14 @@ const HEADERS = {
 const REF = /^([0-9a-f]{40}) (HEAD|refs\/[^\0- ]+)((?: [^\0- ]+)*)\n?$/;
 
 /**
- * The URLs for which this request has failed. They are left to git for a while, so that a host does not get each refused
- * login twice, and so that git gets its turn behind a firewall that drops only this request.
+ * The URLs for which this request has failed. Only git asks them for a while. Otherwise a host would get each refused
+ * login twice, and a firewall that drops only this request would use up the deadline before git runs.
  */
 const leftToGit = new LRUCache<string, true>({ max: 10_000, ttl: 600_000 });
 
 /**
  * Returns HEAD and the refs with the given prefixes, in the format of `git ls-remote --symref`. Returns undefined for
- * anything but a complete list, such as a redirect, an error or an older protocol. Git then deals with it.
+ * anything but a complete list, such as a redirect, an error or an older protocol. The caller then runs git.
  * @throws SEALED
  */
 export async function requestRefs(

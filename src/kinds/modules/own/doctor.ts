@@ -65,7 +65,8 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
 /** Counts the tags that fit. With `directory`, fetches the commit of the highest version and looks for it there. */
 async function readTags(url: URL, options: RemoteOptions, templates: Templates, module?: Module): Outcome {
   const remote = new Remote(url, options);
-  const listed = await remote.run(options.scratch, 'ls-remote', '--tags', 'origin'); // `listRefs` might not try git
+  // This check must show that git itself works, and `listRefs` can answer without running it.
+  const listed = await remote.run(options.scratch, 'ls-remote', '--tags', 'origin');
   const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
   const fitting = tags.flatMap((tag) => {
     const parsed = templates.parseTag(tag);
