@@ -1,9 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { shared } from '../vitest.config.ts';
 
 export default defineConfig({
   test: {
     include: ['bench/*.bench.ts'],
-    globalSetup: 'test/support/setup.ts',
+    ...shared,
     fileParallelism: false,
     testTimeout: 1_800_000,
     hookTimeout: 60_000,

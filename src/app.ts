@@ -1,10 +1,3 @@
-import { listAdminRoutes } from './admin/routes.ts';
-import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
-import type { Kind, SharedParts } from './kinds/kind.ts';
-import { Views } from './mirror/view.ts';
-import { protocols } from './protocols/protocols.ts';
-import { listStoredFiles } from './storage/stored-files.ts';
-import './upgrade/metrics.ts';
 import { existsSync } from 'node:fs';
 import { access as checkAccess, constants } from 'node:fs/promises';
 import type { Server } from 'node:http';
@@ -16,11 +9,13 @@ import { Traffic } from './activity/traffic.ts';
 import { Usage } from './activity/usage.ts';
 import { admin } from './admin/admin.ts';
 import { withOpenApi } from './admin/openapi.ts';
+import { listAdminRoutes } from './admin/routes.ts';
 import type { Background } from './background.ts';
-import { createBase, upstreamDeadline } from './base.ts';
+import { type Base, createBase, upstreamDeadline } from './base.ts';
 import { ArtifactCache } from './cache/artifact-cache.ts';
 import { MetadataCache } from './cache/metadata-cache.ts';
 import { doctorProbe } from './doctor/probe.ts';
+import type { Environment } from './environment.ts';
 import { LarderError } from './errors.ts';
 import { Access } from './http/access.ts';
 import { AnswerCache } from './http/answer-cache.ts';
@@ -37,15 +32,17 @@ import { PINS_FILE, Retention, removeOld } from './inventory/retention.ts';
 import { verify } from './inventory/verify.ts';
 import { Jobs } from './jobs/jobs.ts';
 import { Schedules } from './jobs/schedules.ts';
+import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
+import type { Kind, SharedParts } from './kinds/kind.ts';
 import { Mirrors } from './kinds/mirrors.ts';
 import { createModulePages } from './kinds/modules/page/module-pages.ts';
 import { createLogger, type Logger } from './logger.ts';
-import { info, storedLimit } from './metrics.ts';
 import { discoverCached } from './mirror/cached-discovery.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { OuterBlocks } from './mirror/outer-blocks.ts';
 import { Refresher } from './mirror/refresher.ts';
 import { UsedLists } from './mirror/used-lists.ts';
+import { Views } from './mirror/view.ts';
 import { Follower } from './needs/follow.ts';
 import { warm } from './needs/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
@@ -58,6 +55,7 @@ import { Issuers } from './policy/issuers.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
 import { Tickets } from './policy/tickets.ts';
+import { protocols } from './protocols/protocols.ts';
 import type { Config } from './settings/schema.ts';
 import { Catalog } from './storage/catalog.ts';
 import { Documents, inMemory } from './storage/documents.ts';
@@ -66,18 +64,18 @@ import { makeDirectory } from './storage/owner.ts';
 import { ProvenFiles } from './storage/proven-files.ts';
 import { SpareScratch } from './storage/spare-scratch.ts';
 import type { StateStore } from './storage/state-store.ts';
+import { listStoredFiles } from './storage/stored-files.ts';
 import { upgradeRoutes } from './upgrade/api.ts';
 import { storeGitMirrors } from './upgrade/git-mirrors.ts';
+import { addEarlierMetrics } from './upgrade/metrics.ts';
 import { upgradePaths } from './upgrade/paths.ts';
 import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
-import { SLOW_MS } from './upstream/health.ts';
 import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
 
-/** How long a change by hand may go unnoticed. A bucket charges for lists, so there the scans of the catalog suffice. */
-const DISK_LISTING_MS = 5_000;
+/** Stands for `Timing.listingMs` with a bucket. A bucket charges for listings, and the scans of the catalog suffice. */
 const BUCKET_LISTING_MS = 600_000;
 
 const CLEAN_EVERY_MS = 3_600_000;
@@ -98,21 +96,32 @@ export interface App {
 }
 
 /** Creates every part, from the storage up to the server. */
-export async function createApp(config: Config, version: string, logger: Logger): Promise<App> {
-  const base = await createBase(config, version, logger);
-  const { scratch, local, files, redis, sealState, isSealed, workers, upstreams, signIn } = base;
-  const { background, store, requireData, client: upstreamClient } = base;
+export async function createApp(config: Config, logger: Logger, environment: Environment): Promise<App> {
+  const base = await createBase(config, logger, environment);
+  try {
+    return await createParts(base, logger, environment);
+  } catch (error) {
+    await base.close();
+    throw error;
+  }
+}
+
+async function createParts(base: Base, logger: Logger, environment: Environment): Promise<App> {
+  const { version, timing } = environment;
+  const { config, scratch, local, files, redis, sealState, isSealed, workers, upstreams, signIn } = base;
+  const { background, store, requireData, metrics, client: upstreamClient } = base;
   await store.prove();
   await prepareScratch(scratch, join(config.data, 'state'), logger);
-  const progress = createLogger({ ...config.log, level: 'info' }); // commands show it, too
+  const progress = createLogger({ ...config.log, level: 'info' }, environment.log); // commands show it, too
   await upgradeStore({ files, local, data: config.data, scratch, redis }, version, progress);
   const metadataDirectory = new DiskFiles(join(config.data, 'metadata'), scratch);
   const metadataFiles = config.s3.bucket ? metadataDirectory : new ProvenFiles(metadataDirectory, () => store.prove());
-  const documents = new Documents(metadataFiles, redis, logger);
+  const documents = new Documents(metadataFiles, redis, logger, metrics);
   const { discovery, absent: absentMs, keep: keepMs } = config.freshness;
   const deadlineMs = upstreamDeadline(config);
-  const timing = { deadlineMs, patienceMs: Math.min(SLOW_MS, deadlineMs), absentMs, keepMs };
-  const metadata = new MetadataCache(documents, timing);
+  const patienceMs = Math.min(timing.slowMs, deadlineMs);
+  const cacheTiming = { deadlineMs, patienceMs, absentMs, keepMs, incompleteMs: timing.incompleteMs };
+  const metadata = new MetadataCache(documents, cacheTiming, metrics);
 
   const pins = store.follow(PINS_FILE);
   const blocks = store.follow(BLOCKS_FILE);
@@ -127,7 +136,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const outerBlocks = new OuterBlocks({
     config,
     upstreams,
-    standIns: listStandIns(config),
+    standIns: listStandIns(config, environment.variables),
     client: upstreamClient,
     inherited,
     isSealed,
@@ -140,30 +149,41 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const catalog = new Catalog(
     files,
     layouts,
-    config.s3.bucket ? BUCKET_LISTING_MS : DISK_LISTING_MS,
+    config.s3.bucket ? BUCKET_LISTING_MS : timing.listingMs,
+    metrics,
     await readLastUses(files),
   );
   await catalog.start(background);
   const firstSeen = new FirstSeenRecords(catalog, store);
   if (hasCooldowns(config)) firstSeen.start(background);
-  const retention = new Retention(catalog, () => listStoredFiles(inventory.kinds), config.limits.disk, pins, isSealed);
+  const retention = new Retention(
+    catalog,
+    () => listStoredFiles(inventory.kinds),
+    config.limits.disk,
+    pins,
+    isSealed,
+    metrics,
+  );
   const spareScratch = new SpareScratch(requireData);
-  const artifacts = new ArtifactCache(
+  const artifacts = new ArtifactCache({
     files,
     catalog,
     scratch,
+    findSpareScratch: spareScratch.find,
     redis,
+    add: retention.add,
+    maxDownloads: config.limits.downloads,
     logger,
-    retention.add,
-    config.limits.downloads,
-    spareScratch.find,
-  );
-  info.set({ version }, 1);
-  storedLimit.set(config.limits.disk ?? 0);
+    metrics,
+    timing,
+  });
+  addEarlierMetrics(metrics.registry);
+  metrics.info.set({ version }, 1);
+  metrics.storedLimit.set(config.limits.disk ?? 0);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
   upstreamClient.health.start(background, logger);
-  const unstored = new MetadataCache(inMemory(), timing);
+  const unstored = new MetadataCache(inMemory(), cacheTiming, metrics);
   const discoverServices = async (upstream: Upstream) => {
     const services = await discoverCached(upstreamClient, upstream, { metadata, unstored, freshMs: discovery });
     outerBlocks.noteServices(upstream.hostname, services);
@@ -171,7 +191,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   };
 
   const usedLists = new UsedLists(documents);
-  const views = new Views(isSealed, metadata, new MetadataCache(documents, timing));
+  const views = new Views(isSealed, metadata, new MetadataCache(documents, cacheTiming, metrics));
   const parts: SharedParts = {
     config,
     views,
@@ -181,8 +201,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
     upstreamClient,
     health: upstreamClient.health,
     discover: discoverServices,
-    permissions: new MetadataCache(inMemory(), timing),
-    createLocalCache: (own) => new MetadataCache(inMemory(), { ...timing, ...own }),
+    permissions: new MetadataCache(inMemory(), cacheTiming, metrics),
+    createLocalCache: (own) => new MetadataCache(inMemory(), { ...cacheTiming, ...own }, metrics),
     artifacts,
     catalog,
     files,
@@ -200,10 +220,14 @@ export async function createApp(config: Config, version: string, logger: Logger)
       limits: config.modules.limits,
       repack: (job, options) => workers.run('repack', job, options),
       logger,
+      metrics,
     }),
+    secrets: upstreamClient.network.secrets,
     freshness: config.freshness,
     policy,
     logger,
+    metrics,
+    timing,
   };
   const kinds = createKinds(parts);
   const allKinds: Kind[] = Object.values(kinds);
@@ -234,7 +258,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
   const jobLimit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
   const jobs = new Jobs(files, logger, {
-    warm: (needs, progress, signal) => warm(needs, progress, { workers, config, mirror, limit: jobLimit, signal }),
+    warm: (needs, progress, signal) =>
+      warm(needs, progress, { workers, config, mirror, limit: jobLimit, metrics, timing, signal }),
     verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
   });
   const schedules = new Schedules(files, jobs, isSealed, logger);
@@ -248,6 +273,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     requestsPerSecond: config.limits.refreshesPerSecond,
     isSealed,
     logger,
+    metrics,
   });
   const refreshAhead = (): void => {
     usedLists.start(background);
@@ -256,7 +282,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
     background.every('reading the descriptions of modules', DESCRIBE_EVERY_MS, () => browse.updateDescriptions());
   };
 
-  const traffic = new Traffic(files, logger);
+  const traffic = new Traffic(files, logger, metrics);
   const usage = new Usage(files, logger);
   const failures = new Failures(files, logger);
   for (const counts of [traffic, usage, failures]) counts.start(background);
@@ -278,8 +304,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   app.locals.doors = allKinds.flatMap(({ doors }) => doors);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
   jobs.onEnd = (job) => app.locals.audit.recordJob(job);
-  app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, background);
-  const { router: healthRoutes, leave } = health(store, config, isSealed, background);
+  app.locals.answers = new AnswerCache(clients, policy, app.locals.audit, metrics, background);
+  const { router: healthRoutes, leave } = health(store, config, isSealed, background, metrics);
   app.use(upgradePaths, healthRoutes, doctorProbe(files, access, addresses));
   const adminRoutes = listAdminRoutes({
     base,
@@ -302,7 +328,8 @@ export async function createApp(config: Config, version: string, logger: Logger)
   if (signIn) app.use('/login', login(signIn, issued, `${config.publicUrl}`));
   const defaultRegistry = config.upstreams.default;
   app.use(protocols({ ...parts, kinds, mirrors, access, defaultRegistry }));
-  app.use(application(config, version, access, (hostname) => discoverServices(upstreams.get(hostname))));
+  const discoverByName = (hostname: string) => discoverServices(upstreams.get(hostname));
+  app.use(application(config, version, environment.programDirectory, access, discoverByName));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
       hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
@@ -310,7 +337,7 @@ export async function createApp(config: Config, version: string, logger: Logger)
   });
   app.use(errorHandler(logger, failures));
 
-  const { server, close: closeServer } = await createServer(config, store, local, background, app);
+  const { server, close: closeServer } = await createServer(config, store, local, background, metrics, app);
   const close = async () => {
     schedules.close();
     await leave();

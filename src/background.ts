@@ -1,17 +1,22 @@
 import { explain } from './errors.ts';
 import type { Logger } from './logger.ts';
+import { TIMING, type Timing } from './timing.ts';
 
 /** How long `close` waits for runs that do not heed their signal. */
 const CLOSE_WAIT_MS = 2_000;
 
-/** Runs all periodic work of a process. */
+/** Runs all periodic work of one Larder. */
 export class Background {
   private readonly closing = new AbortController();
   private readonly timers = new Set<NodeJS.Timeout>();
   private readonly running = new Set<Promise<void>>();
   private readonly failed = new Map<string, string>();
 
-  constructor(private readonly logger: Pick<Logger, 'info' | 'warn'>) {}
+  /** @param timing has the pauses of the tasks that tests wait for */
+  constructor(
+    private readonly logger: Pick<Logger, 'info' | 'warn'>,
+    readonly timing: Timing = TIMING,
+  ) {}
 
   /**
    * Runs a task again and again. The pause begins when a run ends, so the runs of one task never overlap. A failure is

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import { Background } from './background.ts';
 import type { Dependencies } from './doctor/doctor.ts';
+import type { Environment } from './environment.ts';
 import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
 import { PINS_FILE } from './inventory/retention.ts';
 import { listStandIns } from './kinds/index.ts';
 import type { Logger } from './logger.ts';
+import { Metrics } from './metrics.ts';
 import { Upstreams } from './mirror/upstreams.ts';
 import { ALLOWANCES_FILE } from './policy/allowances.ts';
 import { BLOCKS_FILE } from './policy/blocks.ts';
@@ -25,8 +27,8 @@ import { witnessOf } from './storage/witness.ts';
 import { CliCredentials } from './upstream/cli-credentials.ts';
 import { UpstreamClient } from './upstream/http-client.ts';
 import { createLibraryAgents } from './upstream/library-agents.ts';
-import { learnSecretPaths } from './upstream/secret-paths.ts';
-import { tlsOptions } from './upstream/trust.ts';
+import { Network } from './upstream/network.ts';
+import { findSecretPaths } from './upstream/secret-paths.ts';
 import { Workers } from './workers.ts';
 
 /** How much of `limits.metadataDeadline` an upstream gets. */
@@ -34,6 +36,7 @@ const UPSTREAM_SHARE = 7 / 8;
 
 /** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
 export interface Base extends Dependencies {
+  readonly metrics: Metrics;
   readonly background: Background;
   readonly scratch: string;
   /** The data directory, also beside a bucket. */
@@ -46,27 +49,34 @@ export interface Base extends Dependencies {
   close(): Promise<void>;
 }
 
-export async function createBase(config: Config, version: string, logger: Logger): Promise<Base> {
-  learnSecretPaths(config, listStandIns(config));
+export async function createBase(config: Config, logger: Logger, environment: Environment): Promise<Base> {
+  const { version, variables, timing } = environment;
+  const metrics = new Metrics();
+  const network = new Network(variables, findSecretPaths(config, listStandIns(config, variables)));
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
-  const background = new Background(logger);
+  const background = new Background(logger, timing);
   const scratch = join(config.data, 'partial');
   const disk = new DiskFiles(config.data, scratch);
   // These two are loaded only where they are used, because their packages are large.
   const unproven = s3.bucket
     ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
         s3.bucket,
-        { ...s3, createAgents: createLibraryAgents },
+        { ...s3, createAgents: (pool, timeoutMs) => createLibraryAgents(network, pool, timeoutMs) },
         join(config.data, 'cache'),
         scratch,
         logger,
+        metrics,
       )
     : disk;
   const redis = config.redis.url
-    ? new (await import('./storage/redis.ts')).Redis({ ...config.redis, tlsOptions }, logger)
+    ? new (await import('./storage/redis.ts')).Redis(
+        { ...config.redis, tlsOptions: () => network.tlsOptions() },
+        logger,
+        metrics,
+      )
     : undefined;
-  const store = new StateStore(unproven, witnessOf(config, logger), logger);
+  const store = new StateStore(unproven, witnessOf(config, variables, logger), logger, metrics);
   // A bucket charges for each request, so there the proof of the last poll counts.
   const files = new ProvenFiles(unproven, s3.bucket ? () => store.requireLastProof() : () => store.prove());
   for (const file of listStateFiles(config)) store.follow(file);
@@ -79,10 +89,13 @@ export async function createBase(config: Config, version: string, logger: Logger
     timeoutMs: upstreamDeadline(config),
     downloads: config.limits.downloads,
     isSealed,
+    network,
+    metrics,
+    timing,
   });
-  const workers = new Workers();
+  const workers = new Workers(join(environment.programDirectory, 'worker.js'), metrics);
   const cliCredentials = cliConfig
-    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), logger)
+    ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), variables, logger)
     : undefined;
   // A publisher that is listed as a registry too keeps its key. Without one, its releases would pass unsigned.
   const publishers = Object.entries(config.clis).map(([hostname, own]) => [
@@ -94,6 +107,7 @@ export async function createBase(config: Config, version: string, logger: Logger
   );
   return {
     config,
+    metrics,
     background,
     scratch,
     local: s3.bucket ? disk : files,
@@ -113,6 +127,7 @@ export async function createBase(config: Config, version: string, logger: Logger
     async close() {
       await background.close();
       await client.close();
+      network.via.close();
       await workers.close();
       redis?.close();
       if ('close' in unproven) unproven.close();

@@ -1,12 +1,16 @@
 import winston from 'winston';
+import type { Environment } from './environment.ts';
 import { LarderError } from './errors.ts';
 import { printable } from './text.ts';
 
 export type Logger = winston.Logger;
 
-/** Logs to standard error: text on a terminal, JSON elsewhere. */
-export function createLogger({ level, format }: { level: string; format: 'auto' | 'text' | 'json' }): Logger {
-  const asText = format === 'text' || (format === 'auto' && process.stderr.isTTY);
+/** Logs to a stream, such as standard error: text on a terminal, JSON elsewhere. */
+export function createLogger(
+  { level, format }: { level: string; format: 'auto' | 'text' | 'json' },
+  stream: Environment['log'],
+): Logger {
+  const asText = format === 'text' || (format === 'auto' && stream.isTTY);
   const errors = winston.format((info) => {
     const { error } = info;
     if (!(error instanceof Error)) return info;
@@ -27,6 +31,6 @@ export function createLogger({ level, format }: { level: string; format: 'auto' 
       asText ? text : winston.format.json(),
       escaped(),
     ),
-    transports: [new winston.transports.Stream({ stream: process.stderr })],
+    transports: [new winston.transports.Stream({ stream })],
   });
 }

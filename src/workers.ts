@@ -1,9 +1,8 @@
-import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { type BulkheadPolicy, bulkhead } from 'cockatiel';
 import { Piscina } from 'piscina';
 import { type ErrorCode, LarderError } from './errors.ts';
-import { waitingTasks } from './metrics.ts';
+import type { Metrics } from './metrics.ts';
 import { NICE_INCREMENT } from './priority.ts';
 import type * as tasks from './worker.ts';
 
@@ -36,7 +35,8 @@ export class Workers {
 
   /** @param memoryMiB the limit for a thread's JavaScript heap, and again for its WebAssembly memory */
   constructor(
-    private readonly filename = join(import.meta.dirname, 'worker.js'),
+    private readonly filename: string,
+    private readonly metrics: Metrics,
     private readonly memoryMiB = 512,
   ) {
     // `resourceLimits` does not cover WebAssembly, in which the HCL parser runs.
@@ -57,9 +57,9 @@ export class Workers {
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
     const pool = background ? this.background : this.foreground;
     const limitMs = timeoutMs ?? pool.timeoutMs;
-    waitingTasks[name]?.inc();
+    this.metrics.waitingTasks[name]?.inc();
     return pool.queue.execute(async () => {
-      waitingTasks[name]?.dec();
+      this.metrics.waitingTasks[name]?.dec();
       signal?.throwIfAborted();
       const ending = new AbortController();
       const end = (): void => ending.abort();

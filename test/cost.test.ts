@@ -7,6 +7,7 @@ import { wildcardSource } from '../src/address/wildcards.ts';
 import { purge } from '../src/inventory/purge.ts';
 import { Retention } from '../src/inventory/retention.ts';
 import { providerLayout } from '../src/kinds/providers/layout.ts';
+import { Metrics } from '../src/metrics.ts';
 import { describeWithheld } from '../src/mirror/withheld.ts';
 import { Blocks } from '../src/policy/blocks.ts';
 import { InheritedBlocks } from '../src/policy/inherited-blocks.ts';
@@ -65,13 +66,14 @@ function fillStore(): MemoryFiles {
 
 test('thousands of archives are evicted for one large one', async () => {
   const files = Object.assign(fillStore(), { add: async () => {} });
-  const catalog = new Catalog(files, [providerLayout], 60_000);
+  const catalog = new Catalog(files, [providerLayout], 60_000, new Metrics());
   const retention = new Retention(
     catalog,
     () => new StoredFiles(providerLayout, catalog).list(),
     12_000,
     { read: async () => [] } as never,
     () => false,
+    new Metrics(),
   );
   await retention.add('unread', 'providers/example.test/acme/b/large.zip', 4_000);
   expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([4_000, 4_000]);
@@ -79,7 +81,7 @@ test('thousands of archives are evicted for one large one', async () => {
 
 test('thousands of versions are purged at once', async () => {
   const files = fillStore();
-  const catalog = new Catalog(files, [providerLayout], 60_000);
+  const catalog = new Catalog(files, [providerLayout], 60_000, new Metrics());
   expect(
     (
       await purge({ catalog, kinds: [new StoredFiles(providerLayout, catalog)] }, [], {

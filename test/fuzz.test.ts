@@ -3,23 +3,24 @@ import { join, normalize } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { Header } from 'tar';
-import { expect, inject, test, vi } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { Module, Provider, parseHostname, parsePlatform } from '../src/address/address.ts';
 import { canonicalVersion, newestOf } from '../src/address/version.ts';
 import { LarderError } from '../src/errors.ts';
 import { ModuleRegistry } from '../src/kinds/modules/registry.ts';
 import { hashZip } from '../src/kinds/providers/hash-zip.ts';
 import { ProviderRegistry } from '../src/kinds/providers/registry.ts';
+import { Metrics } from '../src/metrics.ts';
 import { Upstreams } from '../src/mirror/upstreams.ts';
 import { readModule } from '../src/terraform/configuration.ts';
 import { readLockFile } from '../src/terraform/lock-file.ts';
 import { Parser } from '../src/terraform/parser.ts';
 import { discover, serviceUrl } from '../src/upstream/discovery.ts';
-import { UpstreamClient } from '../src/upstream/http-client.ts';
 import { parseLocation } from '../src/upstream/module-source.ts';
 import { repack } from '../src/upstream/repack.ts';
 import { Workers } from '../src/workers.ts';
 import { startLarder } from './support/larder.ts';
+import { createUpstreamClient, PROGRAM_DIRECTORY } from './support/parts.ts';
 import { startRegistry } from './support/registry.ts';
 import { atEnd, temporaryDirectory } from './support/resources.ts';
 import { zip } from './support/zip.ts';
@@ -109,7 +110,7 @@ fuzz('lock files are read', like(LOCK), (text) => {
   for (const { line } of problems) expect(line).toBeLessThanOrEqual(text.split('\n').length);
 });
 
-const workers = new Workers(join(import.meta.dirname, '../dist/worker.js'));
+const workers = new Workers(join(PROGRAM_DIRECTORY, 'worker.js'), new Metrics());
 atEnd(() => workers.close());
 const CONFIGURATIONS = [
   'terraform {\n  required_providers {\n    aws = { source = "hashicorp/aws", version = "~> 5.0" }\n  }\n}\n',
@@ -149,8 +150,7 @@ fuzz('archives are packed or refused, and nothing gets out of them', archive, as
 const registry = await startRegistry();
 registry.provider(`${registry.host}/acme/fuzz`, { platforms: ['linux_amd64', 'darwin_arm64'] });
 registry.module(`${registry.host}/acme/net/aws`, { '1.0.0': 'https://files.example.test/net.zip' });
-vi.stubEnv('HTTPS_PROXY', registry.proxy);
-const client = new UpstreamClient({ userAgent: 'Larder/test', timeoutMs: 5_000, downloads: 2, isSealed: () => false });
+const client = createUpstreamClient({ timeoutMs: 5_000, downloads: 2 }, { HTTPS_PROXY: registry.proxy });
 atEnd(() => client.close());
 const ca = join(inject('identity'), 'ca.pem');
 const settings = { ca, privateNetwork: true, credentials: {}, include: [], exclude: [] };

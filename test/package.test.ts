@@ -16,21 +16,18 @@ function copySources(): string {
   return copy;
 }
 
-testWith('terraform', 'gpg')(
-  'the npm package serves an init with its own files and the packages that it names',
-  async () => {
-    const [sources, directory] = [copySources(), temporaryDirectory()];
-    symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
-    execFileSync('npm', ['pack', '--silent', '--pack-destination', directory], { cwd: sources });
-    execFileSync('tar', ['-xf', `larder-${version}.tgz`], { cwd: directory });
-    for (const name of Object.keys(dependencies)) {
-      const link = join(directory, 'node_modules', name);
-      mkdirSync(dirname(link), { recursive: true });
-      symlinkSync(join(root, 'node_modules', name), link);
-    }
-    await expectToServe(join(directory, 'package/dist/main.js'));
-  },
-);
+testWith('terraform')('the npm package serves an init with its own files and the packages that it names', async () => {
+  const [sources, directory] = [copySources(), temporaryDirectory()];
+  symlinkSync(join(root, 'node_modules'), join(sources, 'node_modules'));
+  execFileSync('npm', ['pack', '--silent', '--pack-destination', directory], { cwd: sources });
+  execFileSync('tar', ['-xf', `larder-${version}.tgz`], { cwd: directory });
+  for (const name of Object.keys(dependencies)) {
+    const link = join(directory, 'node_modules', name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(root, 'node_modules', name), link);
+  }
+  await expectToServe(join(directory, 'package/dist/main.js'));
+});
 
 test('a global install that npm cannot build fails, and names the command that works', () => {
   const args = ['install', '--global', '--offline', '--prefix', temporaryDirectory(), copySources()];

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { Logger } from '../logger.ts';
-import { minutes } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
@@ -20,7 +20,7 @@ export type Minute = Infer<typeof minuteSchema>;
 
 /** What all replicas have sent and fetched in the last hour. */
 export class Traffic extends Tally<[minute: number, name: string]> {
-  constructor(files: Files, logger: Logger) {
+  constructor(files: Files, logger: Logger, { minutes }: Metrics) {
     const collect = (): void => {
       for (const [minute, counts] of minutes) {
         for (const [name, count] of Object.entries(counts)) this.add([minute, name], count);

@@ -1,15 +1,10 @@
 import { LRUCache } from 'lru-cache';
 import { unlessLate, within } from '../async.ts';
 import { hasCode, LarderError } from '../errors.ts';
-import { cacheLookups } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 
-/**
- * How old an answer may be that lacks what a client wants. Not 0, or each request for an unknown version would reach the
- * registry.
- */
-export const INCOMPLETE_MS = 10_000;
 /** How often a client that waits for a host learns whether the host has turned out to be in trouble. */
 const LOOK_EVERY_MS = 50;
 /** How long a client waits to learn whether another replica has a newer answer. The disk or Redis may stall. */
@@ -82,7 +77,10 @@ export class MetadataCache {
       patienceMs: number;
       absentMs: number;
       keepMs: number;
+      /** How old an answer may be that lacks what a client wants. */
+      incompleteMs: number;
     },
+    private readonly metrics: Metrics,
   ) {
     this.absent = new LRUCache({ max: 10_000, ttl: Math.max(1, options.absentMs) }); // 0 means no limit
   }
@@ -134,7 +132,7 @@ export class MetadataCache {
     const { startedAt = performance.now(), isComplete = () => true, findStored, hosts } = options;
     const isFresh = ({ value, fetchedAt, isUnconfirmed }: Answer<T>): boolean => {
       if (options.isCurrent?.(value) === false) return false;
-      const maxAgeMs = isComplete(value) ? freshMs : Math.min(freshMs, INCOMPLETE_MS);
+      const maxAgeMs = isComplete(value) ? freshMs : Math.min(freshMs, this.options.incompleteMs);
       return !isUnconfirmed && Math.abs(Date.now() - fetchedAt) < maxAgeMs; // the clock may have been ahead
     };
     const remembered = await this.documents.get<Answer<T>>(key);
@@ -142,7 +140,7 @@ export class MetadataCache {
     const reread = mayBeRenewed ? await unlessLate(REREAD_MS, this.documents.get<Answer<T>>(key, 0)) : undefined;
     const known = reread ?? remembered;
     const isHit = known && isFresh(known);
-    cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
+    this.metrics.cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
     if (isHit) return known;
 
     const begin = (): Loading<T> => this.load(key, known, load);

@@ -1,6 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode, LarderError } from '../errors.ts';
-import { countFetched } from '../metrics.ts';
 import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
 
@@ -11,17 +10,24 @@ const CONNECTIONS = 4;
 const HEAD_START_MS = 10;
 const DIVIDED_FROM_BYTES = 64 * 1024 * 1024;
 
-/**
- * Writes a file from its first answer on, resuming after interruptions.
- * @param mayDivide whether a large file may arrive over several connections. Each writes until it comes to where another
- * one has begun, so nothing is lost when a host accepts only one.
- */
+interface ReceiveOptions {
+  /**
+   * Whether a large file may arrive over several connections. Each writes until it comes to where another one has begun,
+   * so nothing is lost when a host accepts only one.
+   */
+  readonly mayDivide: boolean;
+  readonly signal: AbortSignal;
+  /** The pause after an interruption grows from this. */
+  readonly retryMs: number;
+  readonly onBytes: (count: number) => void;
+}
+
+/** Writes a file from its first answer on, resuming after interruptions. */
 export async function receive(
   file: GrowingFile,
   artifact: Artifact,
   first: Incoming,
-  mayDivide: boolean,
-  signal: AbortSignal,
+  { mayDivide, signal, retryMs, onBytes }: ReceiveOptions,
 ): Promise<void> {
   const { size, canResume } = first;
   const divides = mayDivide && canResume && size !== undefined && size >= DIVIDED_FROM_BYTES;
@@ -37,7 +43,7 @@ export async function receive(
       const next = starts.find((other) => other >= position && other < position + chunk.length);
       const isTaken = next !== undefined && !free.delete(next);
       if (isTaken) chunk = chunk.subarray(0, next - position);
-      countFetched(chunk.length);
+      onBytes(chunk.length);
       await file.append(chunk, start);
       position += chunk.length;
       if (isTaken) return;
@@ -65,6 +71,6 @@ export async function receive(
     failure ??= new LarderError('UPSTREAM_UNREACHABLE', `the connection ended after ${file.length} of ${size} bytes`);
     if (attempt === MAX_ATTEMPTS || signal.aborted || !hasCode(failure, 'UPSTREAM_UNREACHABLE')) throw failure;
     free.add(file.length); // the connection for this part may have failed before its first byte
-    await delay(200 * 2 ** attempt, undefined, { signal });
+    await delay(retryMs * 2 ** attempt, undefined, { signal });
   }
 }

@@ -1,8 +1,10 @@
 import type { Readable } from 'node:stream';
 import { request } from 'undici';
+import type { Environment } from '../environment.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import type { Method } from '../transfer/admin-api.ts';
 import { Connections } from '../upstream/connections.ts';
+import { Network } from '../upstream/network.ts';
 import { readAuthorities } from '../upstream/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
 
@@ -44,7 +46,11 @@ export class Server {
     this.url = canonicalServer(url);
     const ca = caFile ? readAuthorities(caFile).join('\n') : undefined;
     if (ca === '') throw new LarderError('INVALID_REQUEST', `${caFile} cannot be read as a certificate in PEM format`);
-    this.connections = new Connections({ certificates: { ca }, privateNetwork: true, timeoutMs: CONNECT_MS });
+    this.connections = new Connections(new Network(process.env), {
+      certificates: { ca },
+      privateNetwork: true,
+      timeoutMs: CONNECT_MS,
+    });
   }
 
   /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
@@ -123,13 +129,13 @@ function explainRefusal({ code, message }: LarderError, url: string, credential:
 export async function withServer<T>(
   { server: url, ca, config: file }: ServerOptions,
   given: Credential | undefined,
-  version: string,
+  environment: Environment,
   mayCreate: boolean,
   use: (server: Server, target: Target) => Promise<T>,
 ): Promise<T> {
   if (!url) {
     const { withOwnServer } = await import('./alone.ts');
-    return withOwnServer(file, version, mayCreate, (own, token, store) =>
+    return withOwnServer(file, environment, mayCreate, (own, token, store) =>
       use(new Server(own, { token, source: 'input' }), { store }),
     );
   }

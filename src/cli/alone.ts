@@ -1,4 +1,5 @@
 /** What commands do without `--server`. It is loaded only then, because it takes all of the mirror's code along. */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -7,6 +8,7 @@ import { resolve } from 'node:path';
 import { createApp } from '../app.ts';
 import { createBase } from '../base.ts';
 import { diagnose } from '../doctor/doctor.ts';
+import type { Environment } from '../environment.ts';
 import { LarderError } from '../errors.ts';
 import { createLogger } from '../logger.ts';
 import type { Config } from '../settings/schema.ts';
@@ -21,11 +23,11 @@ import { printError } from './print.ts';
  */
 export async function withOwnServer<T>(
   file: string | undefined,
-  version: string,
+  environment: Environment,
   mayCreate: boolean,
   use: (url: string, token: string, store: string) => Promise<T>,
 ): Promise<T> {
-  const config = loadWithWarnings(file);
+  const config = loadWithWarnings(file, environment);
   if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
     const hint = 'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
     throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
@@ -38,8 +40,8 @@ export async function withOwnServer<T>(
   if (config.publicUrl) config.warm.mirrorNames = [...config.warm.mirrorNames, new URL(config.publicUrl).host];
   const app = await createApp(
     { ...config, tls: { mode: 'off' }, publicUrl: 'http://127.0.0.1' },
-    version,
-    createLogger({ ...config.log, level: 'error' }),
+    createLogger({ ...config.log, level: 'error' }, environment.log),
+    environment,
   );
   await once(app.server.listen(0, '127.0.0.1'), 'listening');
   const { port } = app.server.address() as AddressInfo;
@@ -51,17 +53,17 @@ export async function withOwnServer<T>(
 /** Starts no server, because the fault may keep one from starting. */
 export async function diagnoseAlone(
   file: string | undefined,
-  version: string,
+  environment: Environment,
   targets: readonly string[],
 ): Promise<Check[]> {
-  const config = loadWithWarnings(file);
+  const config = loadWithWarnings(file, environment);
   await actForOwnerOf(config.data);
-  const logger = createLogger(config.log);
+  const logger = createLogger(config.log, environment.log);
   logger.silent = true; // the checks say it all
-  const base = await createBase(config, version, logger);
+  const base = await createBase(config, logger, environment);
   return diagnose(base, targets).finally(base.close);
 }
 
-function loadWithWarnings(file: string | undefined): Config {
-  return loadConfig(file, process.env, (message) => printError([`larder: ${message}`]));
+function loadWithWarnings(file: string | undefined, { variables }: Environment): Config {
+  return loadConfig(file, variables, (message) => printError([`larder: ${message}`]));
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
+import type { Environment } from '../environment.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import { moduleLayout } from '../kinds/modules/layout.ts';
 import { providerLayout } from '../kinds/providers/layout.ts';
@@ -9,6 +10,13 @@ import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, type Target, withServer } from './admin-client.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
+
+/** The command `larder`, from which its subcommands get the environment. */
+export class Program extends Command {
+  constructor(readonly environment: Environment) {
+    super('larder');
+  }
+}
 
 /** What a command says. */
 export interface Report {
@@ -36,7 +44,7 @@ export function serverCommand<Options>(
   description: string,
   example: string,
   ask: (server: Server, args: string[], options: Options) => Promise<Report>,
-  workAlone?: (args: string[], options: ServerOptions, version: string) => Promise<Report>,
+  workAlone?: (args: string[], options: ServerOptions, environment: Environment) => Promise<Report>,
 ): Command {
   const [name, ...args] = usage.split(' ');
   const command = new Command(name);
@@ -67,12 +75,12 @@ export function serverCommand<Options>(
       if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
       const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
       const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
-      const version = command.parent?.version() ?? '';
+      const { environment } = command.parent as Program;
       const mayCreate = name === 'warm' || name === 'import';
       const asked: Promise<Report & { target?: Target }> =
         workAlone && !options.server
-          ? workAlone(command.args, options, version)
-          : withServer(options, credential, version, mayCreate, async (server, target) => ({
+          ? workAlone(command.args, options, environment)
+          : withServer(options, credential, environment, mayCreate, async (server, target) => ({
               ...(await ask(server, command.args, options)),
               target,
             }));

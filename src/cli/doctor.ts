@@ -11,9 +11,9 @@ export const doctorCommand: Command = serverCommand(
     const headers = { 'larder-url': server.url }; // a proxy on the way may change the Host header and the path
     return report((await server.json<Diagnosis>('/admin/doctor', 'POST', { targets }, headers)).checks);
   },
-  async (targets, { config }, version) => {
+  async (targets, { config }, environment) => {
     const { diagnoseAlone } = await import('./alone.ts');
-    return report(await diagnoseAlone(config, version, targets));
+    return report(await diagnoseAlone(config, environment, targets));
   },
 );
 

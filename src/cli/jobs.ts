@@ -6,17 +6,19 @@ import { hasStored, type Report, reportItems } from './command.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
 import { showProgress } from './print.ts';
 
-const LOOK_EVERY_MS = 500;
+/** The pause between two requests for a job's state doubles from the first to the longest, so a short job ends promptly. */
+const FIRST_PAUSE_MS = 20;
+const LONGEST_PAUSE_MS = 500;
 
 /** Starts a job and waits until it has ended. */
 export async function runJob(server: Server, path: string, request?: unknown): Promise<Report> {
   const { job: id } = await server.json<StartedJob>(path, 'POST', request);
-  for (;;) {
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
     const job = await server.json<Job>(`/admin/jobs/${id}`);
     const { state, items } = job;
     if (state !== 'running') return { ...reportJob(job), isChanged: hasStored(items) };
     showProgress(`${items.filter(({ state }) => state !== 'waiting').length} of ${items.length}`);
-    await delay(LOOK_EVERY_MS);
+    await delay(pauseMs);
   }
 }
 

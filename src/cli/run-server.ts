@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { resolve } from 'node:path';
 import { type App, createApp } from '../app.ts';
 import { setupLine } from '../connect/lines.ts';
+import type { Environment } from '../environment.ts';
 import { LarderError } from '../errors.ts';
 import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
@@ -13,14 +14,9 @@ import type { Config } from '../settings/schema.ts';
 import { loadConfig } from './load-config.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */
-export async function runServer(file: string | undefined, version: string): Promise<void> {
-  const warnings: string[] = [];
-  const config = loadConfig(file, process.env, (message) => warnings.push(message));
-  const logger = createLogger(config.log);
-  for (const message of warnings) logger.warn(message);
+export async function runServer(file: string | undefined, environment: Environment): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // a log file on a full disk
-  const app = await createApp(config, version, logger);
-  await app.store.allowWitness();
+  const { app, listen } = await prepareServer(file, environment);
   let isStopping = false;
   const stop = () => {
     if (isStopping) process.exit(1); // whoever asks twice does not want to wait for downloads
@@ -30,15 +26,32 @@ export async function runServer(file: string | undefined, version: string): Prom
   process.on('SIGTERM', stop).on('SIGINT', stop);
   // Scripts send it after they renew a certificate or rotate the audit log. Both are noticed without it.
   if (!process.stderr.isTTY) process.on('SIGHUP', () => {});
-  const { port, host } = config.listen;
-  await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
-    const hint = 'set listen.port or PORT to another port';
-    throw new LarderError('INVALID_REQUEST', `cannot listen on ${host}:${port}: ${code}`, { hint });
-  });
-  app.jobs.takeOver(app.background);
-  app.schedules.start(config.warm.schedules);
-  app.refreshAhead();
-  console.log(welcome(config, (app.server.address() as AddressInfo).port, app.adminToken));
+  console.log(await listen());
+}
+
+/** Loads the configuration and opens the store. `listen` then begins to serve, and resolves to the welcome message. */
+export async function prepareServer(
+  file: string | undefined,
+  environment: Environment,
+): Promise<{ app: App; listen(): Promise<string> }> {
+  const warnings: string[] = [];
+  const config = loadConfig(file, environment.variables, (message) => warnings.push(message));
+  const logger = createLogger(config.log, environment.log);
+  for (const message of warnings) logger.warn(message);
+  const app = await createApp(config, logger, environment);
+  await app.store.allowWitness();
+  const listen = async (): Promise<string> => {
+    const { port, host } = config.listen;
+    await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
+      const hint = 'set listen.port or PORT to another port';
+      throw new LarderError('INVALID_REQUEST', `cannot listen on ${host}:${port}: ${code}`, { hint });
+    });
+    app.jobs.takeOver(app.background);
+    app.schedules.start(config.warm.schedules);
+    app.refreshAhead();
+    return welcome(config, (app.server.address() as AddressInfo).port, app.adminToken);
+  };
+  return { app, listen };
 }
 
 /** Says where the mirror is, and what to paste to use it. */

@@ -41,9 +41,12 @@ export function checkMark(url: string): number {
   return hash('sha256', url, 'buffer').readUIntBE(0, 3) + 1;
 }
 
-/** Returns the text of `setup.sh` or `setup.ps1` with all that it includes, and with placeholders for its values. */
-export async function readTemplate(language: Language): Promise<string> {
-  const read = (name: string): Promise<string> => readFile(join(import.meta.dirname, language, name), 'utf8');
+/**
+ * Returns the text of `setup.sh` or `setup.ps1` with all that it includes, and with placeholders for its values.
+ * @param directory has the folders `sh` and `ps1`
+ */
+export async function readTemplate(directory: string, language: Language): Promise<string> {
+  const read = (name: string): Promise<string> => readFile(join(directory, language, name), 'utf8');
   const pieces = (await read(`setup.${language}`)).split(LANGUAGES[language].include);
   const texts = await Promise.all(pieces.map((piece, index) => (index % 2 === 1 ? read(piece) : piece)));
   return texts.join('').replaceAll('\r\n', '\n'); // git may have checked the files out for Windows

@@ -1,4 +1,5 @@
 /** Checks the way from clients to this mirror: `publicUrl`, and the reverse proxy or load balancer behind it. */
+
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -15,6 +16,7 @@ import type { Files } from '../storage/files.ts';
 import type { Connections } from '../upstream/connections.ts';
 import type { Examination, Outcome } from '../upstream/examination.ts';
 import { quote, unreachable } from '../upstream/failures.ts';
+import type { Network } from '../upstream/network.ts';
 import { hostOf } from '../upstream/proxy.ts';
 
 const REQUEST_MS = 10_000;
@@ -64,6 +66,7 @@ interface Options {
 }
 
 interface Answer {
+  readonly network: Network;
   readonly response: IncomingMessage;
   readonly text: string;
 }
@@ -196,15 +199,17 @@ async function offersHttp2(connections: Connections, url: URL): Promise<boolean>
     );
     return secured.alpnProtocol === 'h2';
   } catch (error) {
-    throw unreachable(url, error);
+    throw unreachable(connections.network, url, error);
   } finally {
     socket.destroy();
   }
 }
 
 /** Follows no redirect. @throws UPSTREAM_UNREACHABLE */
-async function get({ connections }: Options, url: URL): Promise<Answer> {
-  const agent = (await connections()).agentFor(url);
+async function get(options: Options, url: URL): Promise<Answer> {
+  const connections = await options.connections();
+  const { network } = connections;
+  const agent = connections.agentFor(url);
   const send = url.protocol === 'https:' ? request : requestInPlain;
   try {
     const sent = send(url, { agent, signal: AbortSignal.timeout(REQUEST_MS) }).on('error', () => {});
@@ -214,15 +219,15 @@ async function get({ connections }: Options, url: URL): Promise<Answer> {
       text += chunk;
       if (text.length > MAX_ANSWER_CHARACTERS) break;
     }
-    return { response, text };
+    return { response, text, network };
   } catch (error) {
-    throw unreachable(url, error);
+    throw unreachable(network, url, error);
   }
 }
 
-function wrongAnswer(url: URL, { response, text }: Answer, hint: string): LarderError {
+function wrongAnswer(url: URL, { response, text, network }: Answer, hint: string): LarderError {
   const { statusCode = 0, headers } = response;
-  const said = quote({ url, statusCode, headers, text, authorization: undefined });
+  const said = quote({ network, url, statusCode, headers, text, authorization: undefined });
   return new LarderError('UPSTREAM_INVALID', `${url.host} answered ${statusCode} in place of this mirror${said}`, {
     hint,
   });

@@ -5,7 +5,7 @@ import type { Subject } from '../address/pattern.ts';
 import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import type { Validity } from '../cache/validity.ts';
-import { countAnswers, outcomeOf } from '../metrics.ts';
+import { type Metrics, outcomeOf } from '../metrics.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';
@@ -53,9 +53,10 @@ export class AnswerCache {
     private readonly clients: Clients,
     private readonly policy: Policy,
     private readonly audit: Audit,
+    private readonly metrics: Metrics,
     background: Background,
   ) {
-    background.every('counting answers', COUNT_EVERY_MS, () => this.count());
+    background.every('counting answers', Math.min(COUNT_EVERY_MS, background.timing.countsMs), () => this.count());
   }
 
   /** Keeps the answer to a request that has opened a provider or a module. */
@@ -115,7 +116,7 @@ export class AnswerCache {
 
   private count(): void {
     for (const entry of this.uncounted) {
-      countAnswers(entry.answers, entry.door, entry.outcome, entry.bytes);
+      this.metrics.countAnswers(entry.answers, entry.door, entry.outcome, entry.bytes);
       entry.countUses?.(entry.answers);
       entry.answers = 0;
       entry.bytes = 0;

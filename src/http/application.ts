@@ -31,6 +31,7 @@ const DISCOVERY_PATIENCE_MS = 1_500;
 export function application(
   config: Config,
   version: string,
+  programDirectory: string,
   access: Access,
   discover: (hostname: string) => Promise<Services>,
 ): Router {
@@ -53,7 +54,7 @@ export function application(
     return { ...connection, version, otherServices, authoritySha256 };
   };
   router.get('/connect.json', async (req, res) => res.json(await describe(req)));
-  router.use(setup(access, describe, readAuthority));
+  router.use(setup(programDirectory, access, describe, readAuthority));
   for (const cli of ['terraform', 'tofu'] as const) {
     router.get(`/renovate/${cli}.json`, (req, res) => {
       res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
@@ -68,7 +69,7 @@ export function application(
     const key = config.clis[hostname]?.key;
     if (key) router.use(`/${name}/key.asc`, express.static(key));
   }
-  router.use(express.static(join(import.meta.dirname, 'ui'), { setHeaders: (res) => void res.set(HEADERS) }));
+  router.use(express.static(join(programDirectory, 'ui'), { setHeaders: (res) => void res.set(HEADERS) }));
   return router;
 }
 

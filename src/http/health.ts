@@ -1,9 +1,9 @@
 import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Router } from 'express';
-import { collectDefaultMetrics, register } from 'prom-client';
+import { collectDefaultMetrics } from 'prom-client';
 import type { Background } from '../background.ts';
-import { freeDisk, sealed } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { StateStore } from '../storage/state-store.ts';
 
@@ -15,6 +15,7 @@ export function health(
   { data, s3, listen }: Config,
   isSealed: () => boolean,
   background: Background,
+  { registry, freeDisk, sealed }: Metrics,
 ) {
   let askedAt = Number.NEGATIVE_INFINITY;
   let isClosing = false;
@@ -35,9 +36,10 @@ export function health(
     res.status(problem ? 503 : 200).json(problem ? { status: 'unavailable', reasons: [problem] } : ready);
   });
   router.get('/metrics', async (_req, res) => {
-    if (!register.getSingleMetric('nodejs_version_info')) collectDefaultMetrics(); // they cost time, so only on demand
+    // The metrics of Node.js cost time, so they are collected only on demand.
+    if (!registry.getSingleMetric('nodejs_version_info')) collectDefaultMetrics({ register: registry });
     sealed.set(Number(isSealed()));
-    res.type(register.contentType).send(await register.metrics());
+    res.type(registry.contentType).send(await registry.metrics());
   });
 
   /** Sends load balancers away. Resolves when they had time to leave; at once when none has asked lately. */

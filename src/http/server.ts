@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Express } from 'express';
 import type { Background } from '../background.ts';
-import { countRequest } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { StateStore } from '../storage/state-store.ts';
@@ -27,6 +27,7 @@ export async function createServer(
   store: StateStore,
   local: Files,
   background: Background,
+  metrics: Metrics,
   app: Express,
 ) {
   let underWay = 0;
@@ -51,7 +52,7 @@ export async function createServer(
     app.locals.answers.answer(req, res, route);
   };
   const route: RequestListener = (req, res) => {
-    countRequest(req, res, findDoor(app.locals.doors, req.url ?? '').label);
+    metrics.countRequest(req, res, findDoor(app.locals.doors, req.url ?? '').label);
     app(req, res);
   };
   const { tls } = config;

@@ -12,6 +12,7 @@ const URL_FOR_SCRIPTS = /^https?:\/\/(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+\])(?::\d{1
  * @param authority returns the certificate of the mirror's own CA, or nothing
  */
 export function setup(
+  programDirectory: string,
   access: Access,
   describe: (req: Request) => Promise<Connection>,
   authority: () => Promise<string>,
@@ -24,7 +25,8 @@ export function setup(
         const hint = 'check the address, or let an operator set publicUrl';
         throw new LarderError('INVALID_REQUEST', "the mirror's address has no plain hostname", { hint });
       }
-      const script = fillTemplate(await readTemplate(language), language, await describe(req), await authority());
+      const template = await readTemplate(programDirectory, language);
+      const script = fillTemplate(template, language, await describe(req), await authority());
       // Without publicUrl the script depends on the request's Host, so no cache may give it to another client.
       res.set({ 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' }).type('text/plain').send(script);
     });

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { Turns } from '../async.ts';
 import { LarderError } from '../errors.ts';
-import { evictions } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
@@ -28,6 +28,7 @@ export class Retention {
     private readonly limitBytes: number | null,
     private readonly pins: State<readonly string[]>,
     private readonly isSealed: () => boolean,
+    private readonly metrics: Metrics,
   ) {}
 
   /**
@@ -65,7 +66,7 @@ export class Retention {
       free += file.size;
     }
     await removeStored(catalog, evicted);
-    evictions.inc(evicted.length);
+    this.metrics.evictions.inc(evicted.length);
   }
 }
 

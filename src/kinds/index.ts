@@ -19,8 +19,8 @@ export const KIND_CLASSES: readonly KindClass[] = Object.values({
   tool: Tools,
 } satisfies Record<KindName, KindClass>);
 
-export function listStandIns(config: Config): StandIn[] {
-  return KIND_CLASSES.flatMap((kind) => kind.listStandIns(config));
+export function listStandIns(config: Config, variables: NodeJS.ProcessEnv): StandIn[] {
+  return KIND_CLASSES.flatMap((kind) => kind.listStandIns(config, variables));
 }
 
 export type Kinds = ReturnType<typeof createKinds>;

@@ -20,6 +20,7 @@ import type { Workers } from '../terraform/parser.ts';
 import type { Examination } from '../upstream/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Packer } from '../upstream/module-packer.ts';
+import type { SecretPaths } from '../upstream/secret-paths.ts';
 
 /** What the server offers to every kind. A kind passes on only what each of its classes names. */
 export interface SharedParts extends VersionParts, RegistryParts {
@@ -37,6 +38,7 @@ export interface SharedParts extends VersionParts, RegistryParts {
   /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
   readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
   readonly packer: Packer;
+  readonly secrets: SecretPaths;
   /** Parses configuration files for a client that waits. */
   readonly parsers: Workers;
   /** Parses the files that clients send, in threads that no `init` waits for. */
@@ -104,7 +106,7 @@ export interface KindClass {
    * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
    * messages, and the blocks of those that are Larders are followed.
    */
-  listStandIns(config: Config): StandIn[];
+  listStandIns(config: Config, variables: NodeJS.ProcessEnv): StandIn[];
   /** Whether a target of `doctor` is for `examinations` alone. All others are read as addresses at registries. */
   ownsTarget(target: string): boolean;
   /**

@@ -1,7 +1,6 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
 import { discover, discoveryKey, discoveryUrl, type Services } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
-import { hideSecrets } from '../upstream/secret-paths.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 interface DiscoveryCaches {
@@ -23,7 +22,7 @@ export async function discoverCached(
   const name = `discovery ${upstream.hostname}`;
   client.health.relate(name, discoveryUrl(upstream));
   const key = discoveryKey(upstream);
-  const cache = hideSecrets(key) === key ? metadata : unstored;
+  const cache = client.network.secrets.hide(key) === key ? metadata : unstored;
   const load = (): Promise<Services> => discover(client, upstream);
   return (await cache.read(key, freshMs, load, { hosts: client.health.of(name) })).value;
 }

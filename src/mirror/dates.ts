@@ -1,9 +1,10 @@
 import type { Version } from '../address/version.ts';
-import { type Answer, INCOMPLETE_MS, type MetadataCache } from '../cache/metadata-cache.ts';
+import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Config } from '../settings/schema.ts';
+import type { Timing } from '../timing.ts';
 import type { DateSource } from './origin.ts';
 
 /** What is known of when the versions of an address were published. Cached as JSON. */
@@ -18,6 +19,7 @@ export interface Publication {
 
 export interface DateParts {
   readonly freshness: Config['freshness'];
+  readonly timing: Timing;
   readonly logger: Logger;
 }
 
@@ -63,7 +65,9 @@ export async function readDates(
   const lacksDates = ({ dates }: Publication): boolean => wanted.some((version) => !dates[version]);
   if (!lacksDates(known)) return known;
 
-  const retryMs = known.problem ? Math.min(parts.freshness.versions, INCOMPLETE_MS) : parts.freshness.versions;
+  const retryMs = known.problem
+    ? Math.min(parts.freshness.versions, parts.timing.incompleteMs)
+    : parts.freshness.versions;
   // A request does not repeat a lookup that it has already waited for.
   const hasWaited = fetchedAt === 0 || Date.now() - fetchedAt <= performance.now() - startedAt;
   const isNew = wanted.some((version) => known.dates[version] === undefined);

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
-import { codeOf, refreshedLists } from '../metrics.ts';
+import { codeOf, type Metrics } from '../metrics.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Mirrored } from './mirrored.ts';
 import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
@@ -34,6 +34,7 @@ interface RefresherOptions {
   readonly requestsPerSecond: number;
   readonly isSealed: () => boolean;
   readonly logger: Pick<Logger, 'debug'>;
+  readonly metrics: Metrics;
 }
 
 /** Asks registries for the lists that clients use before those expire, so that no client waits for a registry. */
@@ -128,10 +129,10 @@ export class Refresher {
     const { open, follower, logger } = this.options;
     try {
       await open(use).refreshList();
-      refreshedLists.inc({ code: 'OK' });
+      this.options.metrics.refreshedLists.inc({ code: 'OK' });
       follower.follow(use);
     } catch (error) {
-      refreshedLists.inc({ code: codeOf(error) });
+      this.options.metrics.refreshedLists.inc({ code: codeOf(error) });
       // `HostHealth` warns about the host.
       logger.debug('a list could not be refreshed', { address: use.address, error });
     }

@@ -6,6 +6,7 @@ import type { Validity } from '../cache/validity.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
+import type { Metrics } from '../metrics.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Download } from './download.ts';
@@ -18,6 +19,7 @@ export interface StoreParts {
   readonly catalog: Catalog;
   readonly artifacts: ArtifactCache;
   readonly logger: Logger;
+  readonly metrics: Metrics;
 }
 
 /** The store, as one request uses it. While the store fails, the request goes on with the origin alone. */

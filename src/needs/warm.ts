@@ -2,34 +2,48 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { IPolicy } from 'cockatiel';
 import { explain, hasCode } from '../errors.ts';
 import type { ItemProgress, Progress } from '../jobs/jobs.ts';
-import { countJob } from '../jobs/metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import type { Needs } from '../terraform/needs.ts';
+import type { Timing } from '../timing.ts';
 import type { Item } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
 
 interface WarmOptions extends PlanOptions {
   /** Limits how many items are fetched at the same time. */
   readonly limit: IPolicy;
+  readonly metrics: Metrics;
+  readonly timing: Timing;
 }
 
 const UNSEAL = '; run larder seal --off first, or import it';
-
-/** The pauses before the second and the third attempt, which are made when an upstream was unreachable. */
-const PAUSES_MS = [10_000, 30_000];
 
 /**
  * Fetches what a request needs and is not stored, through the same functions as clients.
  * @param progress is updated for each item; an item that an earlier attempt has stored keeps the state `stored`
  */
 export async function warm(needs: Needs, progress: Progress, options: WarmOptions): Promise<void> {
-  const { signal } = options;
-  await countJob(progress, signal, async () => {
-    for (const pauseMs of [...PAUSES_MS, 0]) {
+  const { signal, timing } = options;
+  await countJob(progress, options, async () => {
+    for (const pauseMs of [...timing.warmPausesMs, 0]) {
       const isUnreachable = await fetchAll(needs, progress, options);
       if (isUnreachable && pauseMs > 0) await delay(pauseMs, undefined, { signal }).catch(() => {});
       if (!isUnreachable || signal.aborted) return;
     }
   });
+}
+
+/** Runs a warm job, and counts it and its items. */
+async function countJob(progress: Progress, { metrics, signal }: WarmOptions, run: () => Promise<void>): Promise<void> {
+  let state = 'failed';
+  metrics.runningJobs.inc();
+  try {
+    await run();
+    state = 'finished';
+  } finally {
+    metrics.runningJobs.dec();
+    metrics.endedJobs.inc({ state: signal.aborted ? 'cancelled' : state });
+    for (const { state: outcome } of progress.items) if (outcome !== 'waiting') metrics.jobItems.inc({ outcome });
+  }
 }
 
 /** Returns whether something failed because an upstream was unreachable. */

@@ -191,7 +191,7 @@ export class SignIn {
   private readonly fetch: oidc.CustomFetch = async (url, options) => {
     const { dispatcher } = this.client.connectionsOf(namedHost(url, this.config));
     const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {
-      throw unreachable(new URL(url), error.cause ?? error);
+      throw unreachable(this.client.network, new URL(url), error.cause ?? error);
     });
     return answer as Response;
   };

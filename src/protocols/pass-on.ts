@@ -8,7 +8,6 @@ import { LarderError } from '../errors.ts';
 import { unreachable } from '../upstream/failures.ts';
 import type { PreparedRequest } from '../upstream/http-client.ts';
 import { hostOf, portOf } from '../upstream/proxy.ts';
-import { hasSecretPath, hideSecrets } from '../upstream/secret-paths.ts';
 
 // The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
 Object.assign(util, { _extend: Object.assign });
@@ -20,8 +19,8 @@ const MAX_BYTES = 16 * 1024 * 1024;
 
 /** Answers a request with what an upstream says, whatever its status. Follows no redirect. @throws UPSTREAM_UNREACHABLE */
 export async function passOn(req: Request, res: Response, prepared: PreparedRequest): Promise<void> {
-  const { url, headers, agent, signal } = prepared;
-  const hasSecrets = hasSecretPath(url.host);
+  const { url, headers, agent, signal, network } = prepared;
+  const hasSecrets = network.secrets.existAt(url.host);
   const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
   await new Promise<void>((resolve, reject) => {
     const proxy = createProxyMiddleware({
@@ -42,12 +41,12 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
           signal.addEventListener('abort', abort);
           sent.once('close', () => signal.removeEventListener('abort', abort));
         },
-        proxyRes: (answer) => resolve(hasSecrets ? relayWithoutSecrets(answer, res, url) : relay(answer, res)),
+        proxyRes: (answer) => resolve(hasSecrets ? relayWithoutSecrets(answer, res, prepared) : relay(answer, res)),
         error: reject,
       },
     });
     proxy(bareRequest(req), res, reject);
-  }).catch((error) => Promise.reject(unreachable(url, error)));
+  }).catch((error) => Promise.reject(unreachable(network, url, error)));
 }
 
 /** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */
@@ -63,7 +62,12 @@ async function relay(answer: IncomingMessage, res: Response): Promise<void> {
 }
 
 /** Relays the answer of a host that may repeat the secret path of its URL, as in the link to a next page. */
-async function relayWithoutSecrets(answer: IncomingMessage, res: Response, { host }: URL): Promise<void> {
+async function relayWithoutSecrets(
+  answer: IncomingMessage,
+  res: Response,
+  { url, network }: PreparedRequest,
+): Promise<void> {
+  const { host } = url;
   const encoding = answer.headers['content-encoding'] ?? 'identity';
   const chunks: Buffer[] = [];
   const collect = async (body: AsyncIterable<Buffer>): Promise<void> => {
@@ -76,7 +80,7 @@ async function relayWithoutSecrets(answer: IncomingMessage, res: Response, { hos
   };
   // Any other compression than gzip fails here, and so is not passed on unread.
   await (encoding === 'identity' ? pipeline(answer, collect) : pipeline(answer, createGunzip(), collect));
-  const hide = (text: string): string => hideSecrets(text, host);
+  const hide = (text: string): string => network.secrets.hide(text, host);
   copyHead(answer, res, hide);
   for (const name of ['content-encoding', 'content-length']) res.removeHeader(name);
   res.end(hide(Buffer.concat(chunks).toString('latin1')), 'latin1'); // Latin-1 keeps all other bytes

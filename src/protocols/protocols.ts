@@ -1,7 +1,6 @@
 import { Router } from 'express';
 import type { Access } from '../http/access.ts';
 import type { Kinds } from '../kinds/index.ts';
-import { handleVia } from '../upstream/via.ts';
 import { blockList } from './blocks.ts';
 import { dates } from './dates.ts';
 import { routeOwnNames } from './own-names.ts';
@@ -34,7 +33,7 @@ export function protocols(parts: ProtocolParts): Router {
   all.use('/registry/:hostname/blocks', blockList(parts, access));
   for (const [path, router] of Object.entries(listProtocols(parts))) all.use(path, router);
   return Router()
-    .use((req, _res, next) => handleVia(req.headers.via, next))
+    .use((req, _res, next) => parts.upstreamClient.network.via.handle(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
     .use(access.identify, setupCheck(parts.policy, access), all)
     .use(registryAtRoot(upstreams, ownNamespaces.hostname ?? defaultRegistry), all);

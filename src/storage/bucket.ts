@@ -9,11 +9,11 @@ import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { within } from '../async.ts';
 import type { LarderError } from '../errors.ts';
+import type { Metrics } from '../metrics.ts';
 import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
 import { updateText } from './file-lock.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
-import { bucketRequests } from './metrics.ts';
 
 /** For reading an archive. */
 const MAX_ATTEMPTS = 3;
@@ -36,6 +36,7 @@ export class BucketFiles implements Files {
   constructor(
     private readonly bucket: string,
     private readonly settings: BucketSettings,
+    protected readonly metrics: Metrics,
   ) {
     this.s3 = createBucketClient(settings, 1);
     this.transfers = createBucketClient(settings, 3);
@@ -196,10 +197,10 @@ export class BucketFiles implements Files {
       const outage = await this.outage;
       if (outage) throw outage;
       const answer = await callWithRetries(call, ms, ms === TRANSFER_MS);
-      bucketRequests.inc({ operation, outcome: 'ok' });
+      this.metrics.bucketRequests.inc({ operation, outcome: 'ok' });
       return answer;
     } catch (cause) {
-      bucketRequests.inc({ operation, outcome: 'error' });
+      this.metrics.bucketRequests.inc({ operation, outcome: 'error' });
       const error = bucketError(this.bucket, cause);
       // One failure is no outage: other calls wait a moment for the first probe.
       if (isUnavailable(cause)) this.outage ??= Promise.race([this.probe(), delay(PROBE_EVERY_MS, error)]);

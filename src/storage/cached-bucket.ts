@@ -5,10 +5,10 @@ import { LRUCache } from 'lru-cache';
 import { SingleFlight } from '../async.ts';
 import { hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { Metrics } from '../metrics.ts';
 import { BucketFiles } from './bucket.ts';
 import type { BucketSettings } from './bucket-client.ts';
 import { computeSha256, DiskFiles, type FileInfo, hashFile, type OpenFile } from './files.ts';
-import { localCopyBytes } from './metrics.ts';
 
 /**
  * A bucket with local copies of the archives that were used last. A copy is named by its SHA-256, so it is never out of
@@ -29,8 +29,9 @@ export class CachedBucket extends BucketFiles {
     directory: string,
     private readonly scratch: string,
     private readonly logger: Logger,
+    metrics: Metrics,
   ) {
-    super(bucket, settings);
+    super(bucket, settings, metrics);
     this.local = new DiskFiles(directory, scratch);
     this.copies = new LRUCache({
       maxSize: Math.max(1, Math.floor(settings.cache)),
@@ -89,7 +90,7 @@ export class CachedBucket extends BucketFiles {
       const sha256 = await hashFile(temporary);
       await this.local.add(temporary, sha256).catch((error) => this.warn(error));
       this.copies.set(sha256, { size, isIntact: Promise.resolve(true) });
-      localCopyBytes.set(this.copies.calculatedSize);
+      this.metrics.localCopyBytes.set(this.copies.calculatedSize);
       return sha256;
     } finally {
       await rm(temporary, { force: true });
@@ -117,7 +118,7 @@ export class CachedBucket extends BucketFiles {
       if (size > this.copies.maxSize) await this.local.remove(path);
       else this.copies.set(path, { size });
     }
-    localCopyBytes.set(this.copies.calculatedSize);
+    this.metrics.localCopyBytes.set(this.copies.calculatedSize);
   }
 
   private warn(error: unknown): void {

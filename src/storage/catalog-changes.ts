@@ -7,11 +7,6 @@ import { parseDisposable } from '../json.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
 
 const FILE = 'catalog/changes.json';
-/** While this process has notices. With the reader's pause, they arrive within two seconds. */
-const EXCHANGE_EVERY_MS = 500;
-const READ_EVERY_MS = 1_000;
-/** How often it is checked whether an exchange is due. */
-const TICK_MS = 100;
 /** How long a process puts its notice back when another one has written over it. */
 const REPEAT_MS = 10_000;
 const KEEP_MS = 60_000;
@@ -30,6 +25,8 @@ export class Changes {
   private seen: Record<string, number> | undefined;
   private readAt = Date.now();
   private writtenAt = 0;
+  /** The pause between exchanges while this process has notices. With the reader's pause, they arrive within two seconds. */
+  private busyPauseMs = 0;
   private file: TaggedText | undefined;
   private exchangedAt = Number.NEGATIVE_INFINITY;
   /** Why the last exchange has failed. */
@@ -44,11 +41,13 @@ export class Changes {
 
   /** Resolves when every later change will be reported. */
   async start(background: Background): Promise<void> {
+    const { changesPollMs } = background.timing;
+    this.busyPauseMs = changesPollMs / 2;
     await this.exchange();
-    background.every('exchanging changes with other processes', TICK_MS, async () => {
+    background.every('exchanging changes with other processes', changesPollMs / 10, async () => {
       const isBusy = this.unsent.size > 0 || this.sent.size > 0;
       // At random, so that two replicas do not keep writing at the same moment.
-      const pauseMs = isBusy ? EXCHANGE_EVERY_MS * (1 - Math.random() / 3) : READ_EVERY_MS;
+      const pauseMs = isBusy ? this.busyPauseMs * (1 - Math.random() / 3) : changesPollMs;
       if (performance.now() - this.exchangedAt >= pauseMs) await this.exchange();
       if (this.failure) throw this.failure;
     });
@@ -73,7 +72,7 @@ export class Changes {
   async close(): Promise<void> {
     if (this.unsent.size === 0 && this.sent.size === 0) return;
     await this.exchange();
-    await delay(Math.max(0, this.writtenAt + EXCHANGE_EVERY_MS - Date.now()));
+    await delay(Math.max(0, this.writtenAt + this.busyPauseMs - Date.now()));
     await this.exchange();
   }
 

@@ -3,7 +3,7 @@ import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
 import { SingleFlight, unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
-import { storedBytes } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import type { Files } from './files.ts';
 import type { Layout } from './layout.ts';
@@ -86,6 +86,7 @@ export class Catalog {
     private readonly files: Files,
     private readonly layouts: readonly Layout[],
     private readonly maxAgeMs: number,
+    private readonly metrics: Metrics,
     readonly lastUse: LastUse = (_path, hashedAt) => hashedAt,
     maxFiles = 400_000,
   ) {
@@ -300,7 +301,7 @@ export class Catalog {
         await this.walk(root, known);
       }
       this.scannedAt = startedAt;
-      storedBytes.set(this.total.bytes);
+      this.metrics.storedBytes.set(this.total.bytes);
     };
     return this.scanning.run('store', scan);
   }
@@ -348,7 +349,7 @@ export class Catalog {
     this.total.files += after.files - (before?.files ?? 0);
     if (after.files > 0) this.summaries.set(path, after);
     else this.summaries.delete(path);
-    if (this.scannedAt > NEVER) storedBytes.set(this.total.bytes);
+    if (this.scannedAt > NEVER) this.metrics.storedBytes.set(this.total.bytes);
   }
 }
 

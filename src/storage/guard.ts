@@ -1,7 +1,7 @@
 import { within } from '../async.ts';
 import { explain } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import { metadataFailures, metadataSeconds, metadataUp } from './metrics.ts';
+import type { Metrics } from '../metrics.ts';
 
 /** Errors are logged this often at most: a store that fails does so at every request. */
 const LOG_EVERY_MS = 5_000;
@@ -22,6 +22,7 @@ export class Guard {
       readonly pauseMs: number;
     },
     private readonly logger: Logger,
+    private readonly metrics: Metrics,
   ) {
     this.late = new Error(`no answer within ${options.timeoutMs} ms`);
   }
@@ -29,7 +30,7 @@ export class Guard {
   /** Resolves to undefined when the store fails or is skipped. */
   async attempt<T>(operation: 'read' | 'write', call: () => Promise<T>): Promise<T | undefined> {
     if (performance.now() < this.pausedUntil) return undefined;
-    const endTimer = metadataSeconds.startTimer({ operation });
+    const endTimer = this.metrics.metadataSeconds.startTimer({ operation });
     try {
       const answer = await within(this.options.timeoutMs, call(), () => this.late);
       this.reportSuccess();
@@ -37,7 +38,7 @@ export class Guard {
     } catch (error) {
       if (error instanceof SyntaxError) return undefined; // a damaged document, which the next write replaces
       if (error === this.late) this.pausedUntil = performance.now() + this.options.pauseMs;
-      metadataFailures.inc({ operation });
+      this.metrics.metadataFailures.inc({ operation });
       this.reportFailure(error);
       return undefined;
     } finally {
@@ -47,12 +48,12 @@ export class Guard {
 
   reportSuccess(): void {
     this.failure = undefined;
-    metadataUp.set({ kind: this.options.kind }, 1);
+    this.metrics.metadataUp.set({ kind: this.options.kind }, 1);
   }
 
   reportFailure(error: unknown): void {
     this.failure = `${this.name} failed: ${explain(error)}`;
-    metadataUp.set({ kind: this.options.kind }, 0);
+    this.metrics.metadataUp.set({ kind: this.options.kind }, 0);
     if (performance.now() < this.silentUntil) return;
     this.silentUntil = performance.now() + LOG_EVERY_MS;
     this.logger.warn(`${this.name} failed`, { error });

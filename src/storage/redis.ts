@@ -5,9 +5,9 @@ import KeyvRedis, { type RedisClientType } from '@keyv/redis';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { Metrics } from '../metrics.ts';
 import { remember } from '../remember.ts';
 import { Guard } from './guard.ts';
-import { unsharedLeases } from './metrics.ts';
 import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
 
 const CONNECT_MS = 10_000;
@@ -30,8 +30,12 @@ export class Redis {
   /** Of the current connection, by namespace. */
   private readonly stores = new Map<string, KeyvRedis<string>>();
 
-  constructor(settings: RedisSettings, logger: Logger) {
-    this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000 }, logger);
+  constructor(
+    settings: RedisSettings,
+    logger: Logger,
+    private readonly metrics: Metrics,
+  ) {
+    this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000 }, logger, metrics);
     this.ready = new Promise((resolve) => void this.stayConnected(settings, resolve));
   }
 
@@ -53,7 +57,7 @@ export class Redis {
     const options = { condition: 'NX', expiration: { type: 'PX', value: LEASE_MS } } as const;
     const answer = await this.guard.attempt('write', () => this.client.set(key, id, options));
     if (answer === null) return undefined;
-    if (answer === undefined) unsharedLeases.inc();
+    if (answer === undefined) this.metrics.unsharedLeases.inc();
     const extend = (ms: number) =>
       this.guard.attempt('write', () => this.client.eval(EXTEND, { keys: [key], arguments: [id, `${ms}`] }));
     const renewing = setInterval(() => void extend(LEASE_MS), LEASE_MS / 3);

@@ -4,17 +4,15 @@ import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { Metrics } from '../metrics.ts';
 import { remember } from '../remember.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
-import { stateProblems, storeUp } from './metrics.ts';
 import { State, type StateFile } from './state.ts';
 import type { Witness } from './witness.ts';
 
 /** Holds a random text that never changes. An empty directory, another store or a gateway cannot show it. */
 const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
-/** With the time of a listing and a read, a change arrives within two seconds. */
-const POLL_EVERY_MS = 1_300;
 /** A disk may be this slow while large archives are written. */
 const LONGEST_POLL_MS = 30_000;
 
@@ -49,6 +47,7 @@ export class StateStore {
     readonly files: Files,
     readonly witness: Witness | undefined,
     readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>,
+    private readonly metrics: Metrics,
   ) {
     this.count();
   }
@@ -71,7 +70,7 @@ export class StateStore {
       this.logger.warn(`${ID_FILE} cannot be written`, { error }); // a full store can still serve
     }
     await Promise.allSettled(Array.from(this.states.values(), (state) => state.read()));
-    background.every('following the state', POLL_EVERY_MS, () => this.pollInTime());
+    background.every('following the state', background.timing.statePollMs, () => this.pollInTime());
   }
 
   /**
@@ -218,11 +217,11 @@ export class StateStore {
   }
 
   private count(): void {
-    storeUp.set(Number(!this.failure));
+    this.metrics.storeUp.set(Number(!this.failure));
     const conditions = Array.from(this.problems.values(), ({ condition }) => condition);
     if (this.failure) conditions.push('unreachable');
     for (const condition of CONDITIONS) {
-      stateProblems.set({ condition }, conditions.filter((each) => each === condition).length);
+      this.metrics.stateProblems.set({ condition }, conditions.filter((each) => each === condition).length);
     }
   }
 }

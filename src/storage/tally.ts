@@ -5,7 +5,6 @@ import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
 import type { Files } from './files.ts';
 
-const WRITE_EVERY_MS = 30_000;
 /** How long a reader, or a process that stops, waits for its counts to be written. */
 const FLUSH_WAIT_MS = 2_000;
 
@@ -51,7 +50,7 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   /** Writes the counts from time to time. */
   start(background: Background): void {
-    background.every(`writing ${this.path}`, WRITE_EVERY_MS, () => this.writeInTurn());
+    background.every(`writing ${this.path}`, background.timing.countsMs, () => this.writeInTurn());
   }
 
   add(key: Key, count = 1): void {

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { homeOf } from '../environment.ts';
 import type { Logger } from '../logger.ts';
 import type { Config } from '../settings/schema.ts';
 import { DiskFiles } from './files.ts';
@@ -42,16 +42,20 @@ export class Witness {
 }
 
 /** Returns the witness of a bucket, which is in the data directory, or that of a data directory, which is in the home. */
-export function witnessOf({ data, s3 }: Pick<Config, 'data' | 's3'>, logger: Logger): Witness | undefined {
+export function witnessOf(
+  { data, s3 }: Pick<Config, 'data' | 's3'>,
+  variables: NodeJS.ProcessEnv,
+  logger: Logger,
+): Witness | undefined {
   const place = s3.bucket ? `${s3.endpoint} ${s3.bucket} ${s3.prefix}` : resolve(data);
   const file = hash('sha256', place).slice(0, 16);
   if (s3.bucket) return new Witness(join(data, 'stores'), file, `stores/${file} in the data directory`, logger);
-  const stateHome = process.env['XDG_STATE_HOME'];
+  const stateHome = variables['XDG_STATE_HOME'];
   if (stateHome)
     return new Witness(join(stateHome, 'larder/stores'), file, `$XDG_STATE_HOME/larder/stores/${file}`, logger);
   try {
     const directory = '.local/state/larder/stores';
-    return new Witness(join(homedir(), directory), file, `~/${directory}/${file}`, logger);
+    return new Witness(join(homeOf(variables), directory), file, `~/${directory}/${file}`, logger);
   } catch {
     return undefined; // the user has no home directory
   }

@@ -129,7 +129,7 @@ export class PrivatePackages {
     const source = record.location?.source as ModuleSource | undefined;
     const registry = this.registries.find(({ hostname }) => hostnameIn(path) === hostname);
     if (!registry || !source || !('git' in source)) return undefined;
-    return packer.work(nameOf(source), async (workspace) => {
+    return packer.work(nameOf(source, this.parts.secrets), async (workspace) => {
       let last = new URL(source.git);
       const rightsFor = (url: URL): Rights => {
         last = url;

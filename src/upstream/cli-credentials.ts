@@ -1,11 +1,11 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
+import { homeOf } from '../environment.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { type ConfigFile, lineOf } from '../terraform/input.ts';
@@ -48,12 +48,13 @@ export class CliCredentials {
     max: 1_000,
     ttl: HELPER_TOKEN_MS,
     ignoreFetchAbort: true,
-    fetchMethod: (hostname, _old, { context: [name, { args }] }) => askHelper(name, args, hostname),
+    fetchMethod: (hostname, _old, { context: [name, { args }] }) => askHelper(name, args, hostname, this.variables),
   });
 
   constructor(
     private readonly file: string,
     private readonly toJson: (file: ConfigFile) => Promise<unknown>,
+    private readonly variables: NodeJS.ProcessEnv,
     private readonly logger: Logger,
   ) {}
 
@@ -100,11 +101,16 @@ export class CliCredentials {
 }
 
 /** Runs a helper from where the CLIs look for it, or from PATH. It sees none of the mirror's secrets. */
-async function askHelper(name: string, args: string[], hostname: string): Promise<z.infer<typeof credentials>> {
+async function askHelper(
+  name: string,
+  args: string[],
+  hostname: string,
+  variables: NodeJS.ProcessEnv,
+): Promise<z.infer<typeof credentials>> {
   const program = `terraform-credentials-${name}`;
-  const plugins = join(homedir(), '.terraform.d/plugins');
+  const plugins = join(homeOf(variables), '.terraform.d/plugins');
   const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
-  const env = { HOME: homedir(), PATH: [plugins, join(plugins, platform), process.env['PATH']].join(delimiter) };
+  const env = { HOME: homeOf(variables), PATH: [plugins, join(plugins, platform), variables['PATH']].join(delimiter) };
   try {
     const options = { env, timeout: HELPER_TIMEOUT_MS, killSignal: 'SIGKILL', maxBuffer: 65_536 } as const;
     const { stdout } = await promisify(execFile)(program, [...args, 'get', hostname], options);

@@ -7,8 +7,8 @@ import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici
 import { lookUp } from './address-guard.ts';
 import { dial } from './dial.ts';
 import { unreachable } from './failures.ts';
-import { hostOf, portOf, proxyFor } from './proxy.ts';
-import { createTrust } from './trust.ts';
+import type { Network } from './network.ts';
+import { hostOf, portOf } from './proxy.ts';
 import { openTunnel } from './tunnel.ts';
 import type { Certificates } from './upstream.ts';
 
@@ -32,13 +32,16 @@ export class Connections {
   private handshake: buildConnector.connector | undefined;
   private readonly agents = new Map<string, HttpAgent>();
 
-  constructor(private readonly options: ConnectionsOptions) {
+  constructor(
+    readonly network: Network,
+    private readonly options: ConnectionsOptions,
+  ) {
     this.dispatcher = new Agent({ factory: (origin) => this.createPool(new URL(origin)) });
   }
 
   /** Returns the TLS settings. They are created at their first use, because that takes about 50 ms. */
   trust(): { secureContext: SecureContext } {
-    this.secureContext ??= createTrust(this.options.certificates);
+    this.secureContext ??= this.network.trust(this.options.certificates);
     return { secureContext: this.secureContext };
   }
 
@@ -52,7 +55,7 @@ export class Connections {
   /** Opens a TCP connection to the host of a URL. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
   async open(url: URL): Promise<Socket> {
     const { privateNetwork, timeoutMs } = this.options;
-    const proxy = proxyFor(url);
+    const proxy = this.network.proxyFor(url);
     const signal = AbortSignal.timeout(timeoutMs);
     let socket: Socket | undefined;
     try {
@@ -63,7 +66,7 @@ export class Connections {
       return socket;
     } catch (error) {
       socket?.destroy();
-      throw unreachable(url, error, proxy);
+      throw unreachable(this.network, url, error, proxy);
     }
   }
 
@@ -94,7 +97,7 @@ export class Connections {
   }
 
   private createPool(url: URL): Dispatcher {
-    const proxy = proxyFor(url);
+    const proxy = this.network.proxyFor(url);
     // Most proxies open tunnels to port 443 only. Go sends them plain HTTP requests as they are.
     if (url.protocol === 'http:' && proxy?.protocol === 'http:')
       return new ProxyAgent({ uri: proxy.href, proxyTunnel: false });
@@ -103,7 +106,7 @@ export class Connections {
         .then<Socket>((socket) => (url.protocol === 'https:' ? this.secure(url, socket) : socket))
         .then(
           (socket) => done(null, socket),
-          (error) => done(unreachable(url, error), null),
+          (error) => done(unreachable(this.network, url, error), null),
         );
     };
     return new Pool(url.origin, { connect, maxHeaderSize: MAX_HEADER_BYTES });

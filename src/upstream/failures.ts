@@ -1,8 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, hasCode, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
-import { proxyFor } from './proxy.ts';
-import { hideSecrets } from './secret-paths.ts';
+import type { Network } from './network.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -40,6 +39,8 @@ const PROXY_HINTS = [
 
 /** An answer that is not the one asked for. */
 interface WrongAnswer {
+  /** Knows the secrets that the answer may repeat. */
+  readonly network: Network;
   readonly url: URL;
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
@@ -53,14 +54,14 @@ interface WrongAnswer {
  * Says why a host gave no answer.
  * @param proxy the egress proxy, if the connection ended there
  */
-export function unreachable(url: URL, error: unknown, proxy?: URL): LarderError {
+export function unreachable(network: Network, url: URL, error: unknown, proxy?: URL): LarderError {
   if (error instanceof LarderError) return error;
   const { code, message, cause } = error as NodeJS.ErrnoException;
-  if (code === 'ABORT_ERR' && cause) return unreachable(url, cause, proxy);
+  if (code === 'ABORT_ERR' && cause) return unreachable(network, url, cause, proxy);
   const reason = typeof code === 'string' ? code : message; // a timeout has the code 23
   const [, hint] = (proxy ? PROXY_HINTS : HOST_HINTS).find(([pattern]) => pattern.test(reason)) ?? [];
   const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
-  const hasProxy = hint === NEEDS_PROXY && proxyFor(url) !== undefined;
+  const hasProxy = hint === NEEDS_PROXY && network.proxyFor(url) !== undefined;
   const connection = { reason, isTimeout: /timed?out/i.test(reason), isAtProxy: proxy !== undefined };
   return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, connection, hint: hasProxy ? undefined : hint });
 }
@@ -84,7 +85,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     const there = typeof advice === 'string' ? `at ${url.host}: ${withoutSecrets(answer, advice)}` : undefined;
     return fail(passedOn, `the mirror ${url.host} says${quote(answer)}`, { hint: there });
   }
-  const said = `${url.host} answered ${status} for ${safePath(url)}${quote(answer)}`;
+  const said = `${url.host} answered ${status} for ${answer.network.secrets.safePath(url)}${quote(answer)}`;
   if (status === 404 || status === 410) {
     // Registries on static hosts answer with pages, too, but theirs say that something is missing.
     const isMissing = /\b(?:404|410|not (?:be )?found|no such|not exist|gone|cannot get)\b/i.test(text);
@@ -117,11 +118,6 @@ function meaningOf(text: string): FailedAnswer['meaning'] {
   return SAID_BY_LARDER.find(([pattern]) => pattern.test(reason))?.[1];
 }
 
-/** Returns the path of a URL for messages. Leaves out configured secrets, and long parts such as tickets of links. */
-export function safePath({ host, pathname }: URL): string {
-  return hideSecrets(pathname, host).replace(/[^/]{100,}/g, '...');
-}
-
 /** Returns the reason that an answer gives and the server that wrote it, to end a message; empty without either. */
 export function quote(answer: WrongAnswer): string {
   const reason = reasonIn(answer.text);
@@ -131,13 +127,13 @@ export function quote(answer: WrongAnswer): string {
 }
 
 /** Makes a short line of a text in an answer. Servers repeat parts of a request in their errors. */
-function withoutSecrets({ url, authorization = '' }: WrongAnswer, raw: string): string {
+function withoutSecrets({ network, url, authorization = '' }: WrongAnswer, raw: string): string {
   const [scheme, credentials = ''] = authorization.split(' ');
   const password = scheme === 'Basic' ? `${Buffer.from(credentials, 'base64')}`.replace(/^[^:]*:/, '') : '';
   const parameters = [...url.searchParams.values()].filter((value) => value.length >= 8);
   return [credentials, password, url.search, ...parameters]
     .filter(Boolean)
-    .reduce((rest, secret) => rest.replaceAll(secret, '...'), hideSecrets(raw, url.host))
+    .reduce((rest, secret) => rest.replaceAll(secret, '...'), network.secrets.hide(raw, url.host))
     .replace(/\?\S+|[^\s/]{100,}/g, '...')
     .replace(/[\s\p{C}]+/gu, ' ')
     .trim()

@@ -3,15 +3,13 @@ import type { Background } from '../background.ts';
 import type { HostState, Trouble } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import type { Metrics } from '../metrics.ts';
+import type { Timing } from '../timing.ts';
 import { isHostDown } from './failures.ts';
-import { troubledHosts } from './metrics.ts';
 
-/** A host that takes longer for a document is slow. No client waits longer for something that is known. */
-export const SLOW_MS = 1_500;
 /** When a download has had no answer for this long, its host is probed. Some hosts fetch a file before they answer. */
 const SUSPECT_MS = 5_000;
 const CHECK_EVERY_MS = 250;
-const PROBE_EVERY_MS = 3_000;
 /** A longer `Retry-After` is cut to this, so that recovery takes 10 s at most. */
 const LONGEST_PAUSE_MS = 8_000;
 /** A host is down when so many different requests in a row got no answer. A single path may fail by itself. */
@@ -55,8 +53,13 @@ export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>({ max: 1_000 });
   private readonly origins = new LRUCache<string, string>({ max: 20_000 });
 
+  constructor(
+    private readonly timing: Timing,
+    private readonly metrics: Metrics,
+  ) {}
+
   start(background: Background, logger: Pick<Logger, 'info' | 'warn'>): void {
-    background.every('probing hosts', CHECK_EVERY_MS, () => this.check(logger));
+    background.every('probing hosts', Math.min(CHECK_EVERY_MS, this.timing.probeMs), () => this.check(logger));
   }
 
   /** Sends a request and notes how its host answers. @throws UPSTREAM_UNREACHABLE at once while the host is down */
@@ -114,11 +117,11 @@ export class HostHealth {
         host.probeIfDue();
       }
     }
-    for (const [registry, count] of counts) troubledHosts.set({ host: registry }, count);
+    for (const [registry, count] of counts) this.metrics.troubledHosts.set({ host: registry }, count);
   }
 
   private hostAt(url: URL): Host {
-    const host = this.hosts.get(originOf(url)) ?? new Host(url.host);
+    const host = this.hosts.get(originOf(url)) ?? new Host(url.host, this.timing);
     this.hosts.set(originOf(url), host);
     return host;
   }
@@ -146,10 +149,13 @@ class Host {
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
 
-  constructor(readonly name: string) {}
+  constructor(
+    readonly name: string,
+    private readonly timing: Timing,
+  ) {}
 
   findTrouble(): Trouble | undefined {
-    if (this.trouble || !this.hasWaitedFor(SLOW_MS, (request) => !request.isDownload)) return this.trouble;
+    if (this.trouble || !this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload)) return this.trouble;
     return { kind: 'silent', error: this.tooSlow() };
   }
 
@@ -163,7 +169,7 @@ class Host {
   mayRefresh(): boolean {
     if (this.trouble?.kind === 'slow') return true;
     if (performance.now() < this.nextRefreshAt) return false;
-    this.nextRefreshAt = performance.now() + pauseAfter(this.trouble?.error);
+    this.nextRefreshAt = performance.now() + this.pauseAfter(this.trouble?.error);
     return true;
   }
 
@@ -184,7 +190,7 @@ class Host {
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
       const isLatestNews = this.waiting.delete(entry); // else the host has answered another request meanwhile
-      const isLate = !request.isDownload && performance.now() - entry.startedAt >= SLOW_MS;
+      const isLate = !request.isDownload && performance.now() - entry.startedAt >= this.timing.slowMs;
       if (hasCode(error, 'SEALED')) {
         this.forgetTrouble(); // no probe could find out when it ends
         this.isReported = false;
@@ -211,7 +217,7 @@ class Host {
     this.lastFailure = error;
     this.trouble = { kind: 'failing', error: this.withoutAddress(error) };
     if (error.retryAfter === undefined) return;
-    this.nextProbeAt = performance.now() + pauseAfter(error);
+    this.nextProbeAt = performance.now() + this.pauseAfter(error);
     this.nextRefreshAt = this.nextProbeAt;
   }
 
@@ -234,7 +240,7 @@ class Host {
     if (!request) return;
     this.lastProbed = request;
     this.isProbing = true;
-    this.nextProbeAt = performance.now() + PROBE_EVERY_MS;
+    this.nextProbeAt = performance.now() + this.timing.probeMs;
     this.observe({ ...request, isDownload: false, cancelled: undefined, restart: undefined }, request.probe)
       .catch(() => {}) // `observe` has noted it
       .finally(() => {
@@ -297,12 +303,15 @@ class Host {
   }
 
   private tooSlow(): LarderError {
-    return new LarderError('UPSTREAM_UNREACHABLE', `${this.name} takes more than ${SLOW_MS / 1_000} s to answer`);
+    return new LarderError(
+      'UPSTREAM_UNREACHABLE',
+      `${this.name} takes more than ${this.timing.slowMs / 1_000} s to answer`,
+    );
   }
-}
 
-function pauseAfter(error: LarderError | undefined): number {
-  return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PAUSE_MS) : PROBE_EVERY_MS;
+  private pauseAfter(error: LarderError | undefined): number {
+    return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PAUSE_MS) : this.timing.probeMs;
+  }
 }
 
 /** Unlike `URL.origin`, it also tells ssh hosts apart. */

@@ -3,7 +3,8 @@ import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import { isIPv6, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { Connections } from './connections.ts';
-import { hostOf, portOf, proxyFor } from './proxy.ts';
+import type { Network } from './network.ts';
+import { hostOf, portOf } from './proxy.ts';
 import { loginIn } from './tunnel.ts';
 
 type Done = (error: Error | null, socket?: Duplex) => void;
@@ -20,10 +21,11 @@ interface AgentHooks {
  * @param timeoutMs for connecting to the proxy, and for its answer
  */
 export function createLibraryAgents(
+  network: Network,
   pool: AgentOptions,
   timeoutMs: number,
 ): { httpAgent: HttpAgent; httpsAgent: HttpsAgent } {
-  const connections = new Connections({ privateNetwork: true, timeoutMs });
+  const connections = new Connections(network, { privateNetwork: true, timeoutMs });
   const httpAgent = new HttpAgent(pool);
   const httpsAgent = new HttpsAgent(pool);
   followProxy(httpAgent, 'http:', connections);
@@ -42,7 +44,7 @@ function followProxy(agent: HttpAgent, protocol: string, connections: Connection
 
   hooks.addRequest = (request, options) => {
     const origin = originOf(options);
-    const proxy = proxyFor(origin);
+    const proxy = connections.network.proxyFor(origin);
     if (isForwarded(proxy)) {
       request.path = origin.origin + request.path;
       const login = loginIn(proxy);
@@ -52,7 +54,7 @@ function followProxy(agent: HttpAgent, protocol: string, connections: Connection
   };
   hooks.createConnection = (options, done) => {
     const origin = originOf(options);
-    const proxy = proxyFor(origin);
+    const proxy = connections.network.proxyFor(origin);
     if (isForwarded(proxy)) return connectDirectly({ ...options, host: hostOf(proxy), port: portOf(proxy) }, done);
     if (!proxy) return connectDirectly({ ...options, ...(protocol === 'https:' && connections.trust()) }, done);
     // A failure arrives as the error of a socket, as without a proxy. Libraries stop their timers only when they get one.

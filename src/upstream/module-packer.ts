@@ -2,7 +2,7 @@ import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
-import { runningPackages } from '../metrics.ts';
+import type { Metrics } from '../metrics.ts';
 import { storageError } from '../storage/files.ts';
 import type { Layout, RepackJob, RepackResult } from './repack.ts';
 import type { Limits } from './unpack.ts';
@@ -16,6 +16,7 @@ interface PackerOptions {
   /** Calls the function `repack` in another thread. */
   readonly repack: (job: RepackJob, options: { signal: AbortSignal; timeoutMs: number }) => Promise<RepackResult>;
   readonly logger: Logger;
+  readonly metrics: Metrics;
 }
 
 /** Where one package is made. */
@@ -41,7 +42,7 @@ export class Packer {
     fetch: (workspace: Workspace) => Promise<Layout>,
     { signal }: { signal: AbortSignal | undefined },
   ): Promise<FileHandle> {
-    const { repack, logger } = this.options;
+    const { repack, logger, metrics } = this.options;
     const make = async (workspace: Workspace): Promise<FileHandle> => {
       const { scratch: directory, limits, signal } = workspace;
       const job = { directory, limits, ...(await fetch(workspace)) };
@@ -60,8 +61,8 @@ export class Packer {
         });
       return open(join(directory, 'package.tar.gz'));
     };
-    runningPackages.inc();
-    return this.work(name, make, signal).finally(() => runningPackages.dec());
+    metrics.runningPackages.inc();
+    return this.work(name, make, signal).finally(() => metrics.runningPackages.dec());
   }
 
   /**

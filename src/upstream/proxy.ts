@@ -11,7 +11,7 @@ const DEFAULT_PORTS: Record<string, number> = { 'http:': 80, 'https:': 443, 'soc
  * @see https://pkg.go.dev/golang.org/x/net/http/httpproxy#Config
  * @throws UPSTREAM_UNREACHABLE when the variable does not name a proxy
  */
-export function proxyFor(url: URL, env: NodeJS.ProcessEnv = process.env): URL | undefined {
+export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
   const read = (name: string): string => (env[name] || env[name.toLowerCase()] || '').trim();
   const variable = { 'https:': 'HTTPS_PROXY', 'http:': 'HTTP_PROXY' }[url.protocol];
   const text = variable && read(variable);

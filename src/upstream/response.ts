@@ -2,8 +2,8 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
 import { LarderError } from '../errors.ts';
-import { safePath, unreachable } from './failures.ts';
-import { receivedBytes } from './metrics.ts';
+import { unreachable } from './failures.ts';
+import type { Network } from './network.ts';
 
 /** Of an answer of an API. The list of a module's versions may describe every submodule of each. */
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
@@ -16,8 +16,9 @@ const EXCERPT_CHARACTERS = 64 * 1024;
 const EXCERPT_MS = 500;
 
 export interface Response extends Dispatcher.ResponseData {
-  /** The configured one that the request was made for. */
-  readonly registry: string;
+  readonly network: Network;
+  /** Is called for each chunk of the body. */
+  readonly onBytes: (count: number) => void;
   /** Of the last redirect. */
   readonly url: URL;
   /** What the request had in this header. */
@@ -26,13 +27,13 @@ export interface Response extends Dispatcher.ResponseData {
 
 /** Yields a body, decompressed. @throws UPSTREAM_UNREACHABLE when it breaks off or stalls */
 export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGenerator<Buffer> {
-  const { body, url } = response;
+  const { body, url, network } = response;
   try {
     const chunks = atMinimumRate(response, stallMs);
     yield* isPacked(response) ? pipeline(chunks, createGunzip(), () => {}) : chunks;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'Z_DATA_ERROR') throw unreachable(url, error);
-    const message = `${url.host} sends ${safePath(url)} with "Content-Encoding: gzip", but it is no valid gzip`;
+    if ((error as NodeJS.ErrnoException).code !== 'Z_DATA_ERROR') throw unreachable(network, url, error);
+    const message = `${url.host} sends ${network.secrets.safePath(url)} with "Content-Encoding: gzip", but it is no valid gzip`;
     const hint = 'have that header removed from the file, or from the proxy that adds it';
     throw new LarderError('UPSTREAM_INVALID', message, { hint });
   } finally {
@@ -41,12 +42,12 @@ export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGe
 }
 
 /** Counts only the time spent waiting for the host, so that a slow disk is not held against it. */
-async function* atMinimumRate({ body, registry }: Response, stallMs: number): AsyncGenerator<Buffer> {
+async function* atMinimumRate({ body, onBytes }: Response, stallMs: number): AsyncGenerator<Buffer> {
   let period = { waitedMs: 0, bytes: 0 };
   let askedAt = performance.now();
   for await (const chunk of body) {
     period.waitedMs += performance.now() - askedAt;
-    receivedBytes.inc({ host: registry }, chunk.length);
+    onBytes(chunk.length);
     period.bytes += chunk.length;
     if (period.waitedMs >= stallMs) {
       if (period.bytes < (MIN_BYTES_PER_SECOND * period.waitedMs) / 1_000)

@@ -3,14 +3,24 @@ import { hasCode } from '../errors.ts';
 
 const MAX_ATTEMPTS = 3;
 
+interface RetryOptions {
+  /** The pause after the first attempt. It doubles with each further one. */
+  readonly retryMs: number;
+  readonly longestWaitMs: number;
+  readonly signal: AbortSignal;
+}
+
 /** Calls a function up to three times while its errors may pass. Waits for as long as the host asks, within reason. */
-export async function retry<T>(attempt: () => Promise<T>, longestWaitMs: number, signal: AbortSignal): Promise<T> {
+export async function retry<T>(
+  attempt: () => Promise<T>,
+  { retryMs, longestWaitMs, signal }: RetryOptions,
+): Promise<T> {
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await attempt();
     } catch (error) {
       if (!hasCode(error, 'UPSTREAM_UNREACHABLE') || attempts === MAX_ATTEMPTS) throw error;
-      const waitMs = error.retryAfter ? error.retryAfter * 1_000 : 100 * 2 ** attempts;
+      const waitMs = error.retryAfter ? error.retryAfter * 1_000 : retryMs * 2 ** (attempts - 1);
       if (waitMs > longestWaitMs) throw error;
       await delay(waitMs, undefined, { signal }).catch(() => Promise.reject(error));
     }

@@ -19,18 +19,39 @@ interface Rule {
   readonly replacement: string;
 }
 
-/** For the whole process, because every message about a URL needs them. */
-let rules: readonly Rule[] = [];
-let hosts: ReadonlySet<string> = new Set();
+/** Hides the secrets of the configured URLs in texts. */
+export class SecretPaths {
+  constructor(private readonly rules: readonly Rule[] = []) {}
+
+  /**
+   * Replaces what may be secret in the configured URLs.
+   * @param host whose path or answer the text is; undefined when it may be about any
+   */
+  hide(text: string, host?: string): string {
+    return this.rules
+      .filter((rule) => !rule.host || !host || rule.host === host)
+      .reduce((rest, { pattern, replacement }) => rest.replace(pattern, () => replacement), text);
+  }
+
+  /** Returns the path of a URL for messages. Leaves out configured secrets, and long parts such as tickets of links. */
+  safePath({ host, pathname }: URL): string {
+    return this.hide(pathname, host).replace(/[^/]{100,}/g, HIDDEN);
+  }
+
+  /** Whether a configured URL at this host may have a secret in its path. */
+  existAt(host: string): boolean {
+    return this.rules.some((rule) => rule.host === host);
+  }
+}
 
 /**
- * Tells `hideSecrets` the URLs of the configuration.
+ * Finds what may be secret in the URLs of the configuration.
  * @param standIns the URLs that kinds ask in place of hosts of their own
  */
-export function learnSecretPaths(
+export function findSecretPaths(
   { upstreams, clis, git, access }: Config,
   standIns: readonly { readonly hostname: string; readonly url: string }[],
-): void {
+): SecretPaths {
   const registries = { ...upstreams.hosts, ...clis };
   const urls = [
     ...[...Object.values(registries), ...standIns].map((host) => host?.url),
@@ -44,23 +65,7 @@ export function learnSecretPaths(
   const tokens = urls.flatMap((url) => listTokens(partsOf(url).filter((part) => !isUsual(part))));
   const forTokens = tokens.map((token) => ({ host: undefined, pattern: patternOf(token), replacement: HIDDEN }));
   const longestFirst = (one: Rule, other: Rule): number => other.pattern.source.length - one.pattern.source.length;
-  rules = [...paths.sort(longestFirst), ...forTokens.sort(longestFirst)];
-  hosts = new Set(paths.map(({ host }) => `${host}`));
-}
-
-/**
- * Replaces what may be secret in the configured URLs.
- * @param host whose path or answer the text is; undefined when it may be about any
- */
-export function hideSecrets(text: string, host?: string): string {
-  return rules
-    .filter((rule) => !rule.host || !host || rule.host === host)
-    .reduce((rest, { pattern, replacement }) => rest.replace(pattern, () => replacement), text);
-}
-
-/** Whether a configured URL at this host may have a secret in its path. */
-export function hasSecretPath(host: string): boolean {
-  return hosts.has(host);
+  return new SecretPaths([...paths.sort(longestFirst), ...forTokens.sort(longestFirst)]);
 }
 
 function partsOf({ pathname }: URL): string[] {

@@ -1,8 +1,8 @@
-import { getFips } from 'node:crypto';
+import { getFips, hash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
-import type { Certificates } from './upstream.ts';
+import { LRUCache } from 'lru-cache';
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the authorities of the machine. */
 const SYSTEM_BUNDLES = [
@@ -19,31 +19,29 @@ const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 
  */
 const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448';
 
-let common: string[] | undefined;
+/** By the hash of their certificates. Creating one blocks for about 50 ms. */
+const contexts = new LRUCache<string, SecureContext>({ max: 100 });
 
-/**
- * Returns the trusted authorities, one PEM certificate each: the public ones, the machine's or else those in
- * SSL_CERT_FILE, and those in SSL_CERT_DIR and NODE_EXTRA_CA_CERTS. These files are read once.
- * @param ca more of them, in PEM format
- */
-export function authorities(ca = ''): string[] {
-  common ??= readCommon();
-  return [...common, ...(ca.match(CERTIFICATE) ?? [])];
-}
-
-/** Creates the TLS settings of a client. Blocks for about 50 ms, so keep the result. */
-export function createTrust({ ca, cert, key }: Partial<Certificates> = {}): SecureContext {
-  return createSecureContext({ ...tlsOptions(ca), ...(cert && key && { cert, key }) });
+/** Returns the TLS settings of a client that trusts these CAs. @param own its client certificate and key */
+export function createTrust(authorities: string[], own?: { cert: string; key: string }): SecureContext {
+  const id = hash('sha256', JSON.stringify([authorities, own]));
+  const context = contexts.get(id) ?? createSecureContext({ ...tlsOptions(authorities), ...own });
+  contexts.set(id, context);
+  return context;
 }
 
 /** Returns the same settings for a library that creates its own TLS context. */
-export function tlsOptions(ca?: string): SecureContextOptions & { allowPartialTrustChain: boolean } {
+export function tlsOptions(authorities: string[]): SecureContextOptions & { allowPartialTrustChain: boolean } {
   // As for Go and git, a trusted authority need not be a root.
-  return { ca: authorities(ca), allowPartialTrustChain: true, ecdhCurve: CURVES };
+  return { ca: authorities, allowPartialTrustChain: true, ecdhCurve: CURVES };
 }
 
-function readCommon(): string[] {
-  const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: directories = '', NODE_EXTRA_CA_CERTS: extra } = process.env;
+/**
+ * Returns the CAs that every connection trusts: the public ones, the machine's or else those in SSL_CERT_FILE, and
+ * those in SSL_CERT_DIR and NODE_EXTRA_CA_CERTS.
+ */
+export function readCommonAuthorities(variables: NodeJS.ProcessEnv): string[] {
+  const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: directories = '', NODE_EXTRA_CA_CERTS: extra } = variables;
   const paths = [bundle || SYSTEM_BUNDLES.find(existsSync), extra, ...directories.split(delimiter).flatMap(listFiles)];
   const all = [...rootCertificates, ...paths.flatMap((path) => (path ? readAuthorities(path) : []))];
   return [...new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
@@ -52,10 +50,14 @@ function readCommon(): string[] {
 /** Returns the certificates in a file; none when it cannot be read, as in Go. */
 export function readAuthorities(file: string): string[] {
   try {
-    return readFileSync(file, 'utf8').match(CERTIFICATE) ?? [];
+    return splitCertificates(readFileSync(file, 'utf8'));
   } catch {
     return [];
   }
+}
+
+export function splitCertificates(pem: string): string[] {
+  return pem.match(CERTIFICATE) ?? [];
 }
 
 function listFiles(directory: string): string[] {

@@ -6,27 +6,35 @@ import { LarderError } from '../errors.ts';
 export const LOOP_HINT =
   'give it an egress proxy (HTTPS_PROXY) or another resolver, so that it reaches the real registry';
 
-const OWN_HOP = `1.1 larder-${randomBytes(8).toString('hex')}`;
 /** The hops of other proxies are not passed on, because they name internal hosts. */
 const HOP = /1\.1 larder-[0-9a-f]{16}/g;
 const MAX_HOPS = 10;
 
-const earlierHops = new AsyncLocalStorage<readonly string[]>();
+/** The mark of one Larder in the Via header, by which it notices a request that comes back to it. */
+export class Via {
+  private readonly ownHop = `1.1 larder-${randomBytes(8).toString('hex')}`;
+  private readonly earlierHops = new AsyncLocalStorage<readonly string[]>();
 
-/** Returns the Via header for a request to an upstream: the mirrors that wait for its answer, this process last. */
-export function viaHeader(): string {
-  return [...(earlierHops.getStore() ?? []), OWN_HOP].join(', ');
-}
+  /** Returns the header for a request to an upstream: the mirrors that wait for its answer, this one last. */
+  header(): string {
+    return [...(this.earlierHops.getStore() ?? []), this.ownHop].join(', ');
+  }
 
-/**
- * Handles a request, so that `viaHeader` names the mirrors that it came through.
- * @throws LOOP when this process is one of them
- */
-export function handleVia(header: string | undefined, handle: () => void): void {
-  const hops: string[] = header?.match(HOP) ?? [];
-  if (hops.includes(OWN_HOP) || hops.length > MAX_HOPS)
-    throw new LarderError('LOOP', 'this request has already passed this mirror', { hint: LOOP_HINT });
-  // The first `run` makes every promise slower on Node.js 20, so only mirrors of mirrors pay for it.
-  if (hops.length === 0) handle();
-  else earlierHops.run(hops, handle);
+  /**
+   * Handles a request, so that `header` names the mirrors that it came through.
+   * @throws LOOP when this mirror is one of them
+   */
+  handle(header: string | undefined, handle: () => void): void {
+    const hops: string[] = header?.match(HOP) ?? [];
+    if (hops.includes(this.ownHop) || hops.length > MAX_HOPS)
+      throw new LarderError('LOOP', 'this request has already passed this mirror', { hint: LOOP_HINT });
+    // The first `run` makes every promise slower on Node.js 20, so only mirrors of mirrors pay for it.
+    if (hops.length === 0) handle();
+    else this.earlierHops.run(hops, handle);
+  }
+
+  /** Ends that cost for the process. */
+  close(): void {
+    this.earlierHops.disable();
+  }
 }

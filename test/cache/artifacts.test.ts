@@ -2,12 +2,9 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { over, type PublishedProvider, startRegistry, status } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
 
 const registry = await startRegistry();
 const larder = await startLarder({ registry });

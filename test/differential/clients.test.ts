@@ -9,7 +9,7 @@ import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import type { Case, Verdict } from './case.ts';
 
-const test = testWith('terraform', 'gpg', 'git');
+const test = testWith('terraform', 'gpg');
 /** `CLIENT=tofu`, or the path of any release, compares with that one. */
 const cli = process.env['CLIENT'] ?? inject('cli');
 

@@ -7,7 +7,7 @@ import { type PublishedProvider, type Registry, startRegistry, status } from '..
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg');
+const test = testWith('terraform');
 
 const TOKEN = 'token-of-everybody';
 const TEAM = 'token-of-one-team';

@@ -11,7 +11,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
-const test = testWith('gpg', 'redis-server', 'minio');
+const test = testWith('redis-server', 'minio');
 
 const registry = await startRegistry();
 

@@ -1,15 +1,14 @@
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { withFields } from '../differential/case.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
 
 const HOST = 'registry.example.test';
 const registry = await startRegistry();
 const upstreams = { hosts: { [HOST]: { credentials: { token: 'secret' } } } };
 const larder = await startLarder({ registry, config: { upstreams } });
 
-testWith('gpg').for([
+test.for([
   ['own', true, HOST, 'Bearer secret'],
   ['unasked', false, HOST, undefined],
   ['foreign', true, 'files.example.test', undefined],

@@ -12,7 +12,7 @@ import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('gpg', 'terraform', 'git', 'redis-server');
+const test = testWith('terraform', 'redis-server');
 
 const registry = await startRegistry();
 const silent: Handler = () => {};

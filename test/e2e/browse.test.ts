@@ -1,6 +1,7 @@
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { readKey } from 'openpgp';
 import { beforeAll, expect, inject } from 'vitest';
 import type { Versions } from '../../src/inventory/browse.ts';
 import type { Found } from '../../src/inventory/search.ts';
@@ -10,7 +11,7 @@ import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'gpg');
+const test = testWith('terraform');
 const HOST = 'registry.terraform.io';
 const [NET, SECRET, HIDDEN] = [`${HOST}/acme/net/aws`, `${HOST}/vault/widget`, `${HOST}/vault/net/aws`];
 const FORWARDED = 'registry.example.test/acme/inner';
@@ -39,7 +40,7 @@ const archiveOf = (address: string, version: string): string =>
   `/providers/${address}/terraform-provider-${address.split('/')[2]}_${version}_linux_amd64.zip`;
 
 beforeAll(async () => {
-  if (inject('missing').some((name) => name === 'gpg' || name === 'terraform')) return;
+  if (inject('missing').includes('terraform')) return;
   registry.provider(WIDGET, { versions: VERSIONS });
   registry.provider(SECRET, { size: 10_000 });
   registry.provider(FORWARDED);
@@ -137,12 +138,12 @@ test('a sealed mirror shows hashes, signer and README', async () => {
   await larder.admin('PUT', '/seal', { sealed: true });
   atEnd(() => larder.admin('PUT', '/seal', { sealed: false }));
   const before = registry.requests.length;
-  const keys = execFileSync('gpg', ['--homedir', join(inject('identity'), 'gnupg'), '--list-keys'], { stdio: 'pipe' });
+  const key = await readKey({ armoredKey: readFileSync(join(inject('identity'), 'key.asc'), 'utf8') });
   expect(await search('query=net')).toEqual([NET]);
   expect((await ask(`/versions?address=${WIDGET}`)).total).toBe(2);
   expect(await ask(`/release?address=${WIDGET}&version=5.100.0`)).toMatchObject({
     archives: [{ platform: 'linux_amd64', hashes: [expect.stringMatching(/^h1:/), expect.stringMatching(/^zh:/)] }],
-    signer: { fingerprint: /[0-9A-F]{40}/.exec(`${keys}`)?.[0], name: 'Larder tests <tests@example.test>' },
+    signer: { fingerprint: key.getFingerprint().toUpperCase(), name: 'Larder tests <tests@example.test>' },
   });
   expect((await ask(`/release?address=${NET}&version=1.0.0`)).readme).toBe('# Net');
   expect(registry.requests.length).toBe(before);

@@ -6,7 +6,7 @@ import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { s3Error, startS3 } from '../support/s3.ts';
 
-const test = testWith('gpg', 'minio');
+const test = testWith('minio');
 
 const registry = await startRegistry();
 const s3 = await startS3();

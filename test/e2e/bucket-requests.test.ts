@@ -4,7 +4,7 @@ import { startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
-const test = testWith('gpg', 'minio', 'terraform');
+const test = testWith('minio', 'terraform');
 
 const registry = await startRegistry();
 const s3 = await startS3();

@@ -7,7 +7,7 @@ import { startS3, unreachable } from '../support/s3.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'gpg', 'minio');
+const test = testWith('terraform', 'minio');
 
 const [registry, s3] = await Promise.all([startRegistry(), startS3()]);
 const token = 'secret-of-ci';

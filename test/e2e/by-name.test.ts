@@ -11,7 +11,7 @@ import { cutAfter, type Registry, startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg');
+const test = testWith('terraform');
 
 let registry: Registry;
 let larder: Larder;

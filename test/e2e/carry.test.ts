@@ -24,7 +24,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'nginx', 'git');
+const test = testWith('terraform', 'nginx');
 
 const NULL = 'registry.terraform.io/hashicorp/null';
 const ARCHIVE = `${NULL}/terraform-provider-null_2.0.0_linux_amd64.zip`;

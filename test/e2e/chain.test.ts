@@ -12,7 +12,7 @@ import { atEnd, freePort, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'gpg', 'git');
+const test = testWith('terraform');
 
 const [OUTER_TOKEN, TOKEN] = ['token-of-the-inner-mirror', 'token-of-ci'];
 const TEAM = { name: 'team', token: 'token-of-a-team', addresses: ['github.com/team/*'] };

@@ -1,11 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, inject } from 'vitest';
+import { describe, expect, inject, test } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { sign, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
 
 const trust = { ca: join(inject('identity'), 'ca.pem'), key: join(inject('identity'), 'key.asc') };
 const hashicorp = { ...trust, products: ['packer', 'vault'] };

@@ -1,12 +1,10 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { createPerson } from '../support/person.ts';
 import { over, startRegistry } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
+import { temporaryDirectory } from '../support/resources.ts';
 
 test('commands work with a server and without one, and their exit codes say how it went', {
   timeout: 120_000,

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject, vi } from 'vitest';
+import { expect, inject, test, vi } from 'vitest';
 import { type Connection, hostBlocks, terragrunt, terragruntCredentials, tfenv } from '../../src/connect/snippets.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
@@ -46,25 +46,24 @@ testWith('terraform')("with the printed host block, a cloud block reaches its ho
   expect(files['.terraformrc']).toContain(`# If ${registry.host} also serves a cloud block`); // it has no document
 });
 
-testWith(
-  'terraform',
-  'terragrunt',
-  'gpg',
-)('Terragrunt installs with its provider cache, and only Larder sees the token', async () => {
-  const required_providers = { demo: { source: `${registry.provider('acme/demo')}` } };
-  const module = zip({ 'main.tf.json': JSON.stringify({ terraform: { required_providers } }) });
-  registry.module('acme/net/aws', { '1.0.0': registry.serve('https://files.example.test/net.zip', module) });
-  const before = registry.requests.length;
-  const { exitCode, output } = await run(`${terragrunt(connection)}TG_PROVIDER_CACHE=1 terragrunt init`, {
-    '.terraformrc': hostBlocks(connection) + terragruntCredentials(connection),
-    'terragrunt.hcl': 'terraform {\n  source = "tfr:///acme/net/aws?version=1.0.0"\n}\n',
-  });
-  expect(exitCode, output).toBe(0);
-  await larder.stored(2);
-  expect(registry.requests.slice(before).filter(({ authorization }) => authorization)).toEqual([]);
-});
+testWith('terraform', 'terragrunt')(
+  'Terragrunt installs with its provider cache, and only Larder sees the token',
+  async () => {
+    const required_providers = { demo: { source: `${registry.provider('acme/demo')}` } };
+    const module = zip({ 'main.tf.json': JSON.stringify({ terraform: { required_providers } }) });
+    registry.module('acme/net/aws', { '1.0.0': registry.serve('https://files.example.test/net.zip', module) });
+    const before = registry.requests.length;
+    const { exitCode, output } = await run(`${terragrunt(connection)}TG_PROVIDER_CACHE=1 terragrunt init`, {
+      '.terraformrc': hostBlocks(connection) + terragruntCredentials(connection),
+      'terragrunt.hcl': 'terraform {\n  source = "tfr:///acme/net/aws?version=1.0.0"\n}\n',
+    });
+    expect(exitCode, output).toBe(0);
+    await larder.stored(2);
+    expect(registry.requests.slice(before).filter(({ authorization }) => authorization)).toEqual([]);
+  },
+);
 
-testWith()('curl finds the token in the file for tfenv', async () => {
+test('curl finds the token in the file for tfenv', async () => {
   const { output } = await run(
     `${tfenv(connection)}curl -sS --netrc-file $TFENV_NETRC_PATH $TFENV_REMOTE/admin/whoami`,
     {},

@@ -8,7 +8,7 @@ import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('gpg', 'terraform');
+const test = testWith('terraform');
 const TERRAFORM = 'registry.terraform.io';
 const OPENTOFU = 'registry.opentofu.org';
 const PRIVATE = 'registry.example.test';

@@ -12,7 +12,7 @@ import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'gpg', 'redis-server');
+const test = testWith('terraform', 'redis-server');
 
 const CORP = 'registry.example.test:8443';
 const SECRETS = {

@@ -5,7 +5,7 @@ import { startNginx } from '../support/nginx.ts';
 import { startRegistry } from '../support/registry.ts';
 import { freePort, temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('nginx', 'gpg');
+const test = testWith('nginx');
 
 const identity = inject('identity');
 const registry = await startRegistry();

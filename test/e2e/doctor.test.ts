@@ -10,7 +10,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, freePort, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
-const test = testWith('git', 'gpg', 'minio', 'redis-server');
+const test = testWith('minio', 'redis-server');
 
 const ca = join(inject('identity'), 'ca.pem');
 const HOST = 'registry.example.test';

@@ -2,12 +2,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
-const test = testWith('gpg');
 const registry = await startRegistry();
 const larder = await startLarder({ registry });
 

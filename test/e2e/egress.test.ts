@@ -15,7 +15,7 @@ import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
-const test = testWith('gpg', 'minio', 'redis-server');
+const test = testWith('minio', 'redis-server');
 
 const [cert, key] = ['server.pem', 'server.key'].map((name) => readFileSync(join(inject('identity'), name)));
 const SSL_CERT_FILE = join(inject('identity'), 'ca.pem');

@@ -3,14 +3,12 @@ import { cpSync, mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } fro
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import { beforeAll, expect, inject, vi } from 'vitest';
+import { beforeAll, expect, inject, test, vi } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { Larder, startLarder } from '../support/larder.ts';
 import { cutAfter, type Handler, type Match, startRegistry, status, wrongBit } from '../support/registry.ts';
-import { atEnd, freePort, testWith } from '../support/resources.ts';
+import { atEnd, freePort } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
-
-const test = testWith('gpg', 'git');
 
 /**
  * What clients get while upstreams have a fault. `ok` is the right answer, `old` the same with the warning that it may be

@@ -10,7 +10,7 @@ import { freePort, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'redis-server', 'nginx', 'minio');
+const test = testWith('terraform', 'redis-server', 'nginx', 'minio');
 
 /** How many times a client runs `init`. */
 const RUNS = Number(process.env['RUNS'] ?? 10);

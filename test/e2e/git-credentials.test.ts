@@ -1,13 +1,12 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { GitRepositories, movedTo } from '../support/git-host.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
+import { atEnd } from '../support/resources.ts';
 
-const test = testWith('git');
 const [PUBLIC, PRIVATE] = ['registry.terraform.io', 'registry.example.test'];
 const SECRET = 'https://git.example.test/private/net.git';
 

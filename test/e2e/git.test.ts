@@ -10,7 +10,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'git');
+const test = testWith('terraform');
 
 const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();

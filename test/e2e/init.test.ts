@@ -8,7 +8,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'git');
+const test = testWith('terraform');
 
 test.for(['host', 'mirror'] as const)('init works cold, warm and without any upstream (%s)', async (door) => {
   const registry = await startRegistry();

@@ -4,17 +4,17 @@ import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, SignJWT, Unsecure
 import { expect, inject, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { createLogger } from '../../src/logger.ts';
 import { Issuers } from '../../src/policy/issuers.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { startLarder } from '../support/larder.ts';
 import { AUDIENCE, publishIssuer } from '../support/oidc.ts';
+import { silentLogger } from '../support/parts.ts';
 import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg');
+const test = testWith('terraform');
 
 const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
@@ -196,7 +196,7 @@ test('a token that was accepted ends with its key', async () => {
   const config = { issuer: own.issuer, audience: AUDIENCE, keysFile, rules: [{ claims: {}, roles: ['read'] }] };
   vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] });
   atEnd(() => vi.useRealTimers());
-  const issuers = new Issuers([config], undefined, openStore(files), createLogger({ level: 'error', format: 'json' }));
+  const issuers = new Issuers([config], undefined, openStore(files), silentLogger());
   await issuers.start(new Background(console));
   await issuers.verify('id', await own.sign(JOB));
   expect(issuers.find('id')).toBeDefined();

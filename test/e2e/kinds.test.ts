@@ -3,17 +3,15 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { beforeEach, describe, expect, inject } from 'vitest';
+import { beforeEach, describe, expect, inject, test } from 'vitest';
 import { KIND_NAMES, type KindName, PLURALS } from '../../src/address/pattern.ts';
 import { remember } from '../../src/remember.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, start, temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
-
-const test = testWith('gpg', 'git');
 
 /** Something that an upstream has. It takes about `SIZE` bytes in the store, in one file. */
 interface Sample {

@@ -5,7 +5,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('gpg', 'terraform');
+const test = testWith('terraform');
 
 const registry = await startRegistry();
 const larder = await startLarder({ registry });

@@ -17,7 +17,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
 
-const test = testWith('chromium', 'tofu', 'terraform', 'gpg', 'nginx');
+const test = testWith('chromium', 'tofu', 'terraform', 'nginx');
 
 const registry = await startRegistry();
 const widget = registry.provider('acme/widget');

@@ -6,7 +6,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg');
+const test = testWith('terraform');
 
 const registry = await startRegistry();
 const config = { cooldown: '1d', freshness: { versions: '1ms', packages: '1ms' } };

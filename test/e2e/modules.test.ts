@@ -12,7 +12,7 @@ import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'git');
+const test = testWith('terraform');
 
 const HOST = 'registry.example.test';
 const FILES = 'https://files.example.test';

@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, expect, inject } from 'vitest';
+import { beforeAll, expect, inject, test } from 'vitest';
 import { ociMirror } from '../../src/connect/snippets.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, type Registry, startRegistry, status } from '../support/registry.ts';
 import { start, temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('gpg');
-const testWithTofu = testWith('gpg', 'tofu');
+const testWithTofu = testWith('tofu');
 
 const TOKEN = 'token-of-everybody';
 const login = { authorization: `Basic ${Buffer.from(`me:${TOKEN}`).toString('base64')}` };

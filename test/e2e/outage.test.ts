@@ -1,11 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
 
 const registry = await startRegistry();
 

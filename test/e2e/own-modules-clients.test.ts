@@ -9,7 +9,7 @@ import { GIT_HOST, listVersions, MONOREPO, READER_TOKEN, readRecipe, startCompan
 import { startDeadEnd } from '../support/proxy.ts';
 import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('git', 'terraform', 'tofu', 'terragrunt');
+const test = testWith('terraform', 'tofu', 'terragrunt');
 const CLIS = ['terraform', 'tofu'];
 const NETWORK = 'platform/terraform-aws-network.git';
 

@@ -4,7 +4,7 @@ import { askAsReader, download, GIT_HOST, listVersions, MONOREPO, startCompanyGi
 import { testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
-const test = testWith('git', 'minio');
+const test = testWith('minio');
 const { registry, repositories, git, startOwn } = await startCompanyGit();
 
 const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;

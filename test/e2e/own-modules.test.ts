@@ -1,7 +1,7 @@
 /** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { movedTo } from '../support/git-host.ts';
 import { startLarder } from '../support/larder.ts';
@@ -16,10 +16,9 @@ import {
   startCompanyGit,
 } from '../support/own-modules.ts';
 import { status } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('git');
 const PUBLIC = ['registry.opentofu.org', 'registry.terraform.io'];
 const asReader = { authorization: `Bearer ${READER_TOKEN}` };
 

@@ -1,11 +1,9 @@
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { rewrite } from '../differential/case.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry, status, wrongBit } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('gpg');
 const registry = await startRegistry();
 const larder = await startLarder({ registry, config: { freshness: { versions: '200ms', packages: '1d' } } });
 const api = '/registry/registry.terraform.io/v1';

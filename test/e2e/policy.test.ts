@@ -1,6 +1,6 @@
 import { Agent } from 'node:https';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { createKinds } from '../../src/kinds/index.ts';
 import { Tickets } from '../../src/policy/tickets.ts';
@@ -11,10 +11,8 @@ import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
+import { atEnd } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
-
-const test = testWith('gpg', 'git');
 
 const HOST = 'registry.terraform.io';
 const HOSTS = [HOST, 'releases.hashicorp.com', 'get.opentofu.org', 'git.example.test', 'github.com'];

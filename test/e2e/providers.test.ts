@@ -1,14 +1,13 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { gaps, warm } from '../support/freeze.ts';
 import { startLarder } from '../support/larder.ts';
 import { type Handler, type PublishedProvider, startRegistry, status, wrongBit } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('gpg');
 const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
 const larder = await startLarder({
@@ -100,18 +99,15 @@ test('lists every version in the form that clients ask for, and asks the registr
   for (const [original, version] of Object.entries(published)) await expectServed(provider, version, original);
 });
 
-testWith('terraform', 'gpg')(
-  'the CLI installs from a registry with a port what it could not install by itself',
-  async () => {
-    const provider = registry.provider(`${registry.host}/acme/demo`, { versions: ['1.0.0', 'latest'] });
-    const warn = amended((text) => JSON.stringify({ ...JSON.parse(text), warnings: ['moved to acme/new'] }));
-    registry.on(`${registry.host}/v1/providers/acme/demo/versions`, warn);
-    const { exitCode, output, lock } = await init({ door: 'host', larder, providers: [provider] });
-    expect(exitCode, output).toBe(0);
-    expect(output).toContain('moved to acme/new');
-    expect(lock).toContain(`zh:${provider.archive('1.0.0', 'windows_amd64').sha256}`);
-  },
-);
+testWith('terraform')('the CLI installs from a registry with a port what it could not install by itself', async () => {
+  const provider = registry.provider(`${registry.host}/acme/demo`, { versions: ['1.0.0', 'latest'] });
+  const warn = amended((text) => JSON.stringify({ ...JSON.parse(text), warnings: ['moved to acme/new'] }));
+  registry.on(`${registry.host}/v1/providers/acme/demo/versions`, warn);
+  const { exitCode, output, lock } = await init({ door: 'host', larder, providers: [provider] });
+  expect(exitCode, output).toBe(0);
+  expect(output).toContain('moved to acme/new');
+  expect(lock).toContain(`zh:${provider.archive('1.0.0', 'windows_amd64').sha256}`);
+});
 
 test('knows a provider by its registry, whatever the case of its letters', async () => {
   const provider = registry.provider('acme/demo');

@@ -1,12 +1,9 @@
 import { existsSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import type { InventoryEntry } from '../../src/inventory/inventory.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
 
 const registry = await startRegistry();
 const larder = await startLarder({ registry });

@@ -6,7 +6,7 @@ import { type Handler, startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'redis-server');
+const test = testWith('terraform', 'redis-server');
 
 const registry = await startRegistry();
 const redis = await startRedis();

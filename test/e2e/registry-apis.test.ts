@@ -1,13 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { Agent, createServer } from 'node:https';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { startLarder } from '../support/larder.ts';
 import { listen } from '../support/proxy.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
+import { atEnd } from '../support/resources.ts';
 
-const test = testWith('gpg');
 const [ca = '', cert = '', key = ''] = ['ca.pem', 'server.pem', 'server.key'].map((name) =>
   join(inject('identity'), name),
 );

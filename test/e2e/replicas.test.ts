@@ -6,7 +6,7 @@ import { startRedis } from '../support/redis.ts';
 import { type Handler, over, type PublishedProvider, startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 
-const test = testWith('gpg', 'redis-server');
+const test = testWith('redis-server');
 
 const registry = await startRegistry();
 const redis = await startRedis();

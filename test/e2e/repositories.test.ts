@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { GitRepositories, movedTo } from '../support/git-host.ts';
 import { LARDER_ADMIN_TOKEN, type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
@@ -9,7 +9,6 @@ import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('git');
 const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
 const repositories = new GitRepositories();
@@ -27,12 +26,7 @@ const call = (source: string) => `module "a" {\n  source = "${source}"\n}\n`;
 const findGaps = (larder: Larder, source: string) =>
   larder.admin('POST', '/gaps', { client: 'terraform', files: [{ path: 'main.tf', text: call(source) }] });
 
-testWith(
-  'git',
-  'git-lfs',
-  'minio',
-  'terraform',
-)(
+testWith('git-lfs', 'minio', 'terraform')(
   'a new replica of a sealed bucket has all that a clone needs: links, submodules and Git LFS',
   async () => {
     const s3 = await startS3();

@@ -12,7 +12,7 @@ import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform', 'tofu', 'gpg', 'redis-server');
+const test = testWith('terraform', 'tofu', 'redis-server');
 
 const HOST = 'registry.example.test';
 const registry = await startRegistry();

@@ -6,7 +6,7 @@ import { over, startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('gpg', 'terraform');
+const test = testWith('terraform');
 
 const registry = await startRegistry();
 const first = await startLarder({ registry });

@@ -9,7 +9,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('git', 'gpg', 'redis-server');
+const test = testWith('redis-server');
 
 const ca = join(inject('identity'), 'ca.pem');
 const [registry, redis] = await Promise.all([startRegistry(), startRedis()]);

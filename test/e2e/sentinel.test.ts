@@ -5,7 +5,7 @@ import { type Handler, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'redis-server');
+const test = testWith('terraform', 'redis-server');
 
 test('a failover during init fails no client, and the new master is used', { timeout: 60_000 }, async () => {
   const registry = await startRegistry();

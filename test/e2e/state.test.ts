@@ -22,7 +22,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { type Fault, s3Error, startS3, unreachable } from '../support/s3.ts';
 
-const test = testWith('gpg', 'minio');
+const test = testWith('minio');
 
 const registry = await startRegistry();
 const s3 = await startS3();

@@ -1,16 +1,14 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import type { InventoryEntry } from '../../src/inventory/inventory.ts';
 import { removeOld } from '../../src/inventory/retention.ts';
 import type { ItemProgress } from '../../src/jobs/jobs.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, startRegistry, status } from '../support/registry.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
-
-const test = testWith('gpg');
 
 const registry = await startRegistry();
 

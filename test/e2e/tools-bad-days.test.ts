@@ -1,11 +1,9 @@
 import { hash } from 'node:crypto';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
+import { atEnd } from '../support/resources.ts';
 
 const registry = await startRegistry();
 const github = new GitHub(registry);

@@ -7,7 +7,7 @@ import { over, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3, unreachable } from '../support/s3.ts';
 
-const test = testWith('gpg', 'minio', 'redis-server');
+const test = testWith('minio', 'redis-server');
 
 const [registry, s3, redis] = await Promise.all([startRegistry(), startS3(), startRedis()]);
 const github = new GitHub(registry);

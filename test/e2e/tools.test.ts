@@ -1,13 +1,11 @@
 import { hash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, inject } from 'vitest';
+import { describe, expect, inject, test } from 'vitest';
 import { GITHUB_TOKEN, GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry, status, wrongBit } from '../support/registry.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 const key = join(inject('identity'), 'key.asc');
 const otherKey = join(import.meta.dirname, '../../config/opentofu.asc');

@@ -7,7 +7,7 @@ import { atEnd, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('gpg', 'terraform');
+const test = testWith('terraform');
 const PATIENT = { timeout: 15_000, interval: 100 };
 
 const registry = await startRegistry();

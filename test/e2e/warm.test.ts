@@ -10,7 +10,7 @@ import { over, startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'git');
+const test = testWith('terraform');
 
 const config = {
   freshness: { absent: '1ms' },

@@ -8,7 +8,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
 
-const test = testWith('terraform', 'gpg', 'git');
+const test = testWith('terraform');
 
 const BLOCK = { patterns: ['*/acme/widget 1.1.0'], reason: 'deletes volumes' };
 const MANIFEST = 'larder-export.json';

@@ -18,7 +18,7 @@ import {
 import { startLarder } from '../support/larder.ts';
 import { testWith } from '../support/resources.ts';
 
-const test = testWith('terraform', 'tofu', 'git', 'gpg');
+const test = testWith('terraform', 'tofu');
 
 const numRuns = Number(process.env['FREEZE_RUNS'] ?? 4);
 const seed = Number(process.env['FREEZE_SEED'] ?? 1);

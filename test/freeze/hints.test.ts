@@ -2,13 +2,10 @@
 import { execSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { GIT, gaps, needsIn, shortNames, startUpstreams, warm, writeFiles } from '../support/freeze.ts';
 import { startLarder } from '../support/larder.ts';
-import { testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
-
-const test = testWith('git', 'gpg');
 
 const HOST = 'registry.terraform.io';
 const FILES = 'https://files.example.test';

@@ -19,7 +19,7 @@ import {
 import { startLarder } from '../support/larder.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('terraform', 'tofu', 'terragrunt', 'git', 'gpg');
+const test = testWith('terraform', 'tofu', 'terragrunt');
 
 const { registry, repositories, leaf, config } = await startUpstreams();
 const random = 'resource "random_id" "a" {}\n';

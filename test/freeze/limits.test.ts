@@ -7,7 +7,7 @@ import { gaps, initWith, needsIn, shortNames, startUpstreams, warm, writeFiles }
 import { MAIN, startLarder } from '../support/larder.ts';
 import { start, temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('terraform', 'git', 'gpg');
+const test = testWith('terraform');
 
 const { registry, config } = await startUpstreams();
 const larder = await startLarder({ registry, config: { ...config, warm: { client: 'terraform' } } });

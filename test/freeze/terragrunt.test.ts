@@ -18,7 +18,7 @@ import {
 import { startLarder } from '../support/larder.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('terragrunt', 'tofu', 'git', 'gpg');
+const test = testWith('terragrunt', 'tofu');
 
 const { registry, repositories, config } = await startUpstreams();
 const larder = await startLarder({ registry, config: { ...config, warm: { mirrorNames: ['larder.example.test'] } } });

@@ -6,8 +6,8 @@ import { generateKeyPair, SignJWT } from 'jose';
 import { expect, inject, test, vi } from 'vitest';
 import { explain } from '../../src/errors.ts';
 import { SignIn } from '../../src/policy/sign-in.ts';
-import { UpstreamClient } from '../../src/upstream/http-client.ts';
 import { startProvider } from '../support/oidc.ts';
+import { createUpstreamClient } from '../support/parts.ts';
 import { listen } from '../support/proxy.ts';
 import { atEnd } from '../support/resources.ts';
 
@@ -17,7 +17,7 @@ const CLIENT = '12-ab.apps.example.test';
 const [cert, key] = ['server.pem', 'server.key'].map((name) => readFileSync(join(inject('identity'), name)));
 const ca = join(inject('identity'), 'ca.pem');
 const { privateKey } = await generateKeyPair('RS256');
-const client = new UpstreamClient({ userAgent: 'test', timeoutMs: 10_000, downloads: 1, isSealed: () => false });
+const client = createUpstreamClient({ timeoutMs: 10_000, downloads: 1 });
 atEnd(() => client.close());
 
 const basicIn = ({ authorization = '' }) => /^(.*?):(.*)$/.exec(atob(authorization.slice(6)))?.slice(1) ?? [];

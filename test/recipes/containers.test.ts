@@ -9,7 +9,7 @@ import { buildImage, type Image, startContainer } from '../support/container.ts'
 import { canStartMachine, MACHINE_ADDRESS, type Machine } from '../support/machine.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';
 
-const canRun = canStartMachine('docker-compose', 'helm', 'kubectl', 'kube-apiserver', 'etcd', 'tofu', 'gpg');
+const canRun = canStartMachine('docker-compose', 'helm', 'kubectl', 'kube-apiserver', 'etcd', 'tofu');
 const CHART = 'deploy/helm/larder';
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const IMAGE = `registry.corp.example/larder:${version}`;

@@ -8,7 +8,7 @@ import { CLIENT_ADDRESS, canStartMachine } from '../support/machine.ts';
 import { readBlocks } from '../support/manual.ts';
 import { listen } from '../support/proxy.ts';
 
-const canRun = canStartMachine('chromium', 'tofu', 'gpg', 'git', 'dbus-daemon');
+const canRun = canStartMachine('chromium', 'tofu', 'dbus-daemon');
 const CONFIG = '/etc/larder/larder.yaml';
 const SUB_PATH = `${PUBLIC_URL}/larder`;
 

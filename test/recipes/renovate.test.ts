@@ -133,13 +133,7 @@ function serveForge(names) {
   }
 }
 
-testWith(
-  'renovate',
-  'terraform',
-  'tofu',
-  'gpg',
-  'git',
-)(
+testWith('renovate', 'terraform', 'tofu')(
   'Renovate updates providers and modules through the mirror, and each CLI accepts the lock file',
   { timeout: 300_000 },
   async () => {

@@ -1,3 +1,4 @@
 import { defineConfig } from 'vitest/config';
+import { shared } from '../../vitest.config.ts';
 
-export default defineConfig({ test: { include: ['test/soak/*.soak.ts'], globalSetup: 'test/support/setup.ts' } });
+export default defineConfig({ test: { include: ['test/soak/*.soak.ts'], ...shared } });

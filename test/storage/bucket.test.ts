@@ -3,9 +3,10 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, vi } from 'vitest';
 import * as z from 'zod';
-import { createLogger } from '../../src/logger.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { CachedBucket } from '../../src/storage/cached-bucket.ts';
 import { computeSha256, type Files } from '../../src/storage/files.ts';
+import { silentLogger } from '../support/parts.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 import { type Fault, S3_DEFAULTS, s3Error, startS3, unreachable } from '../support/s3.ts';
 import { openStore } from '../support/state.ts';
@@ -93,9 +94,9 @@ test('a bucket that is down is only probed until it is back', async () => {
 describe('local copies', () => {
   /** Has room for two files of `put`. */
   function open(directory = temporaryDirectory(), scratch = temporaryDirectory()): CachedBucket {
-    const logger = createLogger({ level: 'error', format: 'text' });
+    const logger = silentLogger();
     const settings = { ...S3_DEFAULTS, ...s3.settings, cache: 2_500 };
-    return new CachedBucket(settings.bucket, settings, directory, scratch, logger);
+    return new CachedBucket(settings.bucket, settings, directory, scratch, logger, new Metrics());
   }
 
   /** Checks the bytes of a file. Returns how often the bucket has sent it. */

@@ -5,6 +5,7 @@ import { listInventory } from '../../src/inventory/inventory.ts';
 import { moduleLayout } from '../../src/kinds/modules/layout.ts';
 import { StoredPackages } from '../../src/kinds/modules/stored-packages.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { StoredFiles } from '../../src/storage/stored-files.ts';
@@ -21,7 +22,7 @@ function createFiles(): DiskFiles {
 }
 
 async function startCatalog(files: DiskFiles, maxAgeMs = HOUR_MS, maxFiles?: number): Promise<Catalog> {
-  const catalog = new Catalog(files, [providerLayout, moduleLayout], maxAgeMs, undefined, maxFiles);
+  const catalog = new Catalog(files, [providerLayout, moduleLayout], maxAgeMs, new Metrics(), undefined, maxFiles);
   const background = new Background(console);
   atEnd(() => background.close());
   await catalog.start(background);
@@ -70,7 +71,7 @@ test('what is changed by hand shows when the listing has expired', async () => {
 test('a slow listing does not undo what was changed meanwhile', async () => {
   const files = createFiles();
   await files.writeText(`${DIRECTORY}/old`, 'x');
-  const catalog = new Catalog(files, [providerLayout, moduleLayout], HOUR_MS);
+  const catalog = new Catalog(files, [providerLayout, moduleLayout], HOUR_MS, new Metrics());
   await catalog.list(DIRECTORY);
   const walk = files.walk.bind(files);
   vi.spyOn(files, 'walk').mockImplementationOnce(async function* (directory) {

@@ -1,7 +1,8 @@
 import { expect, vi } from 'vitest';
-import { createLogger } from '../../src/logger.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Documents } from '../../src/storage/documents.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
+import { silentLogger } from '../support/parts.ts';
 import { openRedis, startRedis } from '../support/redis.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 
@@ -9,11 +10,11 @@ const test = testWith('redis-server');
 
 test('replicas see new documents of each other, and old ones do not come back from a full Redis', async () => {
   const server = await startRedis();
-  const logger = createLogger({ level: 'error', format: 'text' });
+  const logger = silentLogger();
   const start = async () => {
     const redis = await openRedis({ url: server.url });
     const directory = temporaryDirectory();
-    const documents = new Documents(new DiskFiles(directory, directory), redis, logger);
+    const documents = new Documents(new DiskFiles(directory, directory), redis, logger, new Metrics());
     atEnd(() => documents.close());
     await vi.waitFor(() => redis.client.ping(), 15_000);
     return { documents, redis };

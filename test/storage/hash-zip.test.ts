@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test as plainTest } from 'vitest';
 import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
 const digest = (text: string) => createHash('sha256').update(text, 'latin1');
@@ -49,7 +49,7 @@ plainTest.for<[string, Buffer, [name: string, content: string][]]>([
   expect(await hashZip(file)).toBe(hashOf(entries));
 });
 
-testWith('git')('hashes what is compressed by its content', async () => {
+test('hashes what is compressed by its content', async () => {
   const directory = temporaryDirectory();
   mkdirSync(join(directory, 'docs'));
   const content = 'the same again\n'.repeat(10_000);

@@ -1,16 +1,16 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { expect, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Clones } from '../../src/kinds/repositories/clones.ts';
 import { repositoryLayout } from '../../src/kinds/repositories/layout.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { listRefs } from '../../src/upstream/git/bundle.ts';
 import { runGit } from '../../src/upstream/git/process.ts';
 import { GitRepositories } from '../support/git-host.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
-const test = testWith('git');
 const ADDRESS = 'git.example.test/acme/net';
 
 test('replicas without Redis do not overwrite what the other one has stored', async () => {
@@ -21,7 +21,7 @@ test('replicas without Redis do not overwrite what the other one has stored', as
   const openReplica = (): Clones => {
     const scratch = temporaryDirectory();
     const files = new DiskFiles(store, scratch);
-    const catalog = new Catalog(files, [repositoryLayout], 0);
+    const catalog = new Catalog(files, [repositoryLayout], 0, new Metrics());
     // A slow upload, during which the other replica would read the store and find no bundle.
     const add = (file: string, path: string, bytes: number) => delay(500).then(() => catalog.add(file, path, bytes));
     const parts = { files, catalog, artifacts: { add }, redis: undefined };

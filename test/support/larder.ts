@@ -13,7 +13,7 @@ export const LARDER_ADMIN_TOKEN = 'secret-of-operators';
 
 type Tree = { [key: string]: unknown };
 
-interface LarderOptions {
+export interface LarderOptions {
   /** Where all upstreams are. */
   registry: Registry;
   /** Merged over the settings of the tests. */
@@ -21,8 +21,16 @@ interface LarderOptions {
   env?: Record<string, string>;
   /** For settings that have to name it. */
   port?: number;
+}
+
+interface BuiltOptions extends LarderOptions {
   /** Another build of the server. */
   main?: string;
+}
+
+export interface CommandResult {
+  exitCode: number | null;
+  output: string;
 }
 
 interface RequestOptions {
@@ -33,16 +41,8 @@ interface RequestOptions {
   agent?: Agent;
 }
 
-/** Starts the built server, as its users do, until the end of the test or the test file. Resolves when it is ready. */
-export async function startLarder(options: LarderOptions): Promise<Larder> {
-  const larder = new Larder(options.port ?? (await freePort()), options);
-  await larder.start();
-  return larder;
-}
-
-export const MAIN = join(import.meta.dirname, '../../dist/main.js');
-
-export class Larder {
+/** A Larder as its clients and operators see it: the built program, or one in the test's process (`in-process.ts`). */
+export abstract class Larder {
   /** `localhost:PORT`. */
   readonly host: string;
   readonly url: string;
@@ -50,14 +50,10 @@ export class Larder {
   readonly data = join(temporaryDirectory(), 'data');
   private readonly ca = join(inject('identity'), 'ca.pem');
   private trust = createSecureContext({ ca: readFileSync(this.ca) });
-  private readonly configFile = join(this.data, '../config.yaml');
-  private readonly env: Record<string, string | undefined>;
-  private readonly main: string;
-  private process: ReturnType<typeof start> | undefined;
-  private earlierOutput = '';
+  readonly configFile = join(this.data, '../config.yaml');
+  protected readonly env: Record<string, string | undefined>;
 
-  constructor(port: number, { registry, config = {}, env, main = MAIN }: LarderOptions) {
-    this.main = main;
+  constructor(port: number, { registry, config = {}, env }: LarderOptions) {
     this.host = `localhost:${port}`;
     this.url = `${(config['tls'] as Tree)?.['mode'] === 'off' ? 'http' : 'https'}://${this.host}`;
     const { ca } = this;
@@ -84,32 +80,18 @@ export class Larder {
     };
   }
 
-  get pid(): number {
-    return this.process?.child.pid ?? 0;
-  }
-
   /** Starts it again on the same port and data. */
-  async start(): Promise<void> {
-    this.earlierOutput = this.output();
-    const started = start(process.execPath, [this.main, 'serve', '--config', this.configFile], { env: this.env });
-    this.process = started;
-    const deadline = Date.now() + 45_000;
-    while (!(await this.get('/healthz').catch(() => undefined))) {
-      if (started.child.exitCode !== null || Date.now() > deadline) throw new Error(`no start:\n${this.output()}`);
-      await delay(50);
-      const own = join(this.data, 'tls/ca.pem'); // with tls.mode: selfsigned
-      if (existsSync(own)) this.trust = createSecureContext({ ca: [readFileSync(own), readFileSync(this.ca)] });
-    }
-  }
+  abstract start(): Promise<void>;
+  abstract stop(): Promise<unknown>;
+  abstract kill(): Promise<void>;
+  /** All that it has written since its first start. */
+  abstract output(): string;
+  protected abstract run(args: string[], env: NodeJS.ProcessEnv): Promise<CommandResult>;
 
-  /** Asks it to stop. Resolves to its exit code. */
-  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
-    this.process?.child.kill(signal);
-    return (await this.process?.exited) ?? null;
-  }
-
-  async kill(): Promise<void> {
-    await this.stop('SIGKILL');
+  /** Trusts the CA of `tls.mode: selfsigned` too, once it exists. */
+  protected trustOwnAuthority(): void {
+    const own = join(this.data, 'tls/ca.pem');
+    if (existsSync(own)) this.trust = createSecureContext({ ca: [readFileSync(own), readFileSync(this.ca)] });
   }
 
   async restart(): Promise<void> {
@@ -124,24 +106,6 @@ export class Larder {
     await vi.waitFor(() => expect(listHashes()).toHaveLength(count), 10_000);
   }
 
-  /** All that it has written since its first start. */
-  output(): string {
-    return this.earlierOutput + (this.process?.output() ?? '');
-  }
-
-  /** For a long run, whose log would otherwise fill the memory of the test. */
-  forgetOutput(): void {
-    this.earlierOutput = '';
-    this.process?.forgetOutput();
-  }
-
-  /** Resident memory in bytes: now, and the most since the start. */
-  memory(): { now: number; peak: number } {
-    const text = readFileSync(`/proc/${this.pid}/status`, 'utf8');
-    const read = (name: string) => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(text)?.[1]) * 1024;
-    return { now: read('VmRSS'), peak: read('VmHWM') };
-  }
-
   /**
    * Runs a command such as `ls`. `output` is without the line that names the server or the store of a change, which
    * commands.test.ts checks.
@@ -150,8 +114,8 @@ export class Larder {
   async command(args: string[], server = this.url, changes = {}) {
     const options = { LARDER_SERVER: server, LARDER_TOKEN: LARDER_ADMIN_TOKEN, LARDER_CONFIG: this.configFile };
     const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca, ...changes };
-    const { exited, output } = start(process.execPath, [MAIN, ...args], { env });
-    return { exitCode: await exited, output: output().replace(/^larder: (?:changed|worked on) the .*\n/m, '') };
+    const { exitCode, output } = await this.run(args, env);
+    return { exitCode, output: output.replace(/^larder: (?:changed|worked on) the .*\n/m, '') };
   }
 
   /** Requests a path and reads the whole answer. Rejects when it breaks off. */
@@ -189,6 +153,74 @@ export class Larder {
     sent.end(body);
     const [response] = await once(sent, 'response');
     return response;
+  }
+}
+
+/** Starts the built server, as its users do, until the end of the test or the test file. Resolves when it is ready. */
+export async function startLarder(options: BuiltOptions): Promise<BuiltLarder> {
+  const larder = new BuiltLarder(options.port ?? (await freePort()), options);
+  await larder.start();
+  return larder;
+}
+
+export const MAIN = join(import.meta.dirname, '../../dist/main.js');
+
+export class BuiltLarder extends Larder {
+  private readonly main: string;
+  private process: ReturnType<typeof start> | undefined;
+  private earlierOutput = '';
+
+  constructor(port: number, options: BuiltOptions) {
+    super(port, options);
+    this.main = options.main ?? MAIN;
+  }
+
+  get pid(): number {
+    return this.process?.child.pid ?? 0;
+  }
+
+  async start(): Promise<void> {
+    this.earlierOutput = this.output();
+    const started = start(process.execPath, [this.main, 'serve', '--config', this.configFile], { env: this.env });
+    this.process = started;
+    const deadline = Date.now() + 45_000;
+    while (!(await this.get('/healthz').catch(() => undefined))) {
+      if (started.child.exitCode !== null || Date.now() > deadline) throw new Error(`no start:\n${this.output()}`);
+      await delay(50);
+      this.trustOwnAuthority();
+    }
+  }
+
+  /** Asks it to stop. Resolves to its exit code. */
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
+    this.process?.child.kill(signal);
+    return (await this.process?.exited) ?? null;
+  }
+
+  async kill(): Promise<void> {
+    await this.stop('SIGKILL');
+  }
+
+  output(): string {
+    return this.earlierOutput + (this.process?.output() ?? '');
+  }
+
+  /** For a long run, whose log would otherwise fill the memory of the test. */
+  forgetOutput(): void {
+    this.earlierOutput = '';
+    this.process?.forgetOutput();
+  }
+
+  /** Resident memory in bytes: now, and the most since the start. */
+  memory(): { now: number; peak: number } {
+    const text = readFileSync(`/proc/${this.pid}/status`, 'utf8');
+    const read = (name: string) => Number(new RegExp(`${name}:\\s+(\\d+)`).exec(text)?.[1]) * 1024;
+    return { now: read('VmRSS'), peak: read('VmHWM') };
+  }
+
+  protected async run(args: string[], env: NodeJS.ProcessEnv): Promise<CommandResult> {
+    const { exited, output } = start(process.execPath, [MAIN, ...args], { env });
+    return { exitCode: await exited, output: output() };
   }
 }
 

@@ -6,8 +6,8 @@ import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { expect, inject, vi } from 'vitest';
 import { ROOT } from './manual.ts';
-import { atEnd, start, temporaryDirectory } from './resources.ts';
-import type { Program } from './setup.ts';
+import type { Program } from './programs.ts';
+import { atEnd, hasPrograms, start, temporaryDirectory } from './resources.ts';
 
 /** The address of the machine. Clients come from CLIENT_ADDRESS. */
 export const MACHINE_ADDRESS = '10.0.0.1';
@@ -29,7 +29,7 @@ export function canStartMachine(...programs: Program[]): boolean {
   if (!isRoot && process.env['CI']) throw new Error(message);
   if (!isRoot) console.warn(`${message}; they are skipped`);
   const needed = [...programs, 'ip', 'nginx', 'systemd-analyze', 'curl', 'openssl'];
-  return isRoot && !inject('missing').some((name) => needed.includes(name));
+  return hasPrograms(...needed) && isRoot;
 }
 
 /**

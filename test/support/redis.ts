@@ -3,9 +3,10 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { createLogger } from '../../src/logger.ts';
+import { Metrics } from '../../src/metrics.ts';
 import type { Config } from '../../src/settings/schema.ts';
 import { Redis } from '../../src/storage/redis.ts';
+import { silentLogger } from './parts.ts';
 import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';
 
 /** Starts a real Redis until the end of the test or the test file. @param options such as `--maxmemory 5mb` */
@@ -66,7 +67,7 @@ export async function startSentinel(masterPort: number, password: string): Promi
 /** Connects as Larder does. Resolves after the first attempt. */
 export async function openRedis(settings: Partial<Config['redis']> & { url: string }): Promise<Redis> {
   const defaults = { ca: null, passwordFile: null, sentinel: { username: null, password: null, passwordFile: null } };
-  const redis = new Redis({ ...defaults, ...settings }, createLogger({ level: 'error', format: 'text' }));
+  const redis = new Redis({ ...defaults, ...settings }, silentLogger(), new Metrics());
   atEnd(() => redis.close());
   await redis.ready;
   return redis;

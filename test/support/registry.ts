@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process';
 import { createCipheriv, createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -9,10 +8,10 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar';
 import { inject } from 'vitest';
+import { remember } from '../../src/remember.ts';
 import { atEnd, freePort } from './resources.ts';
 import { zip } from './zip.ts';
 
@@ -394,14 +393,13 @@ function noise(size: number): Buffer {
 
 const signatures = new Map<string, Promise<Buffer>>();
 
-/** Signs a text once. */
+/** Signs a text once, with the key of this run. */
 export function sign(text: string): Promise<Buffer> {
-  const known = signatures.get(text);
-  if (known) return known;
-  const args = ['--homedir', join(inject('identity'), 'gnupg'), '--batch', '--quiet', '--detach-sign'];
-  const gpg = promisify(execFile)('gpg', args, { encoding: 'buffer', timeout: 10_000 });
-  gpg.child.stdin?.end(text);
-  const signature = gpg.then(({ stdout }) => stdout);
-  signatures.set(text, signature);
-  return signature;
+  return remember(signatures, text, async () => {
+    const openpgp = await import('openpgp');
+    const armoredKey = readFileSync(join(inject('identity'), 'secret-key.asc'), 'utf8');
+    const signingKeys = await openpgp.readPrivateKey({ armoredKey });
+    const message = await openpgp.createMessage({ binary: Buffer.from(text) });
+    return Buffer.from(await openpgp.sign({ message, signingKeys, detached: true, format: 'binary' }));
+  });
 }

@@ -1,16 +1,18 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, inject, onTestFinished, TestRunner, test } from 'vitest';
-import type { Program } from './setup.ts';
+import { inject, onTestFinished, TestRunner, test } from 'vitest';
+import type { Program } from './programs.ts';
 
 const releases: (() => unknown)[] = [];
-afterAll(async () => {
-  for (const release of releases.reverse()) await release();
-});
+
+/** Runs at the end of each test file. */
+export async function releaseAll(): Promise<void> {
+  for (const release of releases.splice(0).reverse()) await release();
+}
 
 /**
  * Releases something at the end of the test that runs now, or of the test file when none runs: what is started at the top of
@@ -21,9 +23,22 @@ export function atEnd(release: () => unknown): void {
   else releases.push(release);
 }
 
+/**
+ * Returns whether the machine has these programs, and notes the missing ones for the end of the run. Call it while the
+ * test file loads. @throws when one is missing and `CI` is set
+ */
+export function hasPrograms(...programs: Program[]): boolean {
+  const missing = inject('missing').filter((name) => programs.includes(name));
+  if (missing.length === 0) return true;
+  if (process.env['CI']) throw new Error(`CI is set, so no test may be skipped; install ${missing.join(', ')}`);
+  const { meta } = TestRunner.getCurrentSuite().file;
+  meta.missing = [...new Set([...(meta.missing ?? []), ...missing])];
+  return false;
+}
+
 /** Returns `test`, which skips when one of the programs is missing. */
 export function testWith(...programs: Program[]) {
-  return test.skipIf(inject('missing').some((name) => programs.includes(name)));
+  return test.runIf(hasPrograms(...programs));
 }
 
 export function temporaryDirectory(): string {
@@ -49,6 +64,11 @@ export async function freePort(): Promise<number> {
 /** Starts a program that is killed at the end. `output` collects what it writes. */
 export function start(command: string, args: string[], options: SpawnOptions = {}) {
   const child = spawn(command, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] }) as ChildProcess;
+  if (child.pid) {
+    const mark = join(inject('identity'), 'running', `${child.pid}`);
+    writeFileSync(mark, '');
+    child.once('exit', () => rmSync(mark, { force: true }));
+  }
   const output: string[] = [];
   child.stdout?.setEncoding('utf8').on('data', (text) => output.push(text));
   child.stderr?.setEncoding('utf8').on('data', (text) => output.push(text));

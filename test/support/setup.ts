@@ -1,57 +1,26 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { generateKey } from 'openpgp';
 import { generate } from 'selfsigned';
 import type { TestProject } from 'vitest/node';
-
-/** What the tests run besides Node.js, and how to get it. */
-const PROGRAMS = {
-  terraform: 'install Terraform or OpenTofu',
-  tofu: 'install OpenTofu 1.10 or newer',
-  terragrunt: 'install Terragrunt 1.0 or newer',
-  minio: 'install the MinIO server',
-  'git-lfs': 'apt-get install git-lfs',
-  gpg: 'apt-get install gnupg',
-  git: 'apt-get install git',
-  'redis-server': 'apt-get install redis-server',
-  nginx: 'apt-get install nginx',
-  chromium: 'apt-get install chromium',
-  xz: 'apt-get install xz-utils',
-  bzip2: 'apt-get install bzip2',
-};
-
-/** What only the tests in test/recipes/ run. `npm test` does not ask for these. */
-const RECIPE_PROGRAMS = {
-  actionlint: 'conda-forge: actionlint',
-  busybox: 'apt-get install busybox',
-  curl: 'apt-get install curl',
-  dash: 'apt-get install dash',
-  'docker-compose': 'conda-forge: docker-compose',
-  etcd: 'conda-forge: etcd',
-  helm: 'conda-forge: kubernetes-helm',
-  ip: 'apt-get install iproute2',
-  jq: 'apt-get install jq',
-  'kube-apiserver': 'conda-forge: kubernetes-server',
-  kubectl: 'conda-forge: kubernetes-client',
-  mise: 'conda-forge: mise',
-  openssl: 'apt-get install openssl',
-  pwsh: 'conda-forge: powershell',
-  renovate: 'npm: renovate, with the Node.js that it needs',
-  shellcheck: 'apt-get install shellcheck',
-  'systemd-analyze': 'apt-get install systemd',
-  tflint: 'conda-forge: tflint',
-  'dbus-daemon': 'apt-get install dbus',
-};
-export type Program = keyof typeof PROGRAMS | keyof typeof RECIPE_PROGRAMS;
+import { PROGRAMS, type Program } from './programs.ts';
 
 declare module 'vitest' {
   interface ProvidedContext {
-    /** Holds `ca.pem`, `server.pem` and `server.key` for every name in the tests, and `gnupg`, whose key signs releases. */
+    /**
+     * Holds `ca.pem`, `server.pem` and `server.key` for every name in the tests, `key.asc` and `secret-key.asc`, which
+     * signs releases, and in `running/` the process ID of each program that a test has started.
+     */
     identity: string;
     missing: Program[];
     /** `terraform` or `tofu`. */
     cli: string;
+  }
+  interface TaskMeta {
+    /** Of a test file: the programs that it needs and the machine lacks. */
+    missing?: Program[];
   }
 }
 
@@ -60,32 +29,36 @@ export default async function setup(project: TestProject): Promise<() => void> {
   execFileSync('npm', ['run', '--silent', 'build'], { stdio: 'inherit', timeout: 60_000 });
 
   const cli = exists('terraform') ? 'terraform' : 'tofu';
-  const hints = { ...PROGRAMS, ...RECIPE_PROGRAMS };
-  const missing = (Object.keys(hints) as Program[]).filter((name) => !exists(name === 'terraform' ? cli : name));
-  const needed = missing.filter((name) => name in PROGRAMS || project.name === 'recipes');
-  if (needed.length > 0) {
-    const message = `missing for the tests: ${needed.map((name) => `${name} (${hints[name]})`).join(', ')}`;
-    if (process.env['CI']) throw new Error(message);
-    console.warn(`${message}; tests that need it are skipped`);
-  }
+  const missing = (Object.keys(PROGRAMS) as Program[]).filter((name) => !exists(name === 'terraform' ? cli : name));
 
   const identity = mkdtempSync(join(tmpdir(), 'larder-identity-'));
   await writeCertificates(identity);
-  const gnupg = join(identity, 'gnupg');
-  const gpg = (...args: string[]) =>
-    execFileSync('gpg', ['--homedir', gnupg, '--batch', '--quiet', ...args], { stdio: 'pipe', timeout: 20_000 });
-  if (!missing.includes('gpg')) {
-    execFileSync('mkdir', ['-m', '700', gnupg]);
-    gpg('--passphrase', '', '--quick-gen-key', 'Larder tests <tests@example.test>', 'rsa2048', 'sign', 'never');
-    writeFileSync(join(identity, 'key.asc'), gpg('--armor', '--export'));
-  }
+  await writeSigningKey(identity);
+  const running = join(identity, 'running');
+  mkdirSync(running);
   project.provide('identity', identity);
   project.provide('missing', missing);
   project.provide('cli', cli);
   return () => {
-    spawnSync('gpgconf', ['--homedir', gnupg, '--kill', 'gpg-agent'], { timeout: 10_000 });
+    for (const pid of readdirSync(running)) killLeftover(Number(pid));
     rmSync(identity, { recursive: true, force: true });
   };
+}
+
+/** Ends a program whose test could not, as when a test file throws while it loads or its worker dies. */
+function killLeftover(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // It has ended by itself.
+  }
+}
+
+async function writeSigningKey(directory: string): Promise<void> {
+  const userIDs = { name: 'Larder tests', email: 'tests@example.test' };
+  const { publicKey, privateKey } = await generateKey({ type: 'rsa', rsaBits: 2048, userIDs, subkeys: [] });
+  writeFileSync(join(directory, 'key.asc'), publicKey);
+  writeFileSync(join(directory, 'secret-key.asc'), privateKey);
 }
 
 function exists(program: string): boolean {

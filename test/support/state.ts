@@ -1,9 +1,10 @@
 import { vi } from 'vitest';
+import { Metrics } from '../../src/metrics.ts';
 import type { Files } from '../../src/storage/files.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import type { Witness } from '../../src/storage/witness.ts';
 
 /** Opens the state in some files, with a logger whose calls can be checked. */
-export function openStore(files: Files, witness?: Witness): StateStore {
-  return new StateStore(files, witness, { info: vi.fn(), warn: vi.fn(), error: vi.fn() } as never);
+export function openStore(files: Files, witness?: Witness, metrics = new Metrics()): StateStore {
+  return new StateStore(files, witness, { info: vi.fn(), warn: vi.fn(), error: vi.fn() } as never, metrics);
 }

@@ -1,12 +1,14 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { Metrics } from '../../src/metrics.ts';
 import { readModule } from '../../src/terraform/configuration.ts';
 import type { CliName } from '../../src/terraform/input.ts';
 import { Parser } from '../../src/terraform/parser.ts';
 import { Workers } from '../../src/workers.ts';
+import { PROGRAM_DIRECTORY } from '../support/parts.ts';
 import { atEnd } from '../support/resources.ts';
 
-const workers = new Workers(join(import.meta.dirname, '../../dist/worker.js'));
+const workers = new Workers(join(PROGRAM_DIRECTORY, 'worker.js'), new Metrics());
 atEnd(() => workers.close());
 
 /** Reads files and returns what they need, such as `hashicorp/aws ~> 5.0` and `net = ./net`, and problems. */

@@ -1,16 +1,19 @@
 /** Larder computes what OpenTofu computes, or says that it has not checked. `SEED=2 RUNS=5000` tries other expressions. */
+
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect } from 'vitest';
+import { Metrics } from '../../src/metrics.ts';
 import { readModule } from '../../src/terraform/configuration.ts';
 import { Parser } from '../../src/terraform/parser.ts';
 import { Workers } from '../../src/workers.ts';
+import { PROGRAM_DIRECTORY } from '../support/parts.ts';
 import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('tofu');
-const workers = new Workers(join(import.meta.dirname, '../../dist/worker.js'));
+const workers = new Workers(join(PROGRAM_DIRECTORY, 'worker.js'), new Metrics());
 atEnd(() => workers.close());
 
 /** `#{` stands for the start of an interpolation. */

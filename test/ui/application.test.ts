@@ -8,7 +8,7 @@ import { startRegistry, status } from '../support/registry.ts';
 import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('chromium', 'terraform', 'gpg');
+const test = testWith('chromium', 'terraform');
 
 const registry = await startRegistry();
 const cooldown = { patterns: [{ address: '*/acme/fresh', age: '7d' }] };

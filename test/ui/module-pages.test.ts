@@ -7,7 +7,7 @@ import { READER_TOKEN, startCompanyGit } from '../support/own-modules.ts';
 import { testWith } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('chromium', 'git');
+const test = testWith('chromium');
 const NET = 'registry.terraform.io/acme/net/aws';
 const MARKUP = '<img src=x onerror=window.hasRun=true>';
 const FENCE = '```';

@@ -7,8 +7,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
 import { LarderError } from '../../src/errors.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
+import { TIMING } from '../../src/timing.ts';
 
 const BYTES = Buffer.alloc(200_000, 'archive');
 const SHA256 = hash('sha256', BYTES);
@@ -27,10 +29,11 @@ function createCache(bytes = BYTES) {
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const scratch = join(root, 'partial');
   const files = new DiskFiles(root, scratch);
-  const catalog = new Catalog(files, [providerLayout], 5_000);
+  const catalog = new Catalog(files, [providerLayout], 5_000, new Metrics());
   const [moving, hashing] = [createGate(), createGate<string>()];
   const add = (file: string, path: string, size: number) => moving.promise.then(() => catalog.add(file, path, size));
-  const cache = new ArtifactCache(files, catalog, scratch, undefined, { warn: vi.fn() } as never, add, 16);
+  const common = { logger: { warn: vi.fn() }, metrics: new Metrics(), timing: TIMING };
+  const cache = new ArtifactCache({ files, catalog, scratch, add, maxDownloads: 16, ...common });
   const artifact = {
     path: `${DIRECTORY}/a.zip`,
     hashPath: `${DIRECTORY}/a.zip.h1`,

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { githubStep, gitlabInclude, jobLines, setupLine } from '../../src/connect/lines.ts';
 import { renovateBot } from '../../src/connect/renovate.ts';
@@ -55,7 +56,9 @@ test('a registry with a token of its own does not get that of the mirror', async
     otherServices: { 'cloud.example': { 'tfe.v2': 'x' } },
     forwarded: ['forwarded.example'],
   };
-  expect(fillTemplate(await readTemplate('sh'), 'sh', connection, '')).toContain("\nTOKEN_REGISTRIES='a.example' ");
+  expect(
+    fillTemplate(await readTemplate(join(import.meta.dirname, '../../src/connect'), 'sh'), 'sh', connection, ''),
+  ).toContain("\nTOKEN_REGISTRIES='a.example' ");
 });
 
 test('a value that looks like a placeholder stays as it is', () => {

@@ -5,10 +5,15 @@ import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
 import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { problemOf, syntaxErrorAt } from '../../src/terraform/input.ts';
 import { errorOf, unreachable } from '../../src/upstream/failures.ts';
+import { Network } from '../../src/upstream/network.ts';
 
+const network = new Network({});
 const url = new URL('https://timeout.example.test/v1/providers/acme/widget/versions');
 const answer = (statusCode: number, message: string) =>
-  errorOf({ url, statusCode, headers: {}, text: JSON.stringify({ errors: [message] }), authorization: undefined }, '');
+  errorOf(
+    { network, url, statusCode, headers: {}, text: JSON.stringify({ errors: [message] }), authorization: undefined },
+    '',
+  );
 
 test.each([
   [503, 'the mirror is sealed and has no example.test/acme/widget', 'sealed'],
@@ -21,9 +26,9 @@ test.each([
 });
 
 test('a failed connection is described by its cause, whatever the name of the host says', () => {
-  const refused = unreachable(url, { code: 'ECONNREFUSED' });
+  const refused = unreachable(network, url, { code: 'ECONNREFUSED' });
   expect(refused.connection).toEqual({ reason: 'ECONNREFUSED', isTimeout: false, isAtProxy: false });
-  const silent = unreachable(url, { code: 'ETIMEDOUT' }, new URL('http://proxy.example.test'));
+  const silent = unreachable(network, url, { code: 'ETIMEDOUT' }, new URL('http://proxy.example.test'));
   expect(silent.connection).toEqual({ reason: 'ETIMEDOUT', isTimeout: true, isAtProxy: true });
 });
 

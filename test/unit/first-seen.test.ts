@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -17,7 +18,7 @@ function setUp() {
   const data = temporaryDirectory();
   const scratch = join(data, 'partial');
   const files = new DiskFiles(data, scratch);
-  const catalog = new Catalog(files, [providerLayout], 5_000);
+  const catalog = new Catalog(files, [providerLayout], 5_000, new Metrics());
   const records = new FirstSeenRecords(catalog, openStore(files));
   const note = (...versions) =>
     records.note(
@@ -69,7 +70,7 @@ async function withNewVersion() {
   const start = async () => {
     const store = openStore(files);
     await store.prove();
-    const records = new FirstSeenRecords(new Catalog(files, [providerLayout], 0), store);
+    const records = new FirstSeenRecords(new Catalog(files, [providerLayout], 0, new Metrics()), store);
     const list = (...versions) => versions.map((version) => ({ version }));
     return { store, records, note: (...versions) => records.note(DIRECTORY, list(...versions)) };
   };

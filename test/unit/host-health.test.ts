@@ -1,9 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
-import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { LarderError } from '../../src/errors.ts';
-import { inMemory } from '../../src/storage/documents.ts';
-import { HostHealth, SLOW_MS } from '../../src/upstream/health.ts';
+import { Metrics } from '../../src/metrics.ts';
+import { TIMING } from '../../src/timing.ts';
+import { HostHealth } from '../../src/upstream/health.ts';
+import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';
 
 useFakeClock();
@@ -25,9 +26,9 @@ const PATHS = Array.from({ length: 10 }, (_, index) => `/p${index}`);
 
 /** A cache in front of one host, which knows an expired answer for each path. */
 async function createMirror() {
-  const health = new HostHealth();
+  const health = new HostHealth(TIMING, new Metrics());
   const logger = { info: vi.fn(), warn: vi.fn() };
-  const cache = new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: SLOW_MS, absentMs: 1, keepMs: 1e9 });
+  const cache = createMetadataCache({ deadlineMs: 7_000, patienceMs: TIMING.slowMs, absentMs: 1, keepMs: 1e9 });
   const host = { behaviour: 'good' as Behaviour, byPath: {} as Record<string, Behaviour>, asked: [] as string[] };
   const restart = vi.fn();
   const send = (path: string, isDownload = false, cancelled?: AbortSignal) => {
@@ -59,7 +60,7 @@ test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
   async (behaviour) => {
     const { host, init, logger } = await createMirror();
     host.behaviour = behaviour;
-    expect((await timed(init())).ms).toBeLessThanOrEqual(SLOW_MS + 100);
+    expect((await timed(init())).ms).toBeLessThanOrEqual(TIMING.slowMs + 100);
     for (let round = 0; round < 30; round += 1) {
       expect(await timed(init())).toEqual({ value: undefined, ms: 0 });
       await pass(1_000);
@@ -160,7 +161,7 @@ test('the trouble of a host is not reported for ever while the seal keeps the pr
 });
 
 test('only operators learn which address a host has failed for', async () => {
-  const health = new HostHealth();
+  const health = new HostHealth(TIMING, new Metrics());
   const send = (path: string) => {
     const error = new LarderError('UPSTREAM_UNREACHABLE', `503 for ${path}`, {
       retryAfter: 1,

@@ -1,15 +1,14 @@
 import { expect, test, vi } from 'vitest';
-import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { Validity } from '../../src/cache/validity.ts';
 import { type ErrorCode, LarderError } from '../../src/errors.ts';
 import { inMemory } from '../../src/storage/documents.ts';
+import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';
 
 useFakeClock();
 
 const FRESH_MS = 300_000;
-const createCache = () =>
-  new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: 1_500, absentMs: 60_000, keepMs: 1e10 });
+const createCache = () => createMetadataCache({ deadlineMs: 7_000, patienceMs: 1_500, absentMs: 60_000, keepMs: 1e10 });
 const fail = (code: ErrorCode) => () => Promise.reject(new LarderError(code, code));
 
 async function cacheWithOldAnswer() {
@@ -87,7 +86,7 @@ test('a refresh without news renews an answer; with news, the first client has i
 });
 
 test('an answer that its upstream has replaced by "not found" does not come back while the host is in trouble', async () => {
-  const cache = new MetadataCache(inMemory(), { deadlineMs: 7_000, patienceMs: 1_500, absentMs: 1, keepMs: 1e9 });
+  const cache = createMetadataCache({ deadlineMs: 7_000, patienceMs: 1_500, absentMs: 1, keepMs: 1e9 });
   const error = new LarderError('UPSTREAM_UNREACHABLE', 'the registry is down');
   const hosts = { findTrouble: () => ({ kind: 'failing' as const, error }), mayRefresh: () => true };
   const read = (load: () => Promise<boolean>, options = {}) => timed(cache.read('access a', 0, load, options));
@@ -106,7 +105,7 @@ test('a disk that stalls does not hold a client for whom an old answer is in mem
   const stalling = async <T>(key: string, maxAgeMs?: number) =>
     maxAgeMs === 0 ? sleep(2_000).then(() => get<T>(key)) : get<T>(key);
   const options = { deadlineMs: 7_000, patienceMs: 1_500, absentMs: 1, keepMs: 1e9 };
-  const cache = new MetadataCache({ get: stalling, set }, options);
+  const cache = createMetadataCache(options, { get: stalling, set });
   await timed(cache.read('versions a', 1_000, async () => 'old'));
   await pass(1_000);
   const { value, ms } = await timed(cache.read('versions a', 1_000, async (earlier) => `after ${earlier}`));

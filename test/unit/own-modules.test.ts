@@ -2,17 +2,17 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Module } from '../../src/address/address.ts';
-import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { LarderError } from '../../src/errors.ts';
 import { Bindings, bind, describeConflicts } from '../../src/kinds/modules/own/bindings.ts';
 import { Refreshes } from '../../src/kinds/modules/own/refreshes.ts';
 import { TagList, TagLists } from '../../src/kinds/modules/own/tag-lists.ts';
 import { Templates } from '../../src/kinds/modules/own/templates.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { OwnNamespaces } from '../../src/policy/own-namespaces.ts';
-import { inMemory } from '../../src/storage/documents.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
+import { createMetadataCache } from '../support/parts.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
 const CONVENTION = 'git.corp.example/platform/terraform-{system}-{name}.git';
@@ -130,9 +130,9 @@ describe('tags', () => {
 
   test('one fetch serves all who have no list as new, until a refresh request at any replica', async () => {
     const files = new MemoryFiles();
-    const [here, there] = [0, 1].map(() => new Refreshes(new StateStore(files, undefined, silent)));
+    const [here, there] = [0, 1].map(() => new Refreshes(new StateStore(files, undefined, silent, new Metrics())));
     const repository = { address: 'git.corp.example/a', fetchTags: vi.fn(async () => []), hasClone: () => true };
-    const lists = new TagLists(here, 60_000);
+    const lists = new TagLists(here, 60_000, 10_000);
     const [first] = await Promise.all([lists.read(repository), lists.read(repository)]);
     await lists.read(repository, first.asOf - 1);
     await there.request(['git.corp.example/b']);
@@ -149,7 +149,7 @@ describe('tags', () => {
   });
 
   test('a list that is made from the fetch of another module expires with that fetch', async () => {
-    const cache = new MetadataCache(inMemory(), { deadlineMs: 5_000, patienceMs: 5_000, absentMs: 0, keepMs: 1e9 });
+    const cache = createMetadataCache({ deadlineMs: 5_000, patienceMs: 5_000, absentMs: 0, keepMs: 1e9 });
     const load = vi.fn(async () => ({ asOf: Date.now() - 200_000 }));
     for (const freshMs of [300_000, 300_000]) await cache.read('versions a', freshMs, load);
     expect(load).toHaveBeenCalledTimes(1);
@@ -162,7 +162,7 @@ describe('tags', () => {
     ['UPSTREAM_UNREACHABLE', 2],
   ])('after %s, two requests cost %i fetches', async ([code, count]) => {
     const fetchTags = vi.fn(() => Promise.reject(new LarderError(code, 'no')));
-    const lists = new TagLists({ lastFor: () => 0 }, 60_000);
+    const lists = new TagLists({ lastFor: () => 0 }, 60_000, 10_000);
     const read = () => lists.read({ address: 'git.corp.example/a', fetchTags, hasClone: () => true });
     await expect(read()).rejects.toThrow('no');
     await expect(read()).rejects.toThrow('no');
@@ -194,7 +194,7 @@ describe('bindings', () => {
   test('replicas that see different commits at the same time agree on one', async () => {
     const files = new MemoryFiles();
     const update = (commit) =>
-      new Bindings(new StateStore(files, undefined, silent)).update('a/b/c', (bound) =>
+      new Bindings(new StateStore(files, undefined, silent, new Metrics())).update('a/b/c', (bound) =>
         bind(bound, [tag('v1.0.0', commit)]),
       );
     const [first, second] = await Promise.all([A, B].map(update));
@@ -206,7 +206,7 @@ describe('bindings', () => {
     async (text) => {
       const files = new MemoryFiles();
       await files.writeText('state/own-modules/a/b/c.json', text);
-      const bindings = new Bindings(new StateStore(files, undefined, silent));
+      const bindings = new Bindings(new StateStore(files, undefined, silent, new Metrics()));
       await expect(bindings.read('a/b/c')).rejects.toThrow('is damaged');
       await expect(bindings.update('a/b/c', () => ({}))).rejects.toThrow('is damaged');
       expect((await bindings.readAll()).failures).toHaveLength(1);
@@ -217,7 +217,7 @@ describe('bindings', () => {
   test('an empty directory in place of the store has no "no bindings"', async () => {
     const files = new MemoryFiles();
     await files.writeText('state/store-id', crypto.randomUUID());
-    const bindings = new Bindings(new StateStore(files, undefined, silent));
+    const bindings = new Bindings(new StateStore(files, undefined, silent, new Metrics()));
     await bindings.update('a/b/c', (bound) => bind(bound, [tag('v1.0.0', A)]));
     for (const path of ['state/store-id', 'state/own-modules/a/b/c.json']) await files.remove(path);
     await expect(bindings.read('a/b/c')).rejects.toThrow('this is not the store');

@@ -21,7 +21,7 @@ test('a line of JSON keeps its meaning', () => {
 
 test.for(['text', 'json'] as const)('an entry of the log in %s is one line of plain text', async (format) => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  createLogger({ level: 'info', format }).warn(FORGED, { error: new Error(FORGED) });
+  createLogger({ level: 'info', format }, process.stderr).warn(FORGED, { error: new Error(FORGED) });
   await vi.waitFor(() => expect(write).toHaveBeenCalled());
   const written = write.mock.calls.map(([text]) => text).join('');
   write.mockRestore();

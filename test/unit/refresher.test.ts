@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Refresher } from '../../src/mirror/refresher.ts';
 import { DAY_MS, UsedLists } from '../../src/mirror/used-lists.ts';
 import { inMemory } from '../../src/storage/documents.ts';
@@ -33,7 +34,7 @@ async function startReplicas(lists: string[], { requestsPerSecond = 1, followed 
   for (const usedLists of replicas) {
     const follower = { wants: (address: string) => address === followed, follow };
     const options = { freshMs: FRESH_MS, requestsPerSecond, isSealed, logger: { debug: vi.fn() } };
-    const refresher = new Refresher({ usedLists, documents, open, follower, ...options });
+    const refresher = new Refresher({ usedLists, documents, open, follower, metrics: new Metrics(), ...options });
     refresher.start(new Background(console));
     await pass(70);
   }

@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Jobs } from '../../src/jobs/jobs.ts';
 import { Schedules } from '../../src/jobs/schedules.ts';
-import { createLogger } from '../../src/logger.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
+import { silentLogger } from '../support/parts.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 test('one of two replicas starts a scheduled job, and a sealed mirror starts none', async () => {
@@ -12,7 +12,7 @@ test('one of two replicas starts a scheduled job, and a sealed mirror starts non
   atEnd(() => vi.useRealTimers());
   const files = new DiskFiles(temporaryDirectory(), temporaryDirectory());
   const file = join(temporaryDirectory(), 'list.txt');
-  const logger = createLogger({ level: 'error', format: 'text' });
+  const logger = silentLogger();
   const warmed: unknown[] = [];
   const jobs = new Jobs(files, logger, { warm: async (needs) => void warmed.push(needs), verify: async () => {} });
   for (const isSealed of [true, false, false]) {

@@ -1,24 +1,24 @@
 import { expect, test } from 'vitest';
 import { listStandIns } from '../../src/kinds/index.ts';
-import { hasSecretPath, hideSecrets, learnSecretPaths } from '../../src/upstream/secret-paths.ts';
+import { findSecretPaths } from '../../src/upstream/secret-paths.ts';
 
-function learn(url: string): void {
+function learn(url: string) {
   const upstreams = { hosts: { 'registry.terraform.io': { url } } };
-  learnSecretPaths({ upstreams, clis: {}, git: {}, access: { issuers: [] } }, []);
+  return findSecretPaths({ upstreams, clis: {}, git: {}, access: { issuers: [] } }, []);
 }
 
 test('the URLs that stand in for git hosts and for GitHub may hold secrets too', () => {
   const git = { 'a.test': { url: 'https://one.example/s3c/git/a.test' }, 'b.test': {} };
   const tools = { github: { url: 'https://two.example/t0k' } };
   const config = { upstreams: { hosts: {} }, clis: {}, access: { issuers: [] }, git, tools };
-  const standIns = listStandIns(config);
+  const standIns = listStandIns(config, {});
   expect(standIns.map(({ hostname, outer }) => [hostname, outer?.root])).toEqual([
     ['a.test', 'https://one.example/s3c'],
     ['github.com', 'https://two.example/t0k'],
   ]);
-  learnSecretPaths(config, standIns);
-  expect(hideSecrets('/s3c/git/a.test/x', 'one.example')).toBe('/.../git/a.test/x');
-  expect(hideSecrets('/t0k/tools', 'two.example')).toBe('/.../tools');
+  const secrets = findSecretPaths(config, standIns);
+  expect(secrets.hide('/s3c/git/a.test/x', 'one.example')).toBe('/.../git/a.test/x');
+  expect(secrets.hide('/t0k/tools', 'two.example')).toBe('/.../tools');
 });
 
 test.for([
@@ -29,13 +29,12 @@ test.for([
   ['the password in a login', `/${btoa('me:correct horse')}`, 'wrong password correct horse', 'wrong password ...'],
   ['a word that begins like one', '/platform', '/platform/platforms/a', '/.../platforms/a'],
 ])('of secrets in paths, %s', ([, path, text, expected]) => {
-  learn(`https://nexus.example${path}`);
-  expect(hideSecrets(text, 'nexus.example')).toBe(expected);
+  const secrets = learn(`https://nexus.example${path}`);
+  expect(secrets.hide(text, 'nexus.example')).toBe(expected);
 });
 
 test('the paths of other hosts and of another Larder stay readable', () => {
-  learn('https://nexus.example/platform');
-  expect(hideSecrets('/platform/net.git', 'github.com')).toBe('/platform/net.git');
-  learn('https://dmz.example/registry/registry.terraform.io');
-  expect(hasSecretPath('dmz.example')).toBe(false);
+  const secrets = learn('https://nexus.example/platform');
+  expect(secrets.hide('/platform/net.git', 'github.com')).toBe('/platform/net.git');
+  expect(learn('https://dmz.example/registry/registry.terraform.io').existAt('dmz.example')).toBe(false);
 });

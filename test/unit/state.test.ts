@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { PINS_FILE } from '../../src/inventory/retention.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { BLOCKS_FILE } from '../../src/policy/blocks.ts';
 import { TOKENS_FILE } from '../../src/policy/issued-tokens.ts';
 import { SEAL_FILE, Seal } from '../../src/policy/seal.ts';
 import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from '../../src/policy/tickets.ts';
-import { stateProblems } from '../../src/storage/metrics.ts';
 import { ProvenFiles } from '../../src/storage/proven-files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { openStore } from '../support/state.ts';
@@ -17,11 +17,15 @@ const SEALED = '{"sealed":true}';
 
 useFakeClock();
 
+/** Of the store that was opened last. */
+let metrics: Metrics;
+
 const twoSeconds = () => vi.advanceTimersByTimeAsync(2_000);
 
 /** Starts as a server does. */
 async function start(files: MemoryFiles, witness?) {
-  const store = openStore(files, witness);
+  metrics = new Metrics();
+  const store = openStore(files, witness, metrics);
   const seal = store.follow(SEAL_FILE);
   await store.prove();
   await store.start(new Background(console));
@@ -44,7 +48,9 @@ function createWitness() {
 }
 
 async function listConditions(): Promise<unknown[]> {
-  return (await stateProblems.get()).values.filter(({ value }) => value > 0).map(({ labels }) => labels.condition);
+  return (await metrics.stateProblems.get()).values
+    .filter(({ value }) => value > 0)
+    .map(({ labels }) => labels.condition);
 }
 
 test('a write that announces nothing arrives within two seconds, and unchanged bytes are not read again', async () => {

@@ -2,14 +2,14 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { createLogger } from 'winston';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { Tally } from '../../src/storage/tally.ts';
+import { silentLogger } from '../support/parts.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
 function open(directory: string, maxRows = 100): Tally<[string]> {
   const files = new DiskFiles(directory, temporaryDirectory());
-  return new Tally(files, 'counts.json', createLogger({ silent: true }), { maxRows });
+  return new Tally(files, 'counts.json', silentLogger(), { maxRows });
 }
 
 async function countsOf(tally: Tally<[string]>): Promise<Record<string, number>> {

@@ -9,7 +9,7 @@ import { startS3 } from '../support/s3.ts';
 import { CLI_ARCHIVE, REPOSITORY } from './fixtures/contents.ts';
 import { clone, expectInit, HOSTS, unpack } from './fixtures/open.ts';
 
-const test = testWith('terraform', 'git', 'minio');
+const test = testWith('terraform', 'minio');
 vi.setConfig({ testTimeout: 60_000 });
 
 const GADGET = 'registry.terraform.io/acme/gadget/terraform-provider-gadget_1.0.0';

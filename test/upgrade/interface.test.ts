@@ -1,15 +1,15 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { register } from 'prom-client';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import * as z from 'zod';
-import '../../src/app.ts'; // declares the metrics
-import { createProgram } from '../../src/cli/program.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { upgradeSettings } from '../../src/settings/earlier-names.ts';
 import { schema } from '../../src/settings/schema.ts';
 import { isTree, type Tree } from '../../src/terraform/yaml.ts';
+import { addEarlierMetrics } from '../../src/upgrade/metrics.ts';
+import { program } from '../support/in-process.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 
@@ -17,11 +17,11 @@ type Names = Record<string, string[]>;
 type Shape = z.core.JSONSchema.BaseSchema;
 type Operation = { responses: Record<string, { content?: Record<string, { schema?: Shape }> }> };
 
-const readFixture = (name: string) => parse(readFileSync(join(import.meta.dirname, 'fixtures', name), 'utf8'));
+const readFixture = (name: string) =>
+  parse(readFileSync(join(import.meta.dirname, '../upgrade/fixtures', name), 'utf8'));
 const released: { routes: Names; commands: Names; metrics: Names; settings: string[] } = readFixture('released.yaml');
 const changed: Names = readFixture('changed.yaml');
 
-const program = createProgram('0.0.0');
 const larder = await startLarder({ registry: await startRegistry(), config: { limits: { disk: '1GB' } } });
 const metrics = await readMetrics();
 
@@ -47,9 +47,11 @@ function listLost(before: Names, today: Names): string[] {
 /** Reads `/metrics`. That shows labels only with a value, so they come from the declarations. */
 async function readMetrics(): Promise<{ name: string; type: string; labels: string[]; help: string }[]> {
   const text = `${(await larder.get('/metrics')).body}`;
+  const { registry } = new Metrics();
+  addEarlierMetrics(registry);
   const served = text.matchAll(/^# HELP (larder_\w+) (.*)\n# TYPE \1 (\w+)/gm);
   return Array.from(served, ([, name = '', help = '', type = '']) => {
-    const { labelNames } = register.getSingleMetric(name) as unknown as { labelNames: string[] };
+    const { labelNames } = registry.getSingleMetric(name) as unknown as { labelNames: string[] };
     return { name, type, labels: labelNames, help };
   });
 }

@@ -1,12 +1,10 @@
 /** What operators' scripts did with 0.1. */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { LARDER_ADMIN_TOKEN, MAIN, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { start, temporaryDirectory, testWith } from '../support/resources.ts';
-
-const test = testWith('gpg');
+import { start, temporaryDirectory } from '../support/resources.ts';
 
 const directory = temporaryDirectory();
 const headers = { authorization: `Bearer ${LARDER_ADMIN_TOKEN}` };

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { createClient } from '@keyv/redis';
 import { expect, vi } from 'vitest';
-import { createLogger } from '../../src/logger.ts';
 import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
 import { DiskFiles, type Files } from '../../src/storage/files.ts';
 import { upgradeStore } from '../../src/upgrade/store/upgrade.ts';
 import { type Larder, MAIN, startLarder } from '../support/larder.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
+import { silentLogger } from '../support/parts.ts';
 import { startRedis } from '../support/redis.ts';
 import { startRegistry } from '../support/registry.ts';
 import { freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
@@ -20,7 +20,7 @@ import { init } from '../support/terraform.ts';
 import { BLOCK, CLI_ARCHIVE, OLD_VERSIONS, PINS, REPOSITORY, TOKEN_GRANT } from './fixtures/contents.ts';
 import { clone, expectInit, type Fixture, fillBucket, HOSTS, unpack } from './fixtures/open.ts';
 
-const test = testWith('terraform', 'git', 'minio', 'redis-server');
+const test = testWith('terraform', 'minio', 'redis-server');
 vi.setConfig({ testTimeout: 90_000 });
 
 const WIDGET = 'providers/registry.terraform.io/acme/widget';
@@ -30,7 +30,7 @@ const PACKAGE = 'modules/registry.terraform.io/acme/net/aws/1.0.0.tar.gz';
 
 const [registry, s3] = await Promise.all([startRegistry(), startS3()]);
 await registry.stop();
-const logger = createLogger({ level: 'error', format: 'json' });
+const logger = silentLogger();
 let buckets = 0;
 
 /** Unpacks a fixture, into a bucket if it was made with one. */

@@ -3,18 +3,12 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, inject, test } from 'vitest';
-import { UpstreamClient } from '../../src/upstream/http-client.ts';
+import { createUpstreamClient } from '../support/parts.ts';
 import { cutAfter, type Handler, over, startRegistry, status } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';
 
 const registry = await startRegistry();
-const client = new UpstreamClient({
-  userAgent: 'Larder/test',
-  timeoutMs: 5_000,
-  stallMs: 500,
-  downloads: 2,
-  isSealed: () => false,
-});
+const client = createUpstreamClient({ timeoutMs: 5_000, stallMs: 500, downloads: 2 });
 atEnd(() => client.close());
 const ca = readFileSync(join(inject('identity'), 'ca.pem'), 'utf8');
 const upstream = {

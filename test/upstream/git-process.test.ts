@@ -1,9 +1,7 @@
 import { setPriority } from 'node:os';
-import { expect } from 'vitest';
+import { expect, test } from 'vitest';
 import { runGit } from '../../src/upstream/git/process.ts';
-import { temporaryDirectory, testWith } from '../support/resources.ts';
-
-const test = testWith('git');
+import { temporaryDirectory } from '../support/resources.ts';
 
 test('git gets no higher priority than the mirror has, which only root could give it', async () => {
   setPriority(19);

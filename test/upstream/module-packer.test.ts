@@ -7,11 +7,12 @@ import { list, type ReadEntry } from 'tar';
 import { afterAll, expect, inject, test, vi } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
 import { fetchModule, nameOf } from '../../src/kinds/modules/fetch-source.ts';
-import { UpstreamClient } from '../../src/upstream/http-client.ts';
+import { Metrics } from '../../src/metrics.ts';
 import { Packer } from '../../src/upstream/module-packer.ts';
 import type { ModuleSource } from '../../src/upstream/module-source.ts';
 import { repack } from '../../src/upstream/repack.ts';
 import { GitRepositories } from '../support/git-host.ts';
+import { createUpstreamClient } from '../support/parts.ts';
 import { startRegistry, status, wrongBit } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';
 
@@ -32,7 +33,7 @@ registry.on('/broken/', status(503));
 registry.on('/login/', (_req, res) => res.end('<h1>Sign in</h1>'));
 registry.on('/silent/', () => {});
 
-const client = new UpstreamClient({ userAgent: 'Larder/test', timeoutMs: 20_000, downloads: 2, isSealed: () => false });
+const client = createUpstreamClient({ timeoutMs: 20_000, downloads: 2 });
 const admit = vi.spyOn(client, 'admitProgram');
 const upstream = {
   hostname: 'registry.example.test',
@@ -52,9 +53,9 @@ afterAll(async () => {
 
 /** Packs a module and returns its files with their content. */
 async function pack(source: ModuleSource, subdir = '', more = {}) {
-  const all = { ...options, ...more };
+  const all = { ...options, metrics: new Metrics(), ...more };
   const file = await new Packer(all).pack(
-    nameOf(source),
+    nameOf(source, client.network.secrets),
     (workspace) => fetchModule({ source, subdir }, { ...all, ...workspace }),
     all,
   );

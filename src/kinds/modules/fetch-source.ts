@@ -4,7 +4,6 @@ import { join, posix } from 'node:path';
 import { hasCode, LarderError } from '../../errors.ts';
 import { DiskFiles } from '../../storage/files.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
-import { safePath } from '../../upstream/failures.ts';
 import { readTrees, type Tree, writeTrees } from '../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../upstream/git/fetch.ts';
 import { type RemoteOptions, type Rights, settingsOf } from '../../upstream/git/remote.ts';
@@ -17,6 +16,7 @@ import {
   readLocationHeader,
 } from '../../upstream/module-source.ts';
 import type { Layout } from '../../upstream/repack.ts';
+import type { SecretPaths } from '../../upstream/secret-paths.ts';
 import { createCounter, findFormat } from '../../upstream/unpack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
@@ -63,9 +63,9 @@ export async function fetchModule(first: ModulePackage, options: FetchOptions): 
 }
 
 /** Names a source without its query and the ticket of a download link, which are secrets. */
-export function nameOf(source: ModuleSource): string {
+export function nameOf(source: ModuleSource, secrets: SecretPaths): string {
   const url = new URL('git' in source ? source.git : source.archive);
-  return url.host + safePath(url);
+  return url.host + secrets.safePath(url);
 }
 
 /**
@@ -133,7 +133,10 @@ async function download(
   };
   await writeFile(join(scratch, 'archive'), receive());
   if (expected && hash.digest('hex') !== expected)
-    throw new LarderError('INTEGRITY', `${url.host}${safePath(url)} does not have the ${kind} that its registry names`);
+    throw new LarderError(
+      'INTEGRITY',
+      `${url.host}${client.network.secrets.safePath(url)} does not have the ${kind} that its registry names`,
+    );
 }
 
 function downloadError({ limits }: Workspace): RangeError {
@@ -159,6 +162,6 @@ async function readPage(url: URL, { client, upstream, signal }: FetchOptions): P
   if ('source' in location) return location;
   throw new LarderError(
     'NOT_MIRRORED',
-    `${url.host}${safePath(url)} leads to s3, gcs, hg or oci, which cannot be mirrored`,
+    `${url.host}${client.network.secrets.safePath(url)} leads to s3, gcs, hg or oci, which cannot be mirrored`,
   );
 }

@@ -16,7 +16,7 @@ import { targetOf } from '../../upstream/git/remote.ts';
 import { filesOf } from '../../upstream/health.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import type { ModuleLocation, ModuleSource } from '../../upstream/module-source.ts';
-import { hideSecrets } from '../../upstream/secret-paths.ts';
+import type { SecretPaths } from '../../upstream/secret-paths.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
 import { nameOf, rightsOf } from './fetch-source.ts';
@@ -28,6 +28,7 @@ import { StoredModule, type StoredModuleParts, type StoredRelease } from './stor
 
 export interface ModuleParts extends VersionParts, StoredModuleParts {
   readonly packer: Packer;
+  readonly secrets: SecretPaths;
   readonly gitHosts: Config['git'];
   readonly unsupported: Config['modules']['unsupported'];
   readonly readmes: Readmes;
@@ -223,7 +224,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
     const load = async () => {
       const location = await this.askLocation(version);
-      const hidden = hideLocation(location);
+      const hidden = hideLocation(location, this.parts.secrets);
       const release = hidden
         ? { location: hidden, package: `${this.address.path}/${version}`, isHidden: true }
         : { location, package: await this.packageOf(version, location) };
@@ -286,17 +287,17 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
     if ('elsewhere' in location) throw this.noPackage(name);
     const fetchFiles = (workspace: Workspace) => this.ask((origin) => origin.fetchFiles(location, workspace, name));
-    const file = await this.parts.packer.pack(nameOf(location.source), fetchFiles, { signal });
+    const file = await this.parts.packer.pack(nameOf(location.source, this.parts.secrets), fetchFiles, { signal });
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }
 }
 
 /** Removes the secret paths of configured URLs from a location, before it is stored. Returns undefined when it has none. */
-function hideLocation(location: ModuleLocation): ModuleLocation | undefined {
+function hideLocation(location: ModuleLocation, secrets: SecretPaths): ModuleLocation | undefined {
   if ('elsewhere' in location) return undefined;
   const { source } = location;
   const url = 'git' in source ? source.git : source.archive;
-  const hidden = hideSecrets(url, new URL(url).host);
+  const hidden = secrets.hide(url, new URL(url).host);
   if (hidden === url) return undefined;
   return { ...location, source: 'git' in source ? { ...source, git: hidden } : { ...source, archive: hidden } };
 }

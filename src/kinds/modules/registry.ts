@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import { canonicalModuleVersion } from '../../address/version.ts';
 import type { LarderError } from '../../errors.ts';
-import { resolveUrl, type UpstreamClient } from '../../upstream/http-client.ts';
+import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { type ModuleLocation, parseLocation, readLocationHeader } from '../../upstream/module-source.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
@@ -49,7 +49,7 @@ export class ModuleRegistry {
     if (typeof text !== 'string') throw this.invalid(`a location for ${module.path} ${version}`);
     if (!location || typeof credentials !== 'boolean') return parseLocation(text, document);
     // With this property, the location is a plain URL of an archive.
-    const url = resolveUrl(text, document);
+    const url = this.client.resolveUrl(text, document);
     return { ...parseLocation(url.href, document), needsToken: credentials && isOwnFile(this.upstream, document, url) };
   }
 

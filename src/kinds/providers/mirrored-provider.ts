@@ -5,10 +5,9 @@ import type { Version } from '../../address/version.ts';
 import { unlessLate } from '../../async.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { HeadStarts } from '../../cache/head-starts.ts';
-import { type Answer, INCOMPLETE_MS } from '../../cache/metadata-cache.ts';
+import type { Answer } from '../../cache/metadata-cache.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
-import { changedReleases } from '../../metrics.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
 import { Mirrored } from '../../mirror/mirrored.ts';
@@ -105,7 +104,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   /** Returns a shorter freshness, in milliseconds, for a release that may lack archives; undefined when it has all. */
   private async freshnessIfPartial(version: Version, { packages, unanswered }: Release): Promise<number | undefined> {
     const { versions: listMs } = this.parts.freshness;
-    if (unanswered) return Math.min(listMs, INCOMPLETE_MS);
+    if (unanswered) return Math.min(listMs, this.parts.timing.incompleteMs);
     const listed = await this.find(version).catch(() => undefined); // the release is served even if the list cannot be read
     const mayLack = listed?.platforms.length === 0 || listed?.platforms.some((build) => !packages[build]);
     return mayLack ? listMs : undefined;
@@ -261,7 +260,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     const first = await this.store.withoutOutage(this.firstRelease(version));
     const { release, changed } = first ? mergeRelease(first, later) : { release: later, changed: [] };
     if (changed.length > 0) {
-      changedReleases.inc();
+      this.parts.metrics.changedReleases.inc();
       const record = this.recordOf(version);
       this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
         record,

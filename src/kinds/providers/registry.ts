@@ -5,7 +5,7 @@ import { canonicalVersion } from '../../address/version.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import { isHostDown } from '../../upstream/failures.ts';
 import { filesOf } from '../../upstream/health.ts';
-import { resolveUrl, type UpstreamClient } from '../../upstream/http-client.ts';
+import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { verifySignature } from '../../upstream/signature.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
@@ -118,7 +118,7 @@ export class ProviderRegistry {
 
   /** Returns where an archive is, and whether it has to be requested with the registry's token. */
   private archiveOf(document: PackageDocument): { url: URL; needsToken: boolean } {
-    const url = resolveUrl(document.download_url, document.url);
+    const url = this.client.resolveUrl(document.download_url, document.url);
     return { url, needsToken: document.use_mirror_credentials && isOwnFile(this.upstream, new URL(this.base), url) };
   }
 
@@ -170,7 +170,7 @@ export class ProviderRegistry {
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {
     if (!location) return undefined;
-    return this.client.getFile(this.upstream, resolveUrl(location, url)).catch(ignoreNotFound);
+    return this.client.getFile(this.upstream, this.client.resolveUrl(location, url)).catch(ignoreNotFound);
   }
 
   private invalid(what: string): LarderError {

@@ -6,7 +6,6 @@ import { noteMove } from '../../upstream/git/moves.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import { ALL_RIGHTS, Remote, type Rights } from '../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
-import { hideSecrets } from '../../upstream/secret-paths.ts';
 import { addressOf, REPOSITORY_PATH } from './address.ts';
 import type { Clones } from './clones.ts';
 
@@ -49,7 +48,7 @@ export function fetchIntoClone(
     return { privateNetwork: !refusal, withheld: refusal && withheld };
   };
   const beforeDownload = async (url: URL, directory: string): Promise<void> => {
-    const address = url.host + hideSecrets(addressOf(url).slice(url.host.length), url.host);
+    const address = url.host + client.network.secrets.hide(addressOf(url).slice(url.host.length), url.host);
     if (address.toLowerCase() === repository.address.toLowerCase()) return;
     await noteMove(directory, { address, isPublic: rightsFor(url).withheld !== undefined });
   };

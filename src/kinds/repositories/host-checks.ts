@@ -56,7 +56,7 @@ function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Exami
   const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
   return {
     subject: `git ${host}`,
-    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(host, settings, rights), url),
+    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(client.network.variables, host, settings, rights), url),
     targets: listings.length > 0 ? listings : [['credentials', noRepository]],
   };
 }

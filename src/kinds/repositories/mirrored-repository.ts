@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { type HostState, INCOMPLETE_MS, type MetadataCache } from '../../cache/metadata-cache.ts';
+import type { HostState, MetadataCache } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Logger } from '../../logger.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
+import type { Timing } from '../../timing.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
@@ -34,6 +35,7 @@ export interface RepositoryParts extends FetchParts {
   readonly refreshed: MetadataCache;
   readonly packer: Packer;
   readonly freshness: Config['freshness'];
+  readonly timing: Timing;
   readonly logger: Logger;
 }
 
@@ -91,7 +93,7 @@ export class MirroredRepository {
       });
     // The CLIs clone without naming the tag that they want. The mirror's clone may lack that tag, so it counts as fresh
     // only briefly.
-    const freshMs = isComplete ? Math.min(freshness.versions, INCOMPLETE_MS) : 0;
+    const freshMs = isComplete ? Math.min(freshness.versions, this.parts.timing.incompleteMs) : 0;
     const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,

@@ -47,13 +47,13 @@ export class Repositories implements Kind {
   static readonly examinations = examineGitHosts;
   static readonly ownsTarget = isRepositoryUrl;
 
-  static listStandIns({ git: hosts }: Config): StandIn[] {
+  static listStandIns({ git: hosts }: Config, variables: NodeJS.ProcessEnv): StandIn[] {
     return Object.entries(hosts).flatMap(([hostname, settings]): StandIn[] => {
       const { url } = settings;
       const pathAtLarder = `/git/${hostname}`;
       if (!url) return [];
       if (!url.endsWith(pathAtLarder)) return [{ hostname, url, outer: undefined }];
-      const asGit = gitUpstream(hostname, settings, ALL_RIGHTS);
+      const asGit = gitUpstream(variables, hostname, settings, ALL_RIGHTS);
       const upstream = { ...asGit, token: () => readToken(settings, hostname) };
       return [{ hostname, url, outer: { root: url.slice(0, -pathAtLarder.length), upstream } }];
     });

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
-import { changedReleases } from '../../metrics.ts';
 import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
 import type { Files } from '../../storage/files.ts';
 import { Checksums, type Proof } from './checksums.ts';
@@ -27,7 +26,7 @@ export class ReleaseRecords {
     const { first, release, changed } = await this.merge(version, later);
     const record = this.pathOf(version);
     if (changed.length > 0) {
-      changedReleases.inc();
+      this.parts.metrics.changedReleases.inc();
       const hint = `to accept the new ones, run larder purge '${this.tool} ${version}'`;
       this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
         record,

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import type { Config } from '../../settings/schema.ts';
-import { portOf, proxyFor } from '../proxy.ts';
+import type { Network } from '../network.ts';
+import { portOf } from '../proxy.ts';
 import type { Upstream } from '../upstream.ts';
-import { viaHeader } from '../via.ts';
 
 export type GitHost = Partial<Config['git'][string]>;
 
@@ -16,17 +16,21 @@ export interface Connection {
 }
 
 /** Returns the variables that tell git how to connect. Arguments would show secrets to other users of the machine. */
-export function environmentOf({ target, host, authorization }: Connection, caFile: string): NodeJS.ProcessEnv {
+export function environmentOf(
+  network: Network,
+  { target, host, authorization }: Connection,
+  caFile: string,
+): NodeJS.ProcessEnv {
   const settings = [
     ['remote.origin.url', target.href],
     ['fetch.unpackLimit', '1'], // one file instead of one for each object
     ['http.followRedirects', 'false'],
     ['http.lowSpeedLimit', '1'], // less than a byte a second
     ['http.lowSpeedTime', '60'], // for a minute
-    ['http.proxy', proxyOf(target)],
+    ['http.proxy', spellProxy(network.proxyFor(target))],
     ['http.sslCAInfo', caFile],
     ['http.proxySSLCAInfo', caFile],
-    ['http.extraHeader', `Via: ${viaHeader()}`],
+    ['http.extraHeader', `Via: ${network.via.header()}`],
     ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),
   ];
   const variables = settings.flatMap(([key, value], index) => [
@@ -48,8 +52,7 @@ export function environmentOf({ target, host, authorization }: Connection, caFil
 }
 
 /** Spells the egress proxy for curl, which has other default ports and looks names up itself with `socks5:`. */
-function proxyOf(target: URL): string {
-  const proxy = proxyFor(target);
+function spellProxy(proxy: URL | undefined): string {
   if (!proxy) return '';
   const login = proxy.username && `${proxy.username}:${proxy.password}@`;
   return `${proxy.protocol.replace('socks5:', 'socks5h:')}//${login}${proxy.hostname}:${portOf(proxy)}`;

@@ -3,7 +3,6 @@
  * handshake and two requests, and receives the refs of all pull requests, too.
  * @see https://git-scm.com/docs/protocol-v2#_ls_refs
  */
-import { LRUCache } from 'lru-cache';
 import { hasCode } from '../../errors.ts';
 import type { UpstreamClient } from '../http-client.ts';
 import type { Connection } from './connection.ts';
@@ -19,12 +18,6 @@ const HEADERS = {
 const REF = /^([0-9a-f]{40}) (HEAD|refs\/[^\0- ]+)((?: [^\0- ]+)*)\n?$/;
 
 /**
- * The URLs for which this request has failed. Only git asks them for a while. Otherwise a host would get each refused
- * login twice, and a firewall that drops only this request would use up the deadline before git runs.
- */
-const leftToGit = new LRUCache<string, true>({ max: 10_000, ttl: 600_000 });
-
-/**
  * Returns HEAD and the refs with the given prefixes, in the format of `git ls-remote --symref`. Returns undefined for
  * anything but a complete list, such as a redirect, an error or an older protocol. The caller then runs git.
  * @throws SEALED
@@ -35,7 +28,7 @@ export async function requestRefs(
   prefixes: readonly string[],
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  if (target.protocol !== 'https:' || leftToGit.has(target.href)) return undefined;
+  if (target.protocol !== 'https:' || client.leftToGit.has(target.href)) return undefined;
   const url = new URL(`${target.href.replace(/\/$/, '')}/git-upload-pack`);
   const options = ['symrefs', 'peel', ...['HEAD', ...prefixes].map((prefix) => `ref-prefix ${prefix}`)];
   const body = [toPacket('command=ls-refs'), DELIMITER, ...options.map(toPacket), FLUSH].join('');
@@ -46,7 +39,7 @@ export async function requestRefs(
   } catch (error) {
     if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
   }
-  leftToGit.set(target.href, true);
+  client.leftToGit.set(target.href, true);
 }
 
 /** Converts an answer to `ls-refs` into the format of `git ls-remote --symref`. Returns undefined unless it is complete. */

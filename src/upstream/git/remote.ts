@@ -7,8 +7,7 @@ import { LarderError } from '../../errors.ts';
 import { readToken } from '../../settings/schema.ts';
 import { storing } from '../../storage/files.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
-import { hideSecrets } from '../secret-paths.ts';
-import { authorities, readAuthorities } from '../trust.ts';
+import { readAuthorities } from '../trust.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
 import { type Connection, environmentOf, type GitHost } from './connection.ts';
@@ -158,15 +157,16 @@ export class Remote {
     args: readonly string[],
   ): Promise<string | URL> {
     const caFile = resolve(this.options.scratch, randomUUID());
-    const env = environmentOf(connection, caFile);
-    const trusted = authorities(connection.upstream.certificates().ca);
+    const { network } = this.options.client;
+    const env = environmentOf(network, connection, caFile);
+    const trusted = network.authorities(connection.upstream.certificates().ca);
     try {
       await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
       return await runGit(directory, args, { env, signal });
     } catch (error) {
       if (!(error instanceof GitError)) throw error;
       if (!/returned error: 30[12378]/.test(error.stderr))
-        throw this.failure(hideSecrets(error.stderr, connection.target.host));
+        throw this.failure(network.secrets.hide(error.stderr, connection.target.host));
       return await this.followRedirect(directory, connection, { env, signal });
     } finally {
       await rm(caFile, { force: true }).catch(() => {});
@@ -187,13 +187,13 @@ export class Remote {
     const target = targetOf(options.hosts, url, rights);
     const token = rights.withheld ? undefined : await readToken(host, url.host);
     const authorization = token && basicLogin(host.username ?? 'git', token);
-    const upstream = gitUpstream(url.host, host, rights);
+    const upstream = gitUpstream(options.client.network.variables, url.host, host, rights);
     await options.client.admitProgram(upstream, target);
     return { target, host, authorization, upstream };
   }
 
   toString(): string {
-    return this.url.host + hideSecrets(this.url.pathname, this.url.host); // a stand-in may have redirected to itself
+    return this.url.host + this.options.client.network.secrets.hide(this.url.pathname, this.url.host); // a stand-in may have redirected to itself
   }
 
   /** Returns the repository that a redirect leads to. Git tells that only in its trace. */
@@ -290,21 +290,26 @@ export function overHttps(url: URL): URL {
 }
 
 /** Describes a git host for the requests that the mirror sends itself. */
-export function gitUpstream(name: string, host: GitHost, { privateNetwork, withheld }: Rights): Upstream {
+export function gitUpstream(
+  variables: NodeJS.ProcessEnv,
+  name: string,
+  host: GitHost,
+  { privateNetwork, withheld }: Rights,
+): Upstream {
   return {
     hostname: 'git', // a label of metrics, and modules can name any host
     token: async () => undefined,
     loginSetting: withheld ? `git.${name}.token and .registries` : `git.${name}.token`,
     forwardsToken: false,
-    certificates: () => ({ ca: readTrusted(name, host), cert: undefined, key: undefined }),
+    certificates: () => ({ ca: readTrusted(variables, name, host), cert: undefined, key: undefined }),
     privateNetwork: privateNetwork || host.url !== undefined, // an operator has named it
     signatures: 'ignore',
   };
 }
 
 /** Returns the CA certificates that git trusts beside the common ones, in PEM format. */
-function readTrusted(name: string, { ca }: GitHost): string {
-  const fromEnvironment = readAuthorities(process.env['GIT_SSL_CAINFO'] ?? '');
+function readTrusted(variables: NodeJS.ProcessEnv, name: string, { ca }: GitHost): string {
+  const fromEnvironment = readAuthorities(variables['GIT_SSL_CAINFO'] ?? '');
   try {
     return [...fromEnvironment, ca ? readFileSync(ca, 'utf8') : ''].join('\n');
   } catch (cause) {

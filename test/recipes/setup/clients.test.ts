@@ -18,7 +18,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'terragrunt', 'git', 'gpg', 'curl');
+const test = testWith('terraform', 'tofu', 'terragrunt', 'curl');
 const mirrors = { open: await startMirror(), tokens: await startMirror({ access: WITH_TOKENS }) };
 
 const UNIT = { 'terragrunt.hcl': 'terraform {\n  source = "tfr:///acme/app/aws?version=1.0.0"\n}\n' };

@@ -20,7 +20,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('gpg', 'curl', 'dash', 'busybox', 'pwsh');
+const test = testWith('curl', 'dash', 'busybox', 'pwsh');
 
 const github = new GitHub(upstream);
 for (const version of ['0.99.0', '1.0.5', '1.0.6']) await github.tool('terragrunt', version);

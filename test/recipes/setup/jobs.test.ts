@@ -29,7 +29,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'git', 'gpg', 'curl', 'busybox');
+const test = testWith('terraform', 'tofu', 'curl', 'busybox');
 const DEPLOY = join(import.meta.dirname, '../../../deploy');
 
 const issuer = await publishIssuer(upstream, 'https://ci.example.test');

@@ -4,6 +4,7 @@ import { describe, expect } from 'vitest';
 import { fillTemplate, readTemplate } from '../../../src/connect/scripts.ts';
 import { LARDER_ADMIN_TOKEN } from '../../support/larder.ts';
 import { startNginx } from '../../support/nginx.ts';
+import { PROGRAM_DIRECTORY } from '../../support/parts.ts';
 import { freePort, testWith } from '../../support/resources.ts';
 import {
   ca,
@@ -27,7 +28,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'git', 'gpg', 'curl', 'dash', 'busybox', 'shellcheck', 'nginx');
+const test = testWith('terraform', 'tofu', 'curl', 'dash', 'busybox', 'shellcheck', 'nginx');
 const larder = await startMirror({ access: WITH_TOKENS });
 const script = `${(await larder.get('/setup.sh')).body}`;
 const WITH_TOKEN = { LARDER_TOKEN: TOKEN };
@@ -299,7 +300,7 @@ describe('addresses and names', () => {
     },
   );
 
-  testWith('pwsh', 'git').for(['sh', 'ps1'])(
+  testWith('pwsh').for(['sh', 'ps1'])(
     'names stay text in setup.%s and in the files that it writes',
     async (language) => {
       const name = `a'$(touch\${IFS}ran)\`touch\${IFS}ran\`"’;ni('ran');‘*.example`;
@@ -315,7 +316,7 @@ describe('addresses and names', () => {
       const machine = createMachine();
       writeFileSync(
         join(machine.root, `setup.${language}`),
-        fillTemplate(await readTemplate(language), language, connection, ''),
+        fillTemplate(await readTemplate(PROGRAM_DIRECTORY, language), language, connection, ''),
       );
       const git = `git config --get-regexp 'url.*\\.insteadof'`;
       const { exitCode, output } =
@@ -339,7 +340,7 @@ describe('addresses and names', () => {
 });
 
 describe('setup.ps1', () => {
-  const test = testWith('pwsh', 'terraform', 'tofu', 'git', 'gpg', 'curl');
+  const test = testWith('pwsh', 'terraform', 'tofu', 'curl');
   const COPY = '& ([scriptblock]::Create((Get-Content -Raw ~/.larder-setup/setup.ps1)))';
   const create = (files) => {
     const PATH = `${createPath([], { 'curl.exe': 'exec curl "$@"' })}:${process.env['PATH']}`;
@@ -410,7 +411,7 @@ describe('setup.ps1', () => {
 });
 
 describe.for(['sh', 'ps1'])('what setup.%s tells its user', (language) => {
-  const test = testWith('git', 'curl', ...(language === 'ps1' ? (['pwsh'] as const) : []));
+  const test = testWith('curl', ...(language === 'ps1' ? (['pwsh'] as const) : []));
   const [direct, noCheck, check] =
     language === 'sh' ? ['--direct', '--no-check', '--check'] : ['-Direct', '-NoCheck', '-Check'];
   /** Returns what runs the script, and then asks git where it would fetch from. */

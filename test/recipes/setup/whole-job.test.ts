@@ -21,7 +21,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('tofu', 'terragrunt', 'tflint', 'mise', 'gpg', 'curl', 'busybox');
+const test = testWith('tofu', 'terragrunt', 'tflint', 'mise', 'curl', 'busybox');
 vi.setConfig({ testTimeout: 400_000 }); // more than 500 MB pass through two mirrors
 const PLATFORM = `linux_${process.arch === 'x64' ? 'amd64' : process.arch}`;
 

@@ -33,7 +33,7 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       monorepo
         ? checkTags(parts, templates, monorepo)
         : { notChecked: `name a module, as in larder doctor ${subject}/network/aws` };
-    const upstream = gitUpstream(host, settings, ALL_RIGHTS);
+    const upstream = gitUpstream(client.network.variables, host, settings, ALL_RIGHTS);
     const usesSsh = settings.sshKey && !settings.url;
     return {
       subject,

@@ -1,10 +1,11 @@
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
-import { type HostState, INCOMPLETE_MS } from '../../../cache/metadata-cache.ts';
+import type { HostState } from '../../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../../errors.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Config } from '../../../settings/schema.ts';
 import type { Workers } from '../../../terraform/parser.ts';
+import type { Timing } from '../../../timing.ts';
 import type { Revision } from '../../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../../upstream/git/fetch.ts';
 import { ALL_RIGHTS, gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
@@ -30,6 +31,7 @@ export interface GitOriginParts {
   readonly gitHosts: Config['git'];
   readonly upstreamClient: UpstreamClient;
   readonly workers: Workers;
+  readonly timing: Timing;
 }
 
 /** What one fetch tells about a module. */
@@ -66,7 +68,10 @@ export class ModuleInGit implements ModuleOrigin {
     readonly repository: MirroredRepository,
   ) {
     const { host } = templates;
-    this.upstream = { ...gitUpstream(host, settingsOf(parts.gitHosts, { host }), ALL_RIGHTS), hostname: host };
+    this.upstream = {
+      ...gitUpstream(parts.upstreamClient.network.variables, host, settingsOf(parts.gitHosts, { host }), ALL_RIGHTS),
+      hostname: host,
+    };
     this.listHost = repository.findHost();
     this.releaseHosts = this.listHost;
   }
@@ -146,7 +151,7 @@ export class ModuleInGit implements ModuleOrigin {
     let tags = await this.readTags(newerThan, bound);
     const own = tags.of(templates, module);
     if (own.length === 0)
-      tags = await this.readTags(Date.now() - INCOMPLETE_MS, bound); // its first tag may be new
+      tags = await this.readTags(Date.now() - this.parts.timing.incompleteMs, bound); // its first tag may be new
     else if (own.some(({ parsed }) => !bound[parsed.version])) {
       // Another replica may just have purged the version, which must not be bound to its old commit again.
       await refreshes.read();

@@ -28,16 +28,17 @@ export class OwnModules {
     private readonly repositories: Repositories,
     readonly hostname: string,
   ) {
-    const { config, stateStore, upstreamClient, parsers } = parts;
+    const { config, stateStore, upstreamClient, parsers, timing } = parts;
     this.templates = readTemplates(config.modules);
     const refreshes = new Refreshes(stateStore);
     this.originParts = {
       bindings: new Bindings(stateStore),
       refreshes,
-      tagLists: new TagLists(refreshes, config.freshness.versions),
+      tagLists: new TagLists(refreshes, config.freshness.versions, timing.incompleteMs),
       gitHosts: config.git,
       upstreamClient,
       workers: parsers,
+      timing,
     };
   }
 

@@ -1,5 +1,4 @@
 import { LRUCache } from 'lru-cache';
-import { INCOMPLETE_MS } from '../../../cache/metadata-cache.ts';
 import { hasCode } from '../../../errors.ts';
 import { remember } from '../../../remember.ts';
 import type { Tag } from '../../../upstream/git/tags.ts';
@@ -54,10 +53,14 @@ type Repository = Pick<MirroredRepository, 'address' | 'fetchTags' | 'hasClone'>
 export class TagLists {
   private readonly fetches = new LRUCache<string, Fetch>({ max: 2_000 });
 
-  /** @param freshMs how long a fetch is used at most */
+  /**
+   * @param freshMs how long a fetch is used at most
+   * @param refusedMs how long a refusal is used at most
+   */
   constructor(
     private readonly refreshes: Pick<Refreshes, 'lastFor'>,
     private readonly freshMs: number,
+    private readonly refusedMs: number,
   ) {}
 
   /**
@@ -87,7 +90,7 @@ export class TagLists {
   private isUsable({ state, asOf }: Fetch, repository: Repository, newerThan: number): boolean {
     const ageMs = Math.abs(Date.now() - asOf); // the clock may have been ahead
     // Git hosts lock an account out that keeps sending a wrong token.
-    if (state === 'refused') return ageMs < Math.min(this.freshMs, INCOMPLETE_MS);
+    if (state === 'refused') return ageMs < Math.min(this.freshMs, this.refusedMs);
     if (state === 'done') return ageMs < this.freshMs && asOf > newerThan && repository.hasClone();
     return state === 'running';
   }

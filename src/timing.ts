@@ -1,0 +1,39 @@
+/**
+ * The waits that tests would otherwise have to outlast, in milliseconds. They are not settings: the program always uses
+ * `TIMING`, and only tests pass shorter ones to `createApp`.
+ */
+export interface Timing {
+  /** The pause between two listings of `state/`. With the time of a listing and a read, a change arrives within 2 s. */
+  readonly statePollMs: number;
+  /** The pause between two reads of the changes that other replicas have made to the store. */
+  readonly changesPollMs: number;
+  /** How long a listing of the data directory is used, and so how long a change by hand may go unnoticed. */
+  readonly listingMs: number;
+  /** The pause between two writes of the usage, traffic and failure counts to the store. */
+  readonly countsMs: number;
+  /** A host that takes longer for a document is slow. No client waits longer for something that is cached. */
+  readonly slowMs: number;
+  /** The pause between two probes of a host in trouble. */
+  readonly probeMs: number;
+  /**
+   * How old a cached answer may be that lacks what a client wants. It is not 0, or each request for an unknown version
+   * would reach the registry.
+   */
+  readonly incompleteMs: number;
+  /** The pause before a failed request is sent again. It doubles with each attempt. */
+  readonly retryMs: number;
+  /** The pauses before the second and the third attempt of a warm job, which are made when an upstream was unreachable. */
+  readonly warmPausesMs: readonly number[];
+}
+
+export const TIMING: Timing = {
+  statePollMs: 1_300,
+  changesPollMs: 1_000,
+  listingMs: 5_000,
+  countsMs: 30_000,
+  slowMs: 1_500,
+  probeMs: 3_000,
+  incompleteMs: 10_000,
+  retryMs: 200,
+  warmPausesMs: [10_000, 30_000],
+};

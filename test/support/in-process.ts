@@ -1,0 +1,146 @@
+/** Runs Larder and its commands in the test's own process, which is several times cheaper than starting the program. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Writable } from 'node:stream';
+import { vi } from 'vitest';
+import type { App } from '../../src/app.ts';
+import { Turns } from '../../src/async.ts';
+import { createProgram, runProgram } from '../../src/cli/program.ts';
+import { prepareServer } from '../../src/cli/run-server.ts';
+import type { Environment } from '../../src/environment.ts';
+import { TIMING, type Timing } from '../../src/timing.ts';
+import { type CommandResult, Larder, type LarderOptions } from './larder.ts';
+import { PROGRAM_DIRECTORY } from './parts.ts';
+import { atEnd, freePort } from './resources.ts';
+
+const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'));
+
+/**
+ * Polls and retries come sooner than in the program. `slowMs` and `incompleteMs` stay, because they decide what a client
+ * gets, and a busy machine must not change that. A test that has to outlast them passes shorter ones.
+ */
+const QUICK: Timing = {
+  ...TIMING,
+  statePollMs: 150,
+  changesPollMs: 200,
+  listingMs: 1_000,
+  countsMs: 500,
+  probeMs: 300,
+  retryMs: 10,
+  warmPausesMs: [100, 300],
+};
+
+interface InProcessOptions extends LarderOptions {
+  readonly timing?: Partial<Timing>;
+}
+
+/** Starts a Larder until the end of the test or the test file. Resolves when it is ready. */
+export async function startInProcess(options: InProcessOptions): Promise<InProcessLarder> {
+  const larder = new InProcessLarder(options.port ?? (await freePort()), options);
+  atEnd(() => larder.kill());
+  await larder.start();
+  return larder;
+}
+
+export class InProcessLarder extends Larder {
+  private readonly environment: Environment;
+  private app: App | undefined;
+  private log = '';
+
+  constructor(port: number, options: InProcessOptions) {
+    super(port, options);
+    const log = collect((text) => {
+      this.log += text;
+    });
+    const timing = { ...QUICK, ...options.timing };
+    this.environment = { version, variables: this.env, log, programDirectory: PROGRAM_DIRECTORY, timing };
+  }
+
+  /** Rejects with the error that would end the program. */
+  async start(): Promise<void> {
+    const { app, listen } = await prepareServer(this.configFile, this.environment);
+    this.app = app;
+    const welcome = await listen();
+    this.log += `${welcome}\n`;
+    this.trustOwnAuthority();
+  }
+
+  /** Lets requests finish, as after SIGTERM. */
+  async stop(): Promise<void> {
+    const { app } = this;
+    this.app = undefined;
+    await app?.close();
+  }
+
+  /** Cuts all connections first. It still writes what it has pending, so a test of a crash needs the built program. */
+  async kill(): Promise<void> {
+    this.app?.server.closeAllConnections();
+    await this.stop();
+  }
+
+  output(): string {
+    return this.log;
+  }
+
+  protected run(args: string[], env: NodeJS.ProcessEnv): Promise<CommandResult> {
+    return runCommand(args, env);
+  }
+}
+
+let commandOutput = '';
+const writeOutput = (text: string): void => {
+  commandOutput += text;
+};
+const turns = new Turns();
+
+/** Its subcommands exist once in a process, so all tests share it. */
+export const program = createProgram({
+  version,
+  get variables() {
+    return process.env;
+  },
+  log: collect(writeOutput),
+  programDirectory: PROGRAM_DIRECTORY,
+  timing: QUICK,
+});
+
+/**
+ * Runs `larder ARGS`. A command owns the variables, the console and the exit code of its process, so commands run one at
+ * a time.
+ * @param env all of its environment variables
+ */
+export function runCommand(args: string[], env: NodeJS.ProcessEnv = {}): Promise<CommandResult> {
+  return turns.run('command', async () => {
+    const before = { env: { ...process.env }, argv: process.argv, exitCode: process.exitCode };
+    const spies = (['log', 'error'] as const).map((name) =>
+      vi.spyOn(console, name).mockImplementation((line) => writeOutput(`${line}\n`)),
+    );
+    for (const command of [program, ...program.commands])
+      command.configureOutput({ writeOut: writeOutput, writeErr: writeOutput });
+    commandOutput = '';
+    replaceVariables({ PATH: process.env['PATH'], TMPDIR: process.env['TMPDIR'], ...env });
+    Object.assign(process, { argv: ['node', 'larder', ...args], exitCode: 0 });
+    try {
+      const hasSucceeded = await runProgram(program, process.argv);
+      return { exitCode: hasSucceeded ? Number(process.exitCode) : 2, output: commandOutput };
+    } finally {
+      replaceVariables(before.env);
+      Object.assign(process, { argv: before.argv, exitCode: before.exitCode });
+      for (const spy of spies) spy.mockRestore();
+    }
+  });
+}
+
+function replaceVariables(variables: NodeJS.ProcessEnv): void {
+  for (const name of Object.keys(process.env)) if (variables[name] === undefined) delete process.env[name];
+  for (const [name, value] of Object.entries(variables)) if (value !== undefined) process.env[name] = value;
+}
+
+function collect(onText: (text: string) => void): Writable {
+  return new Writable({
+    write(chunk, _encoding, done) {
+      onText(`${chunk}`);
+      done();
+    },
+  });
+}
