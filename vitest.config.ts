@@ -33,7 +33,7 @@ export default defineConfig({
   test: {
     maxWorkers: 3,
     reporters: ['default', './test/support/summary.ts'],
-    projects: projects.map((test) => ({ test })),
+    projects: projects.map((test) => ({ test: { ...test, experimental: { fsModuleCache: true } } })),
     coverage: { include: ['src/{mirror,cache,policy,kinds}/**'] },
   },
 });

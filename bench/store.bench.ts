@@ -3,7 +3,7 @@ import { linkSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { traceInit, traceModules } from '../test/support/bucket-requests.ts';
-import { Larder } from '../test/support/larder.ts';
+import { BuiltLarder } from '../test/support/larder.ts';
 import { startRegistry } from '../test/support/registry.ts';
 import { freePort } from '../test/support/resources.ts';
 import { startS3 } from '../test/support/s3.ts';
@@ -26,7 +26,7 @@ test('requests to a bucket', async () => {
 });
 
 test('50,000 archives', async () => {
-  const larder = new Larder(await freePort(), { registry });
+  const larder = new BuiltLarder(await freePort(), { registry });
   writeArchives(larder.data);
   const status = async (): Promise<void> => expect((await larder.admin('GET', '/status')).stored.files).toBe(50_000);
   const list = async (): Promise<void> => expect(await larder.admin('GET', '/inventory')).toHaveLength(12_500);

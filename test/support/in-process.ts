@@ -37,7 +37,6 @@ interface InProcessOptions extends LarderOptions {
 /** Starts a Larder until the end of the test or the test file. Resolves when it is ready. */
 export async function startInProcess(options: InProcessOptions): Promise<InProcessLarder> {
   const larder = new InProcessLarder(options.port ?? (await freePort()), options);
-  atEnd(() => larder.kill());
   await larder.start();
   return larder;
 }
@@ -54,6 +53,7 @@ export class InProcessLarder extends Larder {
     });
     const timing = { ...QUICK, ...options.timing };
     this.environment = { version, variables: this.env, log, programDirectory: PROGRAM_DIRECTORY, timing };
+    atEnd(() => this.kill());
   }
 
   /** Rejects with the error that would end the program. */

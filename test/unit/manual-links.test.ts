@@ -65,7 +65,7 @@ test.for(['CONTRIBUTING.md', 'docs/architecture.md'])('the files and folders tha
   const paths = tokensOf(page, 'codespan')
     .map(({ text }) => text)
     .filter((text) => /^[\w.-][\w./-]*(?:\/|\.(?:tsx?|js|ya?ml|md))$/.test(text) && text !== 'state/'); // in the store
-  expect(paths).toContain('test/architecture.test.ts');
+  expect(paths).toContain('test/unit/architecture.test.ts');
   expect(paths.filter((path) => !existsSync(join(ROOT, path)) && !existsSync(join(ROOT, 'src', path)))).toEqual([]);
 });
 

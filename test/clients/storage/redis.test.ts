@@ -1,0 +1,127 @@
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { createServer } from 'node:tls';
+import { expect, inject, vi } from 'vitest';
+import { parseRedisUrl } from '../../../src/address/redis-url.ts';
+import { openRedis, startRedis, startSentinel } from '../../support/redis.ts';
+import { atEnd, freePort, temporaryDirectory, testWith } from '../../support/resources.ts';
+
+const test = testWith('redis-server');
+
+test('a URL names a server, Sentinels or a cluster', () => {
+  expect(parseRedisUrl('rediss+sentinel://me:p%40ss,@a,[::1]:7/cache/2')).toEqual({
+    topology: 'sentinel',
+    hasTls: true,
+    nodes: [
+      { host: 'a', port: 26_379 },
+      { host: '::1', port: 7 },
+    ],
+    username: 'me',
+    password: 'p@ss,',
+    master: 'cache',
+    database: 2,
+  });
+  expect(parseRedisUrl('redis://:p@ss@a/')).toMatchObject({ nodes: [{ port: 6_379 }], password: 'p@ss', database: 0 });
+  const wrong = [
+    '',
+    'http://a',
+    'redis://a,b',
+    'redis://a:x',
+    'redis://a/x',
+    'redis+sentinel://a',
+    'redis+cluster://a/1',
+  ];
+  expect(wrong.filter(parseRedisUrl)).toEqual([]);
+});
+
+test('a wrong password is named, and a corrected file needs no restart', async () => {
+  const { url } = await startRedis('--requirepass right');
+  const passwordFile = join(temporaryDirectory(), 'password');
+  writeFileSync(passwordFile, 'wrong');
+  const redis = await openRedis({ url, passwordFile });
+  expect(() => redis.client).toThrow('WRONGPASS');
+  writeFileSync(passwordFile, 'right\n');
+  await expect.poll(() => redis.client.ping()).toBe('PONG');
+});
+
+test('a Redis that does not answer is waited for once, and then skipped', async () => {
+  const server = await startRedis();
+  const redis = await openRedis({ url: server.url });
+  await server.pause();
+  const ping = vi.fn(() => redis.client.ping());
+  for (const _ of [1, 2, 3]) expect(await redis.guard.attempt('read', ping)).toBeUndefined();
+  expect(ping).toHaveBeenCalledOnce();
+});
+
+test('TLS sends the server name, and trusts ca', async () => {
+  const server = await startRedis();
+  const identity = inject('identity');
+  const pair = { cert: readFileSync(join(identity, 'server.pem')), key: readFileSync(join(identity, 'server.key')) };
+  const names = new Set<string>();
+  const front = createServer(
+    {
+      ...pair,
+      SNICallback: (name, done) => {
+        names.add(name);
+        done(null);
+      },
+    },
+    (socket) => pipeline(socket, connect(server.port, '127.0.0.1'), socket, () => {}),
+  );
+  const port = await freePort();
+  await once(front.listen(port, '127.0.0.1'), 'listening');
+  atEnd(() => front.close());
+  const url = `rediss://localhost:${port}`;
+  const [trusting, other] = await Promise.all([openRedis({ url, ca: join(identity, 'ca.pem') }), openRedis({ url })]);
+  await expect.poll(() => trusting.client.ping()).toBe('PONG');
+  expect([...names]).toEqual(['localhost']);
+  expect(() => other.client).toThrow('certificate');
+});
+
+test('the access rule of the manual is enough', async () => {
+  const server = await startRedis();
+  const manual = readFileSync(join(import.meta.dirname, '../../../docs/redis.md'), 'utf8');
+  server.command(...(/^ACL SETUSER.*/m.exec(manual)?.[0].split(' ') ?? []));
+  const redis = await openRedis({ url: `redis://larder:PASSWORD@127.0.0.1:${server.port}/1` });
+  const store = redis.openStore('larder1');
+  await store.set('key', 'value', 60_000);
+  expect([await store.get('key'), await store.delete('key')]).toEqual(['value', true]);
+  expect(await (await redis.lease('name'))?.()).toBe(1);
+});
+
+test("a Sentinel's refusal is named", async () => {
+  const { port } = await startSentinel((await startRedis()).port, 'right');
+  const open = (master: string, password: string): ReturnType<typeof openRedis> =>
+    openRedis({
+      url: `redis+sentinel://127.0.0.1:${port}/${master}`,
+      sentinel: { username: null, password, passwordFile: null },
+    });
+  const [refused, unknown] = await Promise.all([open('cache', 'wrong'), open('other', 'right')]);
+  expect(() => refused.client).toThrow(`Sentinel 127.0.0.1:${port}: WRONGPASS`);
+  expect(() => unknown.client).toThrow('it knows no master other');
+});
+
+test('a cluster holds documents and leases, also after a node has restarted', async () => {
+  const busPort = await freePort();
+  const startNode = (port: number): ReturnType<typeof startRedis> =>
+    startRedis('--cluster-enabled yes', `--cluster-port ${port}`, `--dir ${temporaryDirectory()}`);
+  const [first, second] = await Promise.all([startNode(await freePort()), startNode(busPort)]);
+  first.command('cluster', 'addslotsrange', '0', '8000');
+  second.command('cluster', 'addslotsrange', '8001', '16383');
+  first.command('cluster', 'meet', '127.0.0.1', `${second.port}`, `${busPort}`);
+  const redis = await openRedis({ url: `redis+cluster://127.0.0.1:${first.port},127.0.0.1:${second.port}` });
+  const fill = async (): Promise<boolean> => {
+    for (const key of 'abcdef') await redis.openStore('larder1').set(key, key);
+    return [first, second].every((node) => node.command('dbsize') !== '0');
+  };
+  await expect.poll(fill, { timeout: 12_000 }).toBe(true);
+  await second.kill();
+  await second.start();
+  await expect.poll(fill, { timeout: 12_000 }).toBe(true);
+  expect(await redis.openStore('larder1').get('a')).toBe('a');
+  const end = await redis.lease('name');
+  expect([await redis.lease('name'), await end?.()]).toEqual([undefined, 1]);
+});

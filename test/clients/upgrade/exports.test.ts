@@ -1,0 +1,68 @@
+import { appendFileSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, vi } from 'vitest';
+import { hashBytes } from '../../../src/transfer/manifest.ts';
+import { type Larder, startLarder } from '../../support/larder.ts';
+import { startRegistry } from '../../support/registry.ts';
+import { testWith } from '../../support/resources.ts';
+import { startS3 } from '../../support/s3.ts';
+import { CLI_ARCHIVE, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
+import { clone, expectInit, HOSTS, unpack } from '../../upgrade/fixtures/open.ts';
+
+const test = testWith('terraform', 'minio');
+vi.setConfig({ testTimeout: 60_000 });
+
+const GADGET = 'registry.terraform.io/acme/gadget/terraform-provider-gadget_1.0.0';
+const PACKAGE = 'modules/registry.terraform.io/acme/net/aws/1.0.0.tar.gz';
+
+const [registry, s3] = await Promise.all([startRegistry(), startS3()]);
+await registry.stop();
+
+function startSealed(config: object = {}): Promise<Larder> {
+  return startLarder({ registry, config: { ...HOSTS, sealed: true, ...config }, env: s3.env });
+}
+
+test.for(['a directory', 'a bucket'])('an export of 0.1 is imported into %s', async (store) => {
+  const root = unpack('0.1-disk');
+  const larder = await startSealed(store === 'a bucket' ? { s3: s3.settings } : {});
+  const sha256 = hashBytes(readFileSync(join(root, 'export/larder-export.json')));
+  const imported = await larder.command(['import', join(root, 'export'), '--sha256', sha256]);
+  expect(imported).toEqual({ exitCode: 0, output: '6 stored\n' });
+  await expectInit(larder, root);
+});
+
+test('an export of 0.2 is imported, and without a manifest its records tell what it lacks', async () => {
+  const root = unpack('0.2-disk');
+  const directory = join(root, 'export');
+  const larder = await startSealed({ clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
+  expect(await larder.command(['import', directory])).toEqual({ exitCode: 0, output: '7 stored\n' });
+  await expectInit(larder, root);
+  expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
+
+  const lost = [`${GADGET}_linux_amd64.zip`, PACKAGE];
+  for (const path of lost) rmSync(join(directory, path));
+  const { exitCode, output } = await larder.command(['import', directory]);
+  expect(exitCode).toBe(1);
+  for (const path of lost) expect(output).toContain(`lists ${path} and lacks it`);
+});
+
+test('an export of 0.3 is imported with its repository', async () => {
+  const root = unpack('0.3-disk');
+  const larder = await startSealed({ clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
+  expect(await larder.command(['import', join(root, 'export')])).toEqual({ exitCode: 0, output: '8 stored\n' });
+  await expectInit(larder, root);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+});
+
+test('the manifest of 0.1 tells what is lost or changed, and nothing is exported into its directory', async () => {
+  const directory = join(unpack('0.1-disk'), 'export');
+  const larder = await startSealed();
+  rmSync(join(directory, PACKAGE));
+  appendFileSync(join(directory, `providers/${GADGET}_release.json`), ' ');
+  const { exitCode, output } = await larder.command(['import', directory]);
+  expect(exitCode).toBe(1);
+  expect(output).toContain(`lists ${PACKAGE} and lacks it`);
+  expect(output).toMatch(/gadget.* is not what larder-export.json lists.*\n2 failed, 4 stored\n$/);
+  const refused = { exitCode: 2, output: expect.stringContaining('an export of Larder 0.1') };
+  expect(await larder.command(['export', directory])).toEqual(refused);
+});

@@ -1,0 +1,537 @@
+/** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
+
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import { parse } from 'yaml';
+import { movedTo } from '../support/git-host.ts';
+import { startInProcess } from '../support/in-process.ts';
+import {
+  askAsReader,
+  download,
+  GIT_HOST,
+  listVersions,
+  MONOREPO,
+  READER_TOKEN,
+  readRecipe,
+  startCompanyGit,
+} from '../support/own-modules.ts';
+import { status } from '../support/registry.ts';
+import { temporaryDirectory } from '../support/resources.ts';
+import { zip } from '../support/zip.ts';
+
+const PUBLIC = ['registry.opentofu.org', 'registry.terraform.io'];
+const asReader = { authorization: `Bearer ${READER_TOKEN}` };
+
+const { registry, repositories, git, startOwn } = await startCompanyGit();
+const namespaces = {
+  together: { repository: `${GIT_HOST}/infra/together.git`, directory: '{name}', system: 'aws', anonymous: 'read' },
+  lost: { repository: `${GIT_HOST}/infra/lost.git`, tag: '{name}-{version}', system: 'aws' },
+};
+const warm = { mirrorNames: ['alias.example.test'] };
+const larder = await startOwn({ namespaces, warm });
+
+const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
+const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
+const refresh = (module, at = larder) => at.admin('POST', `/refresh?module=${module}`);
+const call = (source) => `module "m${source.length}" { source = "${source}" }\n`;
+const warningsAbout = async (text, at = larder) =>
+  (await at.admin('GET', '/status')).warnings.filter((each) => each.includes(text));
+const untilStored = (module, version, at = larder) =>
+  expect.poll(() => existsSync(join(at.data, `modules/${at.name}/${module}/${version}.tar.gz.sha256`))).toBe(true);
+
+/** Replaces the only commit of a repository, so that no branch or tag has the old one, and the host forgets it. */
+function rewrite(name, tag, text) {
+  const repository = repositoryOf(name);
+  writeFileSync(join(repositories.root, repository, 'main.tf'), text);
+  git(repository, ['commit', '--all', '--amend', '--message=again']);
+  git(repository, ['tag', '--force', tag]);
+  git(repository, ['reflog', 'expire', '--expire=now', '--all']);
+  git(repository, ['gc', '--prune=now']);
+}
+
+describe('versions', () => {
+  test('are the tags that fit: annotated ones, prereleases and those on no branch, too', async () => {
+    const repository = repositoryOf('tags');
+    release('tags', '1.0.0');
+    for (const tag of ['v1', 'v1.1', 'latest', 'v2.0.0-rc.1']) git(repository, ['tag', tag]);
+    git(repository, ['tag', 'v9.0.0', 'HEAD:main.tf']);
+    git(repository, ['checkout', '--detach']);
+    repositories.commit(repository, { 'main.tf': '# on no branch' });
+    git(repository, ['tag', '--annotate', '--message=release', 'v1.1.0'], {
+      GIT_COMMITTER_DATE: '2021-02-03T04:05:06Z',
+    });
+    git(repository, ['checkout', 'main']);
+
+    expect(await listVersions(larder, 'platform/tags/aws')).toEqual(['1.0.0', '1.1.0', '2.0.0-rc.1']);
+    expect((await download(larder, 'Platform/Tags/AWS', '1.1.0')).files).toEqual({ 'main.tf': '# on no branch' });
+    const dates = await larder.get(`/registry/${larder.name}/dates/platform/tags/aws`, { headers: asReader });
+    expect(dates.json().releases).toContainEqual({ version: '1.1.0', releaseTimestamp: '2021-02-03T04:05:06.000Z' });
+  });
+
+  test('of modules that are tagged together are the tags that have their directory, from one fetch', async () => {
+    repositories.commit('infra/together.git', { 'old/main.tf': '' }, 'v1.0.0');
+    repositories.commit('infra/together.git', { 'new/main.tf': '' }, 'v1.1.0');
+    const lists = await Promise.all(['old', 'new'].map((name) => listVersions(larder, `together/${name}/aws`)));
+    expect(lists).toEqual([['1.0.0', '1.1.0'], ['1.1.0']]);
+    const unknown = await larder.get('/v1/modules/together/other/aws/versions');
+    expect([unknown.status, `${unknown.body}`]).toEqual([404, expect.stringContaining('with the directory other')]);
+    expect(registry.count('together.git/info/refs')).toBe(1); // each fetch begins there
+  });
+
+  test('are answered from the cache of answers, as those of a mirrored module are', async () => {
+    release('warm', 'v1.0.0');
+    const countLookups = async () => `${(await larder.get('/metrics')).body}`.match(/^.*cache="metadata".*$/gm);
+    // A new file in the store ends a cached answer, so the first rounds may still be routed.
+    await vi.waitFor(async () => {
+      await listVersions(larder, 'platform/warm/aws');
+      const before = await countLookups();
+      for (let round = 0; round < 5; round += 1) await listVersions(larder, 'platform/warm/aws');
+      expect(before).not.toBeNull();
+      expect(await countLookups()).toEqual(before);
+    }, 30_000);
+  });
+
+  test('show without a refresh request when the list has expired', async () => {
+    const quick = await startOwn({ freshness: { versions: '1s' } });
+    release('quick', 'v1.0.0');
+    await listVersions(quick, 'platform/quick/aws');
+    release('quick', 'v1.1.0');
+    await expect.poll(() => listVersions(quick, 'platform/quick/aws')).toEqual(['1.0.0', '1.1.0']);
+  });
+
+  test('count from first sight for a cooldown, whatever date their tag has', async () => {
+    const cooled = await startOwn({ cooldown: '7d' });
+    const old = { GIT_COMMITTER_DATE: '2020-01-01T00:00:00Z' };
+    release('cool', 'v1.0.1');
+    git(repositoryOf('cool'), ['tag', '--annotate', '--message=old', 'v1.0.0'], old);
+    expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
+    git(repositoryOf('cool'), ['tag', '--annotate', '--message=backdated', 'v1.0.2'], old);
+    await refresh('platform/cool/aws', cooled);
+    expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
+    await expect(download(cooled, 'platform/cool/aws', '1.0.2')).rejects.toThrow('held back');
+
+    const exempt = await startOwn(parse(readRecipe('Rules, warming and freezes', {})[0]), 'larder.corp.example');
+    expect(await listVersions(exempt, 'platform/cool/aws')).toEqual(['1.0.0', '1.0.1', '1.0.2']);
+  });
+
+  test('follow a repository that is renamed at its host', async () => {
+    release('renamed', 'v1.0.0');
+    registry.on(repositoryOf('former'), movedTo(`https://${GIT_HOST}/${repositoryOf('renamed')}`));
+    expect(await listVersions(larder, 'platform/former/aws')).toEqual(['1.0.0']);
+  });
+});
+
+describe('the package of a module in a monorepo', () => {
+  const publish = async (name, files) => {
+    repositories.commit(MONOREPO, files, `modules/${name}/v1.0.0`);
+    await refresh(`infra/${name}/aws`);
+  };
+
+  test('has its directory and what its calls reach, and nothing else is fetched', async () => {
+    const vendored = repositories.commit('infra/vendor.git', { 'used/main.tf': '# vendored', 'unused/main.tf': '' });
+    await publish('app', {
+      '.gitattributes': '*.bin filter=lfs\n',
+      'modules/app/main.tf': call('../app-base') + call('../../vendor/used'),
+      'modules/app/versions.tf': '-> ../../common/versions.tf',
+      'modules/app/data.bin': repositories.pointer('large'),
+      'modules/app/modules/inner/main.tf': call('../../../for-inner'),
+      'modules/app/examples/full/main.tf': call('../../../for-examples') + call('../../../../../outside'),
+      'modules/app-base/main.tf.json': JSON.stringify({ module: { m: { source: '../../lib/labels' } } }),
+      'modules/app-base/templates/user-data.sh': '',
+      'modules/app-other/main.tf': '',
+      'modules/app-other/lost.bin': `version https://git-lfs.github.com/spec/v1\noid sha256:${'0'.repeat(64)}\nsize 9\n`,
+      'modules/for-inner/main.tofu': '',
+      'modules/for-examples/main.tf': '',
+      'lib/labels/main.tf': call('../../modules/app-base'),
+      'common/versions.tf': '# linked',
+      'common/secret.txt': '',
+      vendor: `submodule ../vendor.git ${vendored}`,
+      broken: `submodule ../missing.git ${vendored}`,
+    });
+    const { files, subdir } = await download(larder, 'infra/app/aws', '1.0.0');
+    expect(subdir).toBe('modules/app');
+    expect(Object.keys(files)).toEqual([
+      'lib/labels/main.tf',
+      'modules/app-base/main.tf.json',
+      'modules/app-base/templates/user-data.sh',
+      'modules/app/data.bin',
+      'modules/app/examples/full/main.tf',
+      'modules/app/main.tf',
+      'modules/app/modules/inner/main.tf',
+      'modules/app/versions.tf',
+      'modules/for-inner/main.tofu',
+      'vendor/used/main.tf',
+    ]);
+    expect(files).toMatchObject({ 'modules/app/versions.tf': '# linked', 'modules/app/data.bin': 'large' });
+    expect(registry.count('missing.git')).toBe(0);
+  });
+
+  test('is refused with the name of the file that clients could not use', async () => {
+    const cases = {
+      leaves: [
+        call('../../../other'),
+        'modules/leaves/main.tf calls \\"../../../other\\", which is outside the repository',
+      ],
+      lacks: [call('../nothing'), 'which the commit does not have'],
+      syntax: ['\nmodule "a" {', /modules\/syntax\/main.tf(?::2)?: Unclosed/],
+    };
+    for (const [name, [text]] of Object.entries(cases))
+      repositories.commit(MONOREPO, { [`modules/${name}/main.tf`]: text }, `modules/${name}/v1.0.0`);
+    await refresh('infra/leaves/aws');
+    for (const [name, [, message]] of Object.entries(cases))
+      await expect(download(larder, `infra/${name}/aws`, '1.0.0')).rejects.toThrow(message);
+  });
+});
+
+describe('a version never changes', () => {
+  test('after its tag has moved: not at a replica without the clone, and not after eviction or a purge, until it is rebound', async () => {
+    const own = await startOwn();
+    const [module, address] = ['platform/moved/aws', `${own.name}/platform/moved/aws`];
+    const commit = release('moved', 'v1.0.0', '# first');
+    await listVersions(own, module);
+    rewrite('moved', 'v1.0.0', '# second');
+    await refresh(module, own);
+    const warning = expect.stringContaining(
+      `${address} 1.0.0 stays at commit ${commit.slice(0, 12)}, although its tag v1.0.0 has moved`,
+    );
+    expect(await warningsAbout(module, own)).toEqual([warning]);
+    expect((await own.admin('GET', `/versions?address=${address}`)).warnings).toEqual([warning]);
+    expect(await own.admin('GET', `/release?address=${address}&version=1.0.0`)).toMatchObject({
+      commit,
+      warnings: [warning],
+    });
+
+    const first = await download(own, module, '1.0.0');
+    expect(first.files).toEqual({ 'main.tf': '# first' });
+    await untilStored(module, '1.0.0', own);
+    await own.stop();
+    for (const path of ['git', 'metadata', `modules/${address}`]) rmSync(join(own.data, path), { recursive: true });
+    await own.start();
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', own);
+
+    writeFileSync(join(own.data, `modules/${address}/1.0.0.tar.gz`), 'damaged');
+    expect(await own.command(['verify'])).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
+    expect(await own.command(['purge', `${address} 1.0.0`])).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', own);
+    expect(await own.command(['purge', '*'])).toMatchObject({ exitCode: 0 });
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/502 .*no longer has the commit.*--rebind/);
+
+    const rebind = ['purge', '--rebind', `${address} 1.0.0`];
+    expect((await own.command([...rebind, '--unused', '1d'])).output).toContain('rebind cannot be combined');
+    expect(await warningsAbout(module, own)).toEqual([expect.stringContaining(`purge --rebind '${address} 1.0.0'`)]);
+    expect(await own.command(rebind)).toMatchObject({ exitCode: 0 });
+    expect((await download(own, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+    expect(await warningsAbout(module, own)).toEqual([]);
+  });
+
+  test('at a mirror that has imported it and then reaches git; one that has bound another commit refuses the import', async () => {
+    const [module, address] = ['platform/carried/aws', `${larder.name}/platform/carried/aws`];
+    release('carried', 'v1.0.0', '# first');
+    const first = await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    const carried = temporaryDirectory();
+    expect(await larder.command(['export', carried, address])).toMatchObject({ exitCode: 0 });
+    git(repositoryOf('carried'), ['tag', '--delete', 'v1.0.0']);
+    release('carried', 'v1.0.0', '# second');
+
+    const second = await startOwn({}, larder.name);
+    expect(await second.command(['import', carried])).toMatchObject({ exitCode: 0 });
+    await refresh(module, second);
+    expect(await warningsAbout(module, second)).toEqual([expect.stringContaining('its tag v1.0.0 has moved')]);
+    await second.admin('POST', '/purge', { patterns: ['*'], unused: '0s' });
+    expect((await download(second, module, '1.0.0')).body).toEqual(first.body);
+    await untilStored(module, '1.0.0', second);
+
+    await second.admin('POST', '/purge', { patterns: [address], rebind: true });
+    await refresh(module, second);
+    const refused = await second.command(['import', carried]);
+    expect(refused).toEqual({ exitCode: 1, output: expect.stringMatching(/is bound to commit .* --rebind/) });
+    expect((await download(second, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+    await untilStored(module, '1.0.0', second);
+    const stored = await second.command(['import', carried]);
+    expect(stored).toEqual({ exitCode: 1, output: expect.stringMatching(/is bound to commit .* --rebind/) });
+
+    // A mirror that knows the first one only as a registry would serve the module without a token.
+    const plain = await startInProcess({
+      registry,
+      config: { sealed: true, upstreams: { hosts: { [larder.name]: {} } } },
+    });
+    const open = await plain.command(['import', carried]);
+    expect(open).toEqual({ exitCode: 1, output: expect.stringContaining('set modules.namespaces.platform.registry') });
+    expect((await plain.get(`/registry/${larder.name}/v1/modules/${module}/versions`)).status).toBe(503);
+  });
+
+  test('after another replica has rebound it: the location that this one remembers makes no package', async () => {
+    const module = 'platform/rebound/aws';
+    release('rebound', 'v1.0.0', '# first');
+    await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    git(repositoryOf('rebound'), ['tag', '--delete', 'v1.0.0']);
+    release('rebound', 'v1.0.0', '# second');
+    // As in the middle of that replica's purge: the binding and the package are gone, and the record is still there.
+    writeFileSync(join(larder.data, `state/own-modules/${module}.json`), '{}');
+    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/${module}`], unused: '0s' });
+    await refresh(module);
+    await expect.poll(async () => (await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# second' });
+  });
+
+  test('when its commit is lost everywhere, the download fails', async () => {
+    const module = 'platform/gone/aws';
+    release('gone', 'v1.0.0', '# first');
+    await listVersions(larder, module);
+    rewrite('gone', 'v1.0.0', '# second');
+    await larder.admin('POST', '/purge', { patterns: [`${GIT_HOST}/platform/terraform-aws-gone`] });
+    await expect(download(larder, module, '1.0.0')).rejects.toThrow(/502 .*no longer has the commit/);
+  });
+
+  test('when two tags name it, and the other one is reported', async () => {
+    release('twice', 'v1.0.0');
+    release('twice', '1.0.0');
+    expect((await download(larder, 'platform/twice/aws', '1.0.0')).files).toEqual({ 'main.tf': '# v1.0.0' });
+    expect(await warningsAbout('platform/twice/aws')).toEqual([
+      expect.stringContaining('although the tag 1.0.0 is at'),
+    ]);
+  });
+
+  test('when its tag is deleted: it stays if it is stored, and is bound even if not', async () => {
+    const module = 'platform/deleted/aws';
+    for (const tag of ['v1.0.0', 'v1.1.0', 'v1.2.0']) release('deleted', tag);
+    await download(larder, module, '1.0.0');
+    await untilStored(module, '1.0.0');
+    git(repositoryOf('deleted'), ['tag', '--delete', 'v1.0.0', 'v1.1.0']);
+    await refresh(module);
+    expect(await listVersions(larder, module)).toEqual(['1.0.0', '1.2.0']);
+    expect((await download(larder, module, '1.0.0')).files).toEqual({ 'main.tf': '# v1.0.0' });
+    release('deleted', 'v1.1.0', '# again');
+    await refresh(module);
+    expect((await download(larder, module, '1.1.0')).files).toEqual({ 'main.tf': '# v1.1.0' });
+  });
+
+  test('while the store is away or its binding is damaged', async () => {
+    const own = await startOwn({ freshness: { versions: '0s' } });
+    const module = 'platform/outage/aws';
+    release('outage', 'v1.0.0', '# first');
+    await listVersions(own, module);
+    rewrite('outage', 'v1.0.0', '# second');
+    const [state, file] = [join(own.data, 'state'), join(own.data, `state/own-modules/${module}.json`)];
+
+    renameSync(state, `${state}.away`);
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/^500 /);
+    expect(existsSync(file)).toBe(false);
+    renameSync(`${state}.away`, state);
+
+    const text = readFileSync(file, 'utf8');
+    writeFileSync(file, '');
+    await expect(download(own, module, '1.0.0')).rejects.toThrow(/^500 .*is damaged/);
+    expect(await warningsAbout('outage/aws.json is damaged', own)).toHaveLength(1);
+    writeFileSync(file, text);
+    expect((await download(own, module, '1.0.0')).files).toEqual({ 'main.tf': '# first' });
+  });
+});
+
+describe('an own namespace never falls through', () => {
+  const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '# of a stranger' }));
+  for (const host of PUBLIC) {
+    for (const path of ['platform/squatted/aws', 'acme/net/aws'])
+      registry.module(`${host}/${path}`, { '6.6.6': location });
+  }
+  const askedPublic = () =>
+    registry.requests.filter(
+      ({ host, path }) => host !== GIT_HOST && /platform|squatted/i.test(decodeURIComponent(path)),
+    );
+
+  async function askEverywhere(larder): Promise<Record<string, number>> {
+    const module = 'platform/squatted/aws';
+    const apis = [
+      `v1/modules/${module}`,
+      `v2/modules/${module}`,
+      'v1/modules/platform',
+      'v1/modules//platform;x/squatted/aws',
+    ];
+    apis.push('v1/modules/search?q=platform/squatted', 'v1/modules/?namespace=Platform');
+    const protocol = [module, 'PLATFORM/Squatted/aws', '%70latform/squatted/aws'].flatMap((spelling) =>
+      ['versions', 'download', '6.6.6/download', '6.6.6/package.tar.gz'].map((end) => `v1/modules/${spelling}/${end}`),
+    );
+    const ownRoots = ['', `/registry/${larder.name}`, `/REGISTRY/${larder.name}`, '/registry/alias.example.test'];
+    const paths = [
+      ...[...ownRoots, ...PUBLIC.map((host) => `/registry/${host}`)].flatMap((root) =>
+        [...protocol, ...apis].map((path) => `${root}/${path}`),
+      ),
+      ...ownRoots.map((root) => `${root}/v1/providers/platform/squatted/versions`),
+      ...[larder.name, ...PUBLIC].flatMap((host) => [
+        `/registry/${host}/dates/${module}`,
+        `/admin/versions?address=${host}/${module}`,
+      ]),
+      `/providers/${larder.name}/platform/squatted/index.json`,
+    ];
+    const statuses = {};
+    for (const path of paths) statuses[path] = (await larder.get(path, { headers: asReader })).status;
+    for (const host of ['unknown.example.test', ...PUBLIC])
+      statuses[host] = (await larder.get(`/v1/modules/${module}/versions`, { headers: { ...asReader, host } })).status;
+    return statuses;
+  }
+
+  test('for an unknown name, on any path, while other namespaces are those of the default registry', async () => {
+    expect(Object.entries(await askEverywhere(larder)).filter(([, code]) => code !== 404)).toEqual([]);
+    const directory = temporaryDirectory();
+    writeFileSync(
+      join(directory, 'main.tf'),
+      call(`${larder.name}/platform/squatted/aws`) + call('platform/squatted/aws'),
+    );
+    expect(await larder.command(['warm', directory])).toMatchObject({ exitCode: 1 });
+    for (const host of [larder.name, PUBLIC[0]])
+      expect((await larder.command(['doctor', `${host}/platform/squatted/aws`])).exitCode).not.toBe(0);
+    expect(askedPublic()).toEqual([]);
+
+    const services = (await larder.get('/.well-known/terraform.json')).json();
+    const other = await larder.get(`${new URL(services['modules.v1']).pathname}acme/net/aws/versions`);
+    expect(other.json().modules[0].versions).toEqual([{ version: '6.6.6' }]);
+    registry.provider(`${PUBLIC[0]}/acme/widget`);
+    expect((await larder.get(`${new URL(services['providers.v1']).pathname}acme/widget/versions`)).status).toBe(200);
+  });
+
+  test.for([401, 503])('while the git host answers %i', async (code) => {
+    registry.on(` ${GIT_HOST}/`, status(code));
+    const statuses = await askEverywhere(await startOwn({ warm }));
+    expect(statuses['/v1/modules/platform/squatted/aws/versions']).toBe(502);
+    expect(new Set(Object.values(statuses))).toEqual(new Set([404, 502]));
+    expect(askedPublic()).toEqual([]);
+  });
+
+  test('a repository that should exist is 502 when its host hides it', async () => {
+    expect((await askAsReader(larder, 'lost/any/aws/versions')).status).toBe(502);
+    release('hidden', 'v1.0.0');
+    await listVersions(larder, 'platform/hidden/aws');
+    registry.on(repositoryOf('hidden'), status(404));
+    await expect(refresh('platform/hidden/aws')).rejects.toThrow(/502 .*the mirror may not read it/);
+    expect(await listVersions(larder, 'platform/hidden/aws')).toEqual(['1.0.0']);
+    await larder.admin('POST', '/purge', { patterns: [`${larder.name}/platform/hidden/aws`], rebind: true });
+    await expect(listVersions(larder, 'platform/hidden/aws')).rejects.toThrow(/^404 /);
+  });
+});
+
+test('a private module is closed to anonymous clients, also when its answers are cached, and nobody can clone it', async () => {
+  const [module, address] = ['platform/private/aws', `${larder.name}/platform/private/aws`];
+  release('private', 'v1.0.0');
+  await download(larder, module, '1.0.0');
+  await untilStored(module, '1.0.0');
+  await larder.admin('PUT', '/blocks', { patterns: [`${address} 0.9.0`], reason: 'it is old' });
+  const paths = [
+    ...['versions', '1.0.0/download', '1.0.0/package.tar.gz'].map(
+      (end) => `/registry/${larder.name}/v1/modules/${module}/${end}`,
+    ),
+    `/registry/${larder.name}/dates/${module}`,
+    `/admin/versions?address=${address}`,
+    `/admin/release?address=${address}&version=1.0.0`,
+  ];
+  for (const path of paths) {
+    const statuses = [];
+    for (const headers of [asReader, asReader, {}, { authorization: 'Bearer unknown' }])
+      statuses.push((await larder.get(path, { headers })).status.toString().replace('204', '200'));
+    expect(statuses, path).toEqual(['200', '200', '401', '401']);
+  }
+  for (const path of ['/admin/search?query=private', `/registry/${larder.name}/blocks`]) {
+    expect(`${(await larder.get(path, { headers: asReader })).body}`).toContain(module);
+    expect(`${(await larder.get(path)).body}`).not.toContain('private');
+  }
+  const refs = `/git/${GIT_HOST}/${repositoryOf('private')}/info/refs?service=git-upload-pack`;
+  expect((await larder.get(refs, { headers: asReader })).status).toBe(404);
+  await expect.poll(async () => (await larder.command(['usage', address])).output).toContain('reader');
+});
+
+describe('the refresh request', async () => {
+  const { token } = await larder.admin('POST', '/tokens', { name: 'hook', roles: ['refresh'] });
+  const post = (headers, body = {}) =>
+    larder.get('/admin/refresh', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body: JSON.stringify(body),
+    });
+
+  test('has a token that can do nothing else, which is stored with no role that 0.3 does not know', async () => {
+    const headers = { authorization: `Bearer ${token}` };
+    for (const path of [
+      '/v1/modules/platform/tags/aws/versions',
+      '/v1/modules/acme/net/aws/versions',
+      '/admin/search',
+      '/admin/status',
+    ])
+      expect((await larder.get(path, { headers })).status, path).toBe(403);
+    expect([(await post({})).status, (await post(asReader)).status]).toEqual([401, 403]);
+    expect((await larder.admin('GET', '/tokens')).tokens).toMatchObject([{ name: 'hook', roles: ['refresh'] }]);
+    expect(readFileSync(join(larder.data, 'state/tokens.json'), 'utf8')).not.toContain('refresh');
+  });
+
+  test('with another method than POST is told so', async () => {
+    const answer = await larder.get('/admin/refresh', { headers: { authorization: `Bearer ${token}` } });
+    expect([answer.status, answer.headers.allow]).toEqual([405, 'POST']);
+    expect(answer.json().errors).toEqual(['/admin/refresh takes POST, not GET']);
+  });
+
+  test('is the webhook of GitHub and of GitLab, and reaches another replica', async () => {
+    const replica = await startOwn({ data: larder.data }, larder.name);
+    const url = `https://${GIT_HOST}/${repositoryOf('hooked')}`;
+    const ofGitHub = { authorization: `Basic ${btoa(`hook:${token}`)}` };
+    expect((await askAsReader(replica, 'platform/hooked/aws/versions')).status).toBe(404);
+
+    release('hooked', 'v1.0.0');
+    const pushed = await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: url } });
+    expect(pushed.json()).toEqual({ repositories: 1, isDone: true });
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
+
+    release('hooked', 'v1.1.0');
+    await post(
+      { 'x-gitlab-token': token },
+      { object_kind: 'tag_push', ref: 'refs/tags/v1.1.0', project: { git_http_url: url } },
+    );
+    expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0', '1.1.0']);
+
+    const website = `https://${GIT_HOST}/platform/website.git`;
+    const ignored = [
+      await post(ofGitHub, { ref: 'refs/heads/main', repository: { clone_url: url } }),
+      await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: website } }),
+    ];
+    expect(ignored.map((answer) => answer.json().repositories)).toEqual([0, 0]);
+    expect(registry.count('website.git')).toBe(0);
+  });
+
+  test('covers all known modules when it names none, and is refused while the mirror is sealed', async () => {
+    const own = await startOwn();
+    repositories.commit(MONOREPO, { 'modules/all/main.tf': '' });
+    release('all', 'v1.0.0');
+    await listVersions(own, 'platform/all/aws');
+    release('all', 'v1.1.0');
+    expect(await own.command(['refresh'])).toEqual({ exitCode: 0, output: 'fetched 2 repositories\n' });
+    expect(await listVersions(own, 'platform/all/aws')).toEqual(['1.0.0', '1.1.0']);
+    await expect(refresh('acme/net/aws', own)).rejects.toThrow('does not make acme/net/aws from git tags');
+    await own.admin('PUT', '/seal', { sealed: true });
+    await expect(refresh('platform/all/aws', own)).rejects.toThrow('503');
+  });
+});
+
+test('doctor counts the tags that fit, looks for the directory in the newest one, and says what it has not checked', async () => {
+  release('checked', 'v1.0.0');
+  release('checked', 'nightly');
+  release('unfit', 'release-1.0');
+  repositories.commit('infra/together.git', { 'checked/main.tf': '' }, 'v1.10.0');
+  repositories.commit(MONOREPO, { 'modules/newest/main.tf': '' }, 'modules/newest/v9.0.0');
+  const targets = ['platform/checked', 'platform/unfit', 'together/checked', 'together/typo'].map(
+    (path) => `${larder.name}/${path}/aws`,
+  );
+  const { output } = await larder.command(['doctor', ...targets]);
+  expect(output).toMatch(/failed.*none of the 1 tags .* one of them is "release-1.0"/);
+  expect(output).toMatch(/ok .*together\/checked.* v1.10.0 has the directory checked/);
+  expect(output).toMatch(/failed .*together\/typo.* v1.10.0 .* has no directory typo/);
+  expect(output).toMatch(/ok .*infra .* modules\/newest\/v9.0.0 has the directory modules\/newest/);
+  expect(output).toMatch(/1 of the 2 tags of .*terraform-aws-checked.git fit \{version\}/);
+  expect(output).toMatch(/failed.*lost.git|lost.*failed/);
+  expect((await larder.command(['doctor', 'platform/checked/aws'])).output).toContain(`write ${targets[0]}`);
+  const unnamed = (await larder.command(['doctor'])).output;
+  expect(unnamed).toContain(`name a module, as in larder doctor ${larder.name}/platform/network/aws`);
+  expect(unnamed).toMatch(/not checked .*together .* fit \{version\}; name a module to have its directory checked/);
+});
