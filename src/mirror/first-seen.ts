@@ -98,12 +98,12 @@ export class FirstSeenRecords {
     if (found === 'unreachable') return;
     const text = JSON.stringify(dates);
     try {
-      this.store.requireLastProof();
-      if (found !== 'bad') await this.catalog.writeText(record, text);
-      this.remember(record, text, dates);
-      await this.store.files.writeText(copyOf(record), text);
+      await this.store.write(async (files) => {
+        if (found !== 'bad') await this.catalog.writeText(record, text);
+        this.remember(record, text, dates);
+        await files.writeText(copyOf(record), text);
+      });
       if (this.unwritten.get(record) === dates) this.unwritten.delete(record);
-      await this.store.leaveWitness();
     } catch (error) {
       this.store.logger.warn('a record could not be written', { record, error });
     }
@@ -112,16 +112,13 @@ export class FirstSeenRecords {
   /** @throws STORAGE when the dates are unreachable or unreadable, and no earlier ones are known */
   private async read(record: string): Promise<Reading> {
     const copy = copyOf(record);
-    const inRecord = await this.readFile(record, record, () => this.catalog.readText(record));
+    const inRecord = await this.readFile(record, record);
     if (inRecord.found === 'good') {
       if (this.troubled.delete(record)) this.store.report(copy, undefined);
       return { dates: inRecord.dates, record: 'good' };
     }
     const known = this.lastGood.get(record)?.dates;
-    const inCopy =
-      inRecord.found === 'unreachable'
-        ? inRecord
-        : await this.readFile(record, copy, () => this.store.files.readText(copy));
+    const inCopy = inRecord.found === 'unreachable' ? inRecord : await this.readFile(record, copy);
     const isBad = inRecord.found === 'bad' || inCopy.found === 'bad';
     if (!isBad && inCopy.found !== 'unreachable') this.troubled.delete(record);
     if (inCopy.found === 'absent' && inRecord.found === 'absent') return { dates: undefined, record: 'absent' };
@@ -136,12 +133,10 @@ export class FirstSeenRecords {
   private async readFile(
     record: string,
     path: string,
-    readText: () => Promise<string | undefined>,
   ): Promise<{ found: Reading['record']; dates?: FirstSeen; error?: unknown }> {
     let text: string | undefined;
     try {
-      text = await readText();
-      if (text === undefined) await this.store.prove();
+      text = await this.store.readText(path, path === record ? this.catalog : undefined);
     } catch (cause) {
       const error = await this.store.explainFailure(path, cause);
       this.troubled.add(record);
@@ -163,23 +158,18 @@ export class FirstSeenRecords {
 
   private remember(record: string, text: string, dates: FirstSeen): void {
     if (this.lastGood.get(record)?.text !== text) this.lastGood.set(record, { text, dates });
-    this.store.noteContent();
   }
 
   /** Copies each record that is newer than its copy. */
   private async copyAll(signal: AbortSignal): Promise<void> {
-    const { files } = this.store;
-    const copiedAt = new Map<string, number>();
-    for await (const { path, modifiedAt } of files.walk(COPIES)) copiedAt.set(path, modifiedAt);
-    if (copiedAt.size > 0) this.store.noteContent();
+    const copiedAt = new Map((await this.store.list(COPIES)).map(({ path, modifiedAt }) => [path, modifiedAt]));
     for (const directory of [...(await this.catalog.survey()).directories.keys()]) {
       signal.throwIfAborted();
       const record = directory + RECORD;
       const entry = (await this.catalog.recall(directory)).get(RECORD.slice(1));
       if (!entry || entry.modifiedAt <= (copiedAt.get(copyOf(record)) ?? 0)) continue;
-      const { dates } = await this.readFile(record, record, () => this.catalog.readText(record));
-      this.store.requireLastProof();
-      if (dates) await files.writeText(copyOf(record), JSON.stringify(dates));
+      const { dates } = await this.readFile(record, record);
+      if (dates) await this.store.write((files) => files.writeText(copyOf(record), JSON.stringify(dates)));
     }
   }
 }

@@ -6,7 +6,7 @@ import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import { remember } from '../remember.ts';
-import { type Files, readChanged, type TaggedText } from './files.ts';
+import { type FileInfo, type Files, readChanged, type TaggedText } from './files.ts';
 import { State, type StateFile } from './state.ts';
 import type { Witness } from './witness.ts';
 
@@ -26,7 +26,8 @@ export interface StateProblem {
 
 /**
  * Follows the files that hold state, all with one listing, and knows what is wrong with them. It also tells the store
- * from what may stand in its place, such as the empty directory below a mount that has vanished.
+ * from what may stand in its place, such as the empty directory below a mount that has vanished. All state is read and
+ * written through its methods, which make that proof.
  */
 export class StateStore {
   /** Why the store is unreachable; undefined while it is not. */
@@ -101,12 +102,59 @@ export class StateStore {
     if (this.mismatch) throw this.mismatch;
   }
 
-  /** Looks again for a file that a read has not found. Returns it if it is there after all. @throws STORAGE */
-  async confirmAbsence(path: string): Promise<TaggedText | undefined> {
-    if (!(await this.files.list(posix.dirname(path))).includes(posix.basename(path))) return undefined;
-    const found = await readChanged(this.files, path, undefined);
-    if (found) return found;
-    throw new LarderError('STORAGE', 'the store lists it, but answers that it does not exist');
+  /**
+   * Reads a file of state that is kept for each address. A file counts as absent only if the store proves itself.
+   * @throws STORAGE
+   */
+  async readText(path: string, from: Pick<Files, 'readText'> = this.files): Promise<string | undefined> {
+    const text = await from.readText(path);
+    if (text === undefined) await this.prove();
+    else this.hasContent = true;
+    return text;
+  }
+
+  /** Lists a directory of state. It counts as empty only if the store proves itself. @throws STORAGE */
+  async list(directory: string): Promise<FileInfo[]> {
+    const found: FileInfo[] = [];
+    for await (const file of this.files.walk(directory)) found.push(file);
+    if (found.length === 0) await this.prove();
+    else this.hasContent = true;
+    return found;
+  }
+
+  /**
+   * Reads a followed file again. Believes a change, and above all that the file is gone, only if the store proves itself.
+   * @param seen the last result, which is returned if the file is unchanged
+   * @param good the last good text, if there is one
+   * @throws STORAGE
+   */
+  async reload(
+    { path, isKey }: StateFile<unknown>,
+    seen: TaggedText | undefined,
+    good: { readonly text: string | undefined } | undefined,
+  ): Promise<TaggedText | undefined> {
+    let found = await readChanged(this.files, path, seen);
+    if (good && found?.text === good.text) return found;
+    const isProven = await this.prove();
+    if (!found && !isProven && good)
+      throw new LarderError('STORAGE', 'it is gone, and the store has no ID to prove itself');
+    found ??= await this.confirmAbsence(path);
+    if (found && !isKey) this.hasContent = true;
+    return found;
+  }
+
+  /**
+   * Runs a function that writes state. The store is proven before and also afterwards, because a mount may vanish during
+   * the write. From then on the next start expects this store, unless only a key was written.
+   * @throws STORAGE, and what `work` throws
+   */
+  async write<T>(work: (files: Files) => Promise<T>, { isKey }: Pick<StateFile<T>, 'isKey'> = {}): Promise<T> {
+    await this.prove();
+    const result = await work(this.files);
+    await this.prove();
+    if (!isKey) this.hasContent = true;
+    await this.leaveWitness();
+    return result;
   }
 
   /** Finds out whether a read has failed because of the store or of the file, and reports it. Returns what to throw. */
@@ -150,11 +198,6 @@ export class StateStore {
     if (failures.length > 0) throw new LarderError('STORAGE', [...new Set(failures)].join('. '));
   }
 
-  /** Notes that the store holds something whose loss would open the mirror. */
-  noteContent(): void {
-    this.hasContent = true;
-  }
-
   /** Lets this process leave a witness. Commands do not, because they may run as any user on any copy of a store. */
   async allowWitness(): Promise<void> {
     this.mayLeaveWitness = true;
@@ -162,8 +205,16 @@ export class StateStore {
   }
 
   /** Makes sure that the next start expects this store, once it has something to lose. */
-  async leaveWitness(): Promise<void> {
+  private async leaveWitness(): Promise<void> {
     if (this.mayLeaveWitness && this.hasContent && this.id !== undefined) await this.witness?.write(this.id);
+  }
+
+  /** Looks again for a file that a read has not found. Returns it if it is there after all. @throws STORAGE */
+  private async confirmAbsence(path: string): Promise<TaggedText | undefined> {
+    if (!(await this.files.list(posix.dirname(path))).includes(posix.basename(path))) return undefined;
+    const found = await readChanged(this.files, path, undefined);
+    if (found) return found;
+    throw new LarderError('STORAGE', 'the store lists it, but answers that it does not exist');
   }
 
   private async recall(): Promise<void> {

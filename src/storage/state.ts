@@ -3,8 +3,7 @@ import { Turns } from '../async.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
-import type { Files } from './files.ts';
-import { readChanged, type TaggedText } from './files.ts';
+import type { Files, TaggedText } from './files.ts';
 import { locateSyntaxError } from './json-syntax.ts';
 
 /** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */
@@ -28,14 +27,15 @@ export interface StateFile<T> {
 
 /** What a `State` needs of the `StateStore`, which documents these methods. */
 interface StateHome {
-  readonly files: Files;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
-  prove(): Promise<boolean>;
-  leaveWitness(): Promise<void>;
-  confirmAbsence(path: string): Promise<TaggedText | undefined>;
+  reload(
+    file: StateFile<unknown>,
+    seen: TaggedText | undefined,
+    good: { readonly text: string | undefined } | undefined,
+  ): Promise<TaggedText | undefined>;
+  write<T>(work: (files: Files) => Promise<T>, file: Pick<StateFile<T>, 'isKey'>): Promise<T>;
   explainFailure(path: string, cause: unknown): Promise<unknown>;
   report(path: string, problem: { condition: 'damaged'; message: string } | undefined): void;
-  noteContent(): void;
 }
 
 /**
@@ -86,7 +86,7 @@ export class State<T> {
     const number = ++this.begun;
     let found: TaggedText | undefined;
     try {
-      found = await this.load();
+      found = await this.store.reload(this.file, this.seen, this.good);
     } catch (error) {
       const failure = await this.store.explainFailure(this.file.path, error);
       if (number > this.accepted) this.failure = failure;
@@ -119,8 +119,7 @@ export class State<T> {
    * @throws STORAGE, and what `change` throws
    */
   update(change: (value: T) => T): Promise<T> {
-    const { files } = this.store;
-    return this.write(async () => {
+    return this.write(async (files) => {
       await this.read();
       return updateText(files, this.file.path, (text) => {
         if (text !== undefined || this.good?.text === undefined) return this.format(change(this.parse(text)));
@@ -131,51 +130,34 @@ export class State<T> {
 
   /** Stores a value in place of whatever is there, also of a damaged file. @throws STORAGE */
   replace(value: T): Promise<T> {
-    return this.write(async () => {
+    return this.write(async (files) => {
       const text = this.format(value);
-      await this.store.files.writeText(this.file.path, text);
+      await files.writeText(this.file.path, text);
       return text;
     });
   }
 
   /** Returns the stored value. If there is no file, the first replica that asks creates it. @throws STORAGE */
   async readOrCreate(create: () => NonNullable<T> | Promise<NonNullable<T>>): Promise<NonNullable<T>> {
-    const { files } = this.store;
     const value = await this.read();
     if (this.good?.text !== undefined) return value as NonNullable<T>;
-    return (await this.write(async () =>
+    return (await this.write(async (files) =>
       files.createText(this.file.path, this.format(await create())),
     )) as NonNullable<T>;
   }
 
   /** Runs one write after the other. @param write returns the text that is stored afterwards */
-  private write(write: () => Promise<string>): Promise<T> {
+  private write(write: (files: Files) => Promise<string>): Promise<T> {
     return this.writes.run(this.file.path, async () => {
-      await this.store.prove();
-      const text = await write();
-      const number = ++this.begun;
-      await this.store.prove(); // or the text may lie where a mount has been
-      const value = this.accept(number, { text });
-      await this.store.leaveWitness();
-      return value;
+      const numbered = async (files: Files) => ({ text: await write(files), number: ++this.begun });
+      const { text, number } = await this.store.write(numbered, this.file);
+      return this.accept(number, { text });
     });
-  }
-
-  /** Reads the file. Believes a change, and above all that the file is gone, only if the store proves itself. */
-  private async load(): Promise<TaggedText | undefined> {
-    const { files } = this.store;
-    const { path } = this.file;
-    const found = await readChanged(files, path, this.seen);
-    if (this.good && found?.text === this.good.text) return found;
-    const isProven = await this.store.prove();
-    if (found) return found;
-    if (!isProven && this.good) throw new LarderError('STORAGE', 'it is gone, and the store has no ID to prove itself');
-    return this.store.confirmAbsence(path);
   }
 
   private accept(number: number, found: TaggedText | undefined): T {
     if (number < this.accepted) return this.value;
-    const { path, isKey } = this.file;
+    const { path } = this.file;
     const text = found?.text;
     this.accepted = number;
     this.seen = found;
@@ -193,7 +175,6 @@ export class State<T> {
     }
     this.failure = undefined;
     this.store.report(path, undefined);
-    if (text !== undefined && !isKey) this.store.noteContent();
     return this.good.value;
   }
 

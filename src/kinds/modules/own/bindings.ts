@@ -92,21 +92,16 @@ export class Bindings {
 
   async read(module: string): Promise<Bound> {
     const file = fileOf(module);
-    const text = await this.store.files.readText(file);
-    if (text === undefined) await this.store.prove();
-    return this.parse(file, text);
+    return parse(file, await this.store.readText(file));
   }
 
   /** Changes the bindings that are stored now, while no other replica does. Returns the new ones. */
   async update(module: string, change: (bound: Bound) => Bound): Promise<Bound> {
     const file = fileOf(module);
-    await this.store.prove();
-    const text = await updateText(this.store.files, file, (text) => JSON.stringify(change(this.parse(file, text))));
-    await this.store.prove(); // or the text may lie where a mount has been
-    const bound = this.parse(file, text);
+    const changeText = (text: string | undefined): string => JSON.stringify(change(parse(file, text)));
+    const text = await this.store.write((files) => updateText(files, file, changeText));
     this.known.delete(file);
-    await this.store.leaveWitness();
-    return bound;
+    return parse(file, text);
   }
 
   /** Returns the bindings of all modules, and why the others cannot be read. Reads only the files that have changed. */
@@ -122,7 +117,7 @@ export class Bindings {
       modules.set(module, bound);
     };
     const reads: Promise<unknown>[] = [];
-    for await (const { path, size, modifiedAt, tag } of this.store.files.walk(ROOT)) {
+    for (const { path, size, modifiedAt, tag } of await this.store.list(ROOT)) {
       if (path.endsWith(SUFFIX))
         reads.push(read(path, `${size} ${modifiedAt} ${tag}`).catch((error) => failures.push(error)));
     }
@@ -130,12 +125,10 @@ export class Bindings {
     this.known = known;
     return { modules, failures };
   }
+}
 
-  private parse(file: string, text: string | undefined): Bound {
-    if (text === undefined) return {};
-    this.store.noteContent();
-    return parseStored(file, boundSchema, text, DAMAGED_HINT);
-  }
+function parse(file: string, text: string | undefined): Bound {
+  return text === undefined ? {} : parseStored(file, boundSchema, text, DAMAGED_HINT);
 }
 
 function fileOf(module: string): string {
