@@ -2,12 +2,15 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Response } from 'express';
+import type { RouteParameters } from 'express-serve-static-core';
+import * as z from 'zod';
 import type { Incoming } from '../cache/artifact.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Download } from '../mirror/download.ts';
 import type { View, Views } from '../mirror/view.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { Files } from '../storage/files.ts';
+import { type Route, route } from './route.ts';
 import { sendArtifact } from './send.ts';
 
 /** What the routes of one kind work with. Both `open` functions act with the rights of an operator. */
@@ -30,6 +33,82 @@ export function transferPartsOf<Address, M>(
     files,
     scratch,
   };
+}
+
+const nothing = z.object({});
+
+/** The routes that export and import the record of a version. A file is compared with its record, so that is imported first. */
+export function recordRoutes<Path extends string, Schema extends z.ZodType>(record: {
+  readonly path: Path;
+  /** For the summaries, such as `the release of a tool`. */
+  readonly noun: string;
+  readonly schema: Schema;
+  /** Of the answer, if it is not `schema`. */
+  readonly answer?: z.ZodType;
+  export(params: RouteParameters<Path>): Promise<unknown>;
+  import(params: RouteParameters<Path>, record: z.output<Schema>): Promise<unknown>;
+}): Route[] {
+  const { path, noun, schema, answer = schema as z.ZodType } = record;
+  return [
+    route({
+      method: 'get',
+      path,
+      summary: `Export ${noun}`,
+      role: 'admin',
+      answer,
+      handle: ({ params }) => record.export(params),
+    }),
+    route({
+      method: 'put',
+      path,
+      summary: `Import ${noun}`,
+      role: 'admin',
+      isChange: 'without body',
+      body: schema,
+      answer: nothing,
+      handle: async ({ params, body }) => {
+        await record.import(params, body);
+        return {};
+      },
+    }),
+  ];
+}
+
+/** The routes that export and import a file of a version. */
+export function fileRoutes<Path extends string>(file: {
+  readonly path: Path;
+  /** For the summaries, such as `a file of a tool`. */
+  readonly noun: string;
+  readonly mediaType: `${string}/${string}`;
+  /** Calls `sendStored`. */
+  send(params: RouteParameters<Path>, res: Response): Promise<void>;
+  /** Returns the file with `upload` as the source of its bytes. */
+  receive(params: RouteParameters<Path>, upload: Incoming): Promise<Download>;
+}): Route[] {
+  const { path, noun, mediaType } = file;
+  return [
+    route({
+      method: 'get',
+      path,
+      summary: `Export ${noun}`,
+      role: 'admin',
+      answer: mediaType,
+      handle: ({ params, res }) => file.send(params, res),
+    }),
+    route({
+      method: 'put',
+      path,
+      summary: `Import ${noun}`,
+      role: 'admin',
+      isChange: true,
+      body: 'application/octet-stream',
+      answer: nothing,
+      handle: async ({ params, req }) => {
+        await (await file.receive(params, uploadIn(req))).store();
+        return {};
+      },
+    }),
+  ];
 }
 
 /** Sends a file of the store. This does not count as use, or an export would make everything look needed. */

@@ -7,7 +7,7 @@ import { ignoreNotFound } from '../../errors.ts';
 import type { Route } from '../../http/route.ts';
 import { route } from '../../http/route.ts';
 import type { TransferParts } from '../../http/transfer.ts';
-import { ifStored, sendStored, uploadIn } from '../../http/transfer.ts';
+import { fileRoutes, ifStored, recordRoutes, sendStored } from '../../http/transfer.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import { archiveIn, programIn } from './params.ts';
@@ -15,25 +15,22 @@ import { releaseSchema } from './release.ts';
 
 const PROVIDER = '/files/providers/:hostname/:namespace/:type';
 
-const nothing = z.object({});
-
 export type ProviderTransferParts = TransferParts<Program, MirroredProvider>;
 
-/** The routes for `export` and `import`. An archive is compared with its release, so the release is imported first. */
+/** The routes for `export` and `import`. */
 export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
   const { open, openSealed } = parts;
   return [
-    route({
-      method: 'get',
+    ...recordRoutes({
       path: `${PROVIDER}/:version.release.json`,
-      summary: 'Export the release of a provider',
-      role: 'admin',
-      answer: releaseSchema,
-      handle: async ({ params }) => {
+      noun: 'the release of a provider',
+      schema: releaseSchema,
+      export: async (params) => {
         const [provider, version] = [programIn(params), parseVersion(params.version)];
         const stored = await ifStored(openSealed(provider).release(version)).catch(ignoreNotFound);
         return (stored ?? (await open(provider).release(version))).value;
       },
+      import: (params, release) => open(programIn(params)).importRelease(parseVersion(params.version), release),
     }),
     route({
       method: 'get',
@@ -46,40 +43,14 @@ export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
         return (await ifStored(provider.hashes(parseVersion(params.version)))).value;
       },
     }),
-    route({
-      method: 'put',
-      path: `${PROVIDER}/:version.release.json`,
-      summary: 'Import the release of a provider',
-      isChange: 'without body',
-      role: 'admin',
-      body: releaseSchema,
-      answer: nothing,
-      handle: async ({ params, body }) => {
-        await open(programIn(params)).importRelease(parseVersion(params.version), body);
-        return {};
-      },
-    }),
-    route({
-      method: 'get',
+    ...fileRoutes({
       path: `${PROVIDER}/:file`,
-      summary: 'Export the archive of a provider',
-      role: 'admin',
-      answer: 'application/zip',
-      handle: ({ params, res }) => sendArchive(parts, res, archiveIn(params)),
-    }),
-    route({
-      method: 'put',
-      path: `${PROVIDER}/:file`,
-      summary: 'Import the archive of a provider',
-      role: 'admin',
-      isChange: true,
-      body: 'application/octet-stream',
-      answer: nothing,
-      handle: async ({ params, req }) => {
+      noun: 'the archive of a provider',
+      mediaType: 'application/zip',
+      send: (params, res) => sendArchive(parts, res, archiveIn(params)),
+      receive: (params, upload) => {
         const { program, version, build } = archiveIn(params);
-        const archive = await open(program).findArchive(version, build, uploadIn(req));
-        await archive.store();
-        return {};
+        return open(program).findArchive(version, build, upload);
       },
     }),
   ];

@@ -1,8 +1,7 @@
-import * as z from 'zod';
 import { TOOL_HOST, type Tool } from '../../address/tool.ts';
 import { parseVersion } from '../../address/version.ts';
 import { type Route, route } from '../../http/route.ts';
-import { ifStored, sendStored, type TransferParts, uploadIn } from '../../http/transfer.ts';
+import { fileRoutes, ifStored, recordRoutes, sendStored, type TransferParts } from '../../http/transfer.ts';
 import { toolDetailsSchema } from './details.ts';
 import { assetName, toolLayout } from './layout.ts';
 import type { MirroredTool } from './mirrored-tool.ts';
@@ -10,20 +9,18 @@ import { toolIn } from './params.ts';
 import { releaseSchema } from './release.ts';
 
 const TOOL = `/files/tools/${TOOL_HOST}/:owner/:name` as const;
+const FILE_TYPE = 'application/octet-stream';
 
-const nothing = z.object({});
-
-/** Carries releases and their files from one mirror to another. A file is compared with its release, so that comes first. */
+/** Carries releases and their files from one mirror to another. */
 export function toolTransferRoutes({ open, openSealed, files }: TransferParts<Tool, MirroredTool>): Route[] {
   return [
-    route({
-      method: 'get',
+    ...recordRoutes({
       path: `${TOOL}/:version.release.json`,
-      summary: 'Export the release of a tool',
-      role: 'admin',
-      answer: releaseSchema,
-      handle: async ({ params }) =>
+      noun: 'the release of a tool',
+      schema: releaseSchema,
+      export: async (params) =>
         (await ifStored(openSealed(toolIn(params)).release(parseVersion(params.version)))).value,
+      import: (params, release) => open(toolIn(params)).importRelease(parseVersion(params.version), release),
     }),
     route({
       method: 'get',
@@ -33,45 +30,17 @@ export function toolTransferRoutes({ open, openSealed, files }: TransferParts<To
       answer: toolDetailsSchema,
       handle: ({ params }) => ifStored(openSealed(toolIn(params)).describe(parseVersion(params.version))),
     }),
-    route({
-      method: 'put',
-      path: `${TOOL}/:version.release.json`,
-      summary: 'Import the release of a tool',
-      role: 'admin',
-      isChange: 'without body',
-      body: releaseSchema,
-      answer: nothing,
-      handle: async ({ params, body }) => {
-        await open(toolIn(params)).importRelease(parseVersion(params.version), body);
-        return {};
-      },
-    }),
-    route({
-      method: 'get',
+    ...fileRoutes({
       path: `${TOOL}/:version/:file`,
-      summary: 'Export a file of a tool',
-      role: 'admin',
-      answer: 'application/octet-stream',
-      handle: async ({ params, res }) => {
+      noun: 'a file of a tool',
+      mediaType: FILE_TYPE,
+      send: async (params, res) => {
         const [tool, version] = [toolIn(params), parseVersion(params.version)];
         const found = await ifStored(openSealed(tool).findFile(version, params.file));
         const path = `${toolLayout.directoryOf(`${tool}`)}/${assetName(version, params.file)}`;
-        await sendStored(files, res, path, found, 'application/octet-stream');
+        await sendStored(files, res, path, found, FILE_TYPE);
       },
-    }),
-    route({
-      method: 'put',
-      path: `${TOOL}/:version/:file`,
-      summary: 'Import a file of a tool',
-      role: 'admin',
-      isChange: true,
-      body: 'application/octet-stream',
-      answer: nothing,
-      handle: async ({ params, req }) => {
-        const file = await open(toolIn(params)).findFile(parseVersion(params.version), params.file, uploadIn(req));
-        await file.store();
-        return {};
-      },
+      receive: (params, upload) => open(toolIn(params)).findFile(parseVersion(params.version), params.file, upload),
     }),
   ];
 }
