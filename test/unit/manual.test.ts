@@ -2,10 +2,9 @@
  * Every YAML example of the manual is a configuration file, unless a comment in its first line names another file:
  * `# warm.yaml` is a warm list, `# values.yaml` is for the Helm chart, and any other name is for another program.
  */
-import fs, { readdirSync, writeFileSync } from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { beforeAll, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { grantFor } from '../../src/policy/claims.ts';
@@ -13,15 +12,7 @@ import { readWarmList } from '../../src/terraform/warm-list.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
-// The keys and tokens that the examples name count as present.
-beforeAll(() => {
-  const spy = vi.spyOn(fs, 'existsSync').mockReturnValue(true);
-  syncBuiltinESMExports();
-  return () => {
-    spy.mockRestore();
-    syncBuiltinESMExports();
-  };
-});
+const NAMED_FILE = /(?<=: )(?:\/(?:etc|run|var\/run)\/[\w./-]+|[\w-]+\.(?:pem|crt|key)\b)/g;
 
 const pages = ['README.md', ...readdirSync(join(ROOT, 'docs'), { recursive: true }).map((name) => `docs/${name}`)];
 const examples = pages
@@ -30,8 +21,12 @@ const examples = pages
   .filter(({ language }) => /^ya?ml$/.test(language));
 
 function load(text: string) {
-  const file = join(temporaryDirectory(), 'larder.yaml');
-  writeFileSync(file, text);
+  const directory = temporaryDirectory();
+  const file = join(directory, 'larder.yaml');
+  // The keys and tokens that the examples name have to exist.
+  const present = join(directory, 'present');
+  writeFileSync(present, 'secret');
+  writeFileSync(file, text.replace(NAMED_FILE, present));
   const variables = Array.from(text.matchAll(/\$\{(\w+)\}/g), ([, name]) => [name, `value-of-${name}`]);
   return loadConfig(file, Object.fromEntries(variables));
 }
