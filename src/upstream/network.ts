@@ -1,7 +1,7 @@
 import type { SecureContext, SecureContextOptions } from 'node:tls';
 import { proxyFor } from './proxy.ts';
 import { SecretPaths } from './secret-paths.ts';
-import { createTrust, readCommonAuthorities, splitCertificates, tlsOptions } from './trust.ts';
+import { addSystemDirectory, createTrust, readCommonAuthorities, splitCertificates, tlsOptions } from './trust.ts';
 import type { Certificates } from './upstream.ts';
 import { Via } from './via.ts';
 
@@ -12,6 +12,7 @@ import { Via } from './via.ts';
 export class Network {
   readonly via = new Via();
   private commonAuthorities: string[] | undefined;
+  private commonGitAuthorities: string[] | undefined;
 
   /** @param variables the environment variables, such as HTTPS_PROXY and SSL_CERT_FILE */
   constructor(
@@ -31,6 +32,12 @@ export class Network {
   authorities(ca = ''): string[] {
     this.commonAuthorities ??= readCommonAuthorities(this.variables);
     return [...this.commonAuthorities, ...splitCertificates(ca)];
+  }
+
+  /** Returns the CAs for git, which also trusts those in the machine's CA directory, as it does without Larder. */
+  gitAuthorities(ca = ''): string[] {
+    this.commonGitAuthorities ??= addSystemDirectory(this.authorities());
+    return [...this.commonGitAuthorities, ...splitCertificates(ca)];
   }
 
   /** Returns the TLS settings of a client. */

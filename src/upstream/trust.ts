@@ -11,6 +11,7 @@ const SYSTEM_BUNDLES = [
   '/etc/ssl/ca-bundle.pem',
   '/etc/ssl/cert.pem',
 ];
+const SYSTEM_DIRECTORY = '/etc/ssl/certs';
 const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]*CERTIFICATE-----/g;
 
 /**
@@ -43,8 +44,16 @@ export function tlsOptions(authorities: string[]): SecureContextOptions & { allo
 export function readCommonAuthorities(variables: NodeJS.ProcessEnv): string[] {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: directories = '', NODE_EXTRA_CA_CERTS: extra } = variables;
   const paths = [bundle || SYSTEM_BUNDLES.find(existsSync), extra, ...directories.split(delimiter).flatMap(listFiles)];
-  const all = [...rootCertificates, ...paths.flatMap((path) => (path ? readAuthorities(path) : []))];
-  return [...new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
+  return withoutDuplicates([...rootCertificates, ...paths.flatMap((path) => (path ? readAuthorities(path) : []))]);
+}
+
+/** Adds the CAs in the machine's CA directory. Most of them are in its bundle too. */
+export function addSystemDirectory(authorities: readonly string[]): string[] {
+  return withoutDuplicates([...authorities, ...listFiles(SYSTEM_DIRECTORY).flatMap(readAuthorities)]);
+}
+
+function withoutDuplicates(certificates: readonly string[]): string[] {
+  return [...new Map(certificates.map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
 }
 
 /** Returns the certificates in a file; none when it cannot be read, as in Go. */

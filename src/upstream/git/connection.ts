@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { CONFIG_DIRECTORY } from '../../installation.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { Network } from '../network.ts';
 import { portOf } from '../proxy.ts';
@@ -29,6 +30,8 @@ export function environmentOf(
     ['http.lowSpeedTime', '60'], // for a minute
     ['http.proxy', spellProxy(network.proxyFor(target))],
     ['http.sslCAInfo', caFile],
+    // A directory without certificates. `caFile` has those of the machine, and loading them again takes git 0.1 s or more.
+    ['http.sslCAPath', resolve(CONFIG_DIRECTORY, 'git')],
     ['http.proxySSLCAInfo', caFile],
     ['http.extraHeader', `Via: ${network.via.header()}`],
     ...(authorization ? [['http.extraHeader', `Authorization: ${authorization}`]] : []),

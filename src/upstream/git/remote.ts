@@ -159,7 +159,7 @@ export class Remote {
     const caFile = resolve(this.options.scratch, randomUUID());
     const { network } = this.options.client;
     const env = environmentOf(network, connection, caFile);
-    const trusted = network.authorities(connection.upstream.certificates().ca);
+    const trusted = network.gitAuthorities(connection.upstream.certificates().ca);
     try {
       await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
       return await runGit(directory, args, { env, signal });
