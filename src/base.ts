@@ -93,7 +93,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
     metrics,
     timing,
   });
-  const workers = new Workers(join(environment.programDirectory, 'worker.js'), metrics);
+  const workers = new Workers(join(environment.programDirectory, 'worker.js'), metrics, environment.createThreads);
   const cliCredentials = cliConfig
     ? new CliCredentials(cliConfig, (file) => workers.run('hclToJson', file), variables, logger)
     : undefined;

@@ -1,4 +1,5 @@
 import { homedir } from 'node:os';
+import type { Piscina } from 'piscina';
 import { TIMING, type Timing } from './timing.ts';
 
 /** What a Larder takes from the process that runs it. Tests give each Larder its own, so several fit into one process. */
@@ -11,7 +12,11 @@ export interface Environment {
   /** Has the built files that are loaded by path: `worker.js`, the web UI and the set-up scripts. */
   readonly programDirectory: string;
   readonly timing: Timing;
+  /** Replaces `new Piscina`. Tests share their worker threads, because a thread takes 0.5 s to load the HCL parser. */
+  readonly createThreads?: CreateThreads;
 }
+
+export type CreateThreads = (options: ConstructorParameters<typeof Piscina>[0]) => Pick<Piscina, 'run' | 'destroy'>;
 
 export function processEnvironment(version: string): Environment {
   return {

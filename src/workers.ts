@@ -1,6 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { type BulkheadPolicy, bulkhead } from 'cockatiel';
 import { Piscina } from 'piscina';
+import type { CreateThreads } from './environment.ts';
 import { type ErrorCode, LarderError } from './errors.ts';
 import type { Metrics } from './metrics.ts';
 import { NICE_INCREMENT } from './priority.ts';
@@ -18,7 +19,7 @@ export interface TaskOptions {
 }
 
 interface Pool {
-  readonly threads: Piscina;
+  readonly threads: ReturnType<CreateThreads>;
   /** Piscina has a queue too, but does not tell when a task leaves it. */
   readonly queue: BulkheadPolicy;
   readonly timeoutMs: number;
@@ -27,6 +28,12 @@ interface Pool {
 }
 
 const WASM_PAGES_PER_MIB = 16;
+
+export const startThreads: CreateThreads = (options) => {
+  const threads = new Piscina(options);
+  threads.on('error', () => {}); // of a thread without a task, which is replaced
+  return threads;
+};
 
 /** Runs the functions of `worker.ts` in other threads, each with a deadline and a memory limit. */
 export class Workers {
@@ -37,6 +44,7 @@ export class Workers {
   constructor(
     private readonly filename: string,
     private readonly metrics: Metrics,
+    private readonly createThreads = startThreads,
     private readonly memoryMiB = 512,
   ) {
     // `resourceLimits` does not cover WebAssembly, in which the HCL parser runs.
@@ -83,7 +91,7 @@ export class Workers {
   }
 
   private createPool(maxThreads: number, timeoutMs: number, code: ErrorCode): Pool {
-    const threads = new Piscina({
+    const threads = this.createThreads({
       filename: this.filename,
       minThreads: 0,
       maxThreads,
@@ -92,7 +100,6 @@ export class Workers {
       // With a larger young generation, tens of megabytes of used chunks wait for the garbage collector in each thread.
       resourceLimits: { maxOldGenerationSizeMb: this.memoryMiB, maxYoungGenerationSizeMb: 6 },
     });
-    threads.on('error', () => {}); // of a thread without a task, which is replaced
     return { threads, queue: bulkhead(maxThreads, Number.POSITIVE_INFINITY), timeoutMs, code };
   }
 

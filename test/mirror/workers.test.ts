@@ -3,7 +3,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Metrics } from '../../src/metrics.ts';
-import { Workers } from '../../src/workers.ts';
+import { startThreads, Workers } from '../../src/workers.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -18,7 +18,7 @@ writeFileSync(
   export const grow = () => { for (const all = []; ; ) all.push(new Array(10_000).fill(0)); };
   export const parse = (text) => createRequire('${root}/')('@cdktn/hcl2json').parse('main.tf', text);`,
 );
-const workers = new Workers(file, new Metrics(), 64);
+const workers = new Workers(file, new Metrics(), startThreads, 64);
 atEnd(() => workers.close());
 
 test.for([false, true])(

@@ -1,5 +1,7 @@
 /** Runs Larder and its commands in the test's own process, which is several times cheaper than starting the program. */
+
 import { readFileSync } from 'node:fs';
+import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { vi } from 'vitest';
@@ -7,8 +9,10 @@ import type { App } from '../../src/app.ts';
 import { Turns } from '../../src/async.ts';
 import { createProgram, runProgram } from '../../src/cli/program.ts';
 import { prepareServer } from '../../src/cli/run-server.ts';
-import type { Environment } from '../../src/environment.ts';
+import type { CreateThreads, Environment } from '../../src/environment.ts';
+import { remember } from '../../src/remember.ts';
 import { TIMING, type Timing } from '../../src/timing.ts';
+import { startThreads } from '../../src/workers.ts';
 import { type CommandResult, Larder, type LarderOptions } from './larder.ts';
 import { PROGRAM_DIRECTORY } from './parts.ts';
 import { atEnd, freePort } from './resources.ts';
@@ -21,7 +25,7 @@ const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../pac
  */
 const QUICK: Timing = {
   ...TIMING,
-  statePollMs: 150,
+  statePollMs: 250,
   changesPollMs: 200,
   listingMs: 1_000,
   countsMs: 500,
@@ -29,6 +33,16 @@ const QUICK: Timing = {
   retryMs: 10,
   warmPausesMs: [100, 300],
 };
+
+const pools = new Map<unknown, ReturnType<CreateThreads>>();
+
+/** Gives all Larders of this process the same worker threads. They end when they are idle, or with the process. */
+const createThreads: CreateThreads = (options) => {
+  const pool = remember(pools, options?.maxThreads, () => startThreads(options));
+  return { run: (task, runOptions) => pool.run(task, runOptions), destroy: async () => {} };
+};
+
+const INSTALLATION = { version, programDirectory: PROGRAM_DIRECTORY, createThreads };
 
 interface InProcessOptions extends LarderOptions {
   readonly timing?: Partial<Timing>;
@@ -45,6 +59,8 @@ export class InProcessLarder extends Larder {
   private readonly environment: Environment;
   private app: App | undefined;
   private log = '';
+  /** A TLS handshake costs more than most requests do. */
+  protected override readonly agent = new Agent({ keepAlive: true });
 
   constructor(port: number, options: InProcessOptions) {
     super(port, options);
@@ -52,7 +68,7 @@ export class InProcessLarder extends Larder {
       this.log += text;
     });
     const timing = { ...QUICK, ...options.timing };
-    this.environment = { version, variables: this.env, log, programDirectory: PROGRAM_DIRECTORY, timing };
+    this.environment = { ...INSTALLATION, variables: this.env, log, timing };
     atEnd(() => this.kill());
   }
 
@@ -70,6 +86,7 @@ export class InProcessLarder extends Larder {
     const { app } = this;
     this.app = undefined;
     await app?.close();
+    this.agent.destroy();
   }
 
   /** Cuts all connections first. It still writes what it has pending, so a test of a crash needs the built program. */
@@ -95,12 +112,11 @@ const turns = new Turns();
 
 /** Its subcommands exist once in a process, so all tests share it. */
 export const program = createProgram({
-  version,
+  ...INSTALLATION,
   get variables() {
     return process.env;
   },
   log: collect(writeOutput),
-  programDirectory: PROGRAM_DIRECTORY,
   timing: QUICK,
 });
 

@@ -38,7 +38,7 @@ interface RequestOptions {
   headers?: Record<string, string>;
   body?: string | Buffer;
   /** To use a connection again. */
-  agent?: Agent;
+  agent?: Agent | false;
 }
 
 /** A Larder as its clients and operators see it: the built program, or one in the test's process (`in-process.ts`). */
@@ -51,6 +51,8 @@ export abstract class Larder {
   private readonly ca = join(inject('identity'), 'ca.pem');
   private trust = createSecureContext({ ca: readFileSync(this.ca) });
   readonly configFile = join(this.data, '../config.yaml');
+  /** For requests over HTTPS that name none. `false` opens a connection for each. */
+  protected readonly agent: Agent | false = false;
   protected readonly env: Record<string, string | undefined>;
 
   constructor(port: number, { registry, config = {}, env }: LarderOptions) {
@@ -148,8 +150,10 @@ export abstract class Larder {
     { method = 'GET', headers = {}, body, agent }: RequestOptions = {},
   ): Promise<IncomingMessage> {
     const signal = AbortSignal.timeout(60_000);
-    const send = this.url.startsWith('https:') ? request : requestInPlain;
-    const sent = send(this.url + path, { method, headers, secureContext: this.trust, agent: agent ?? false, signal });
+    const isSecure = this.url.startsWith('https:');
+    const send = isSecure ? request : requestInPlain;
+    agent ??= isSecure && this.agent;
+    const sent = send(this.url + path, { method, headers, secureContext: this.trust, agent, signal });
     sent.end(body);
     const [response] = await once(sent, 'response');
     return response;
