@@ -41,6 +41,7 @@ import { discoverCached } from './mirror/cached-discovery.ts';
 import { FirstSeenRecords } from './mirror/first-seen.ts';
 import { OuterBlocks } from './mirror/outer-blocks.ts';
 import { Refresher } from './mirror/refresher.ts';
+import { RegistryHosts } from './mirror/registry-hosts.ts';
 import { UsedLists } from './mirror/used-lists.ts';
 import { Views } from './mirror/view.ts';
 import { Follower } from './needs/follow.ts';
@@ -200,6 +201,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     stateStore: store,
     upstreamClient,
     health: upstreamClient.health,
+    registryHosts: new RegistryHosts(),
     discover: discoverServices,
     permissions: new MetadataCache(inMemory(), cacheTiming, metrics),
     createLocalCache: (own) => new MetadataCache(inMemory(), { ...cacheTiming, ...own }, metrics),

@@ -41,8 +41,8 @@ export interface FailedConnection {
 }
 
 /**
- * What an error has beside its code and its message. Code decides by these fields and never reads a message, so messages
- * can be reworded. To wrap an error and keep its fields, pass it as the details of the new one.
+ * What an error has beside its code and its message. Code decides by these fields, and not by the message or the cause,
+ * so both can change. To wrap an error and keep its fields, pass it as the details of the new one.
  */
 export interface ErrorDetails {
   /** What the reader can do about it. */
@@ -51,6 +51,13 @@ export interface ErrorDetails {
   readonly retryAfter?: number | undefined;
   readonly answer?: FailedAnswer | undefined;
   readonly connection?: FailedConnection | undefined;
+  /** The host gave no answer or asked for a pause. Other failures, such as a 500, may concern a single path. */
+  readonly isHostDown?: boolean | undefined;
+  /** With SEALED: the item itself is stored, and the message names the part that it lacks, such as a git submodule. */
+  readonly isPartMissing?: boolean | undefined;
+  /** Git cannot fetch this ref alone, or not without its history. A fetch of all branches and tags may succeed. */
+  readonly needsFullFetch?: boolean | undefined;
+  /** Only for the log. */
   readonly cause?: unknown;
 }
 
@@ -60,17 +67,23 @@ export class LarderError extends Error {
   readonly retryAfter: number | undefined;
   readonly answer: FailedAnswer | undefined;
   readonly connection: FailedConnection | undefined;
+  readonly isHostDown: boolean | undefined;
+  readonly isPartMissing: boolean | undefined;
+  readonly needsFullFetch: boolean | undefined;
 
   constructor(
     readonly code: ErrorCode,
     message: string,
-    { hint, retryAfter, answer, connection, cause }: ErrorDetails = {},
+    details: ErrorDetails = {},
   ) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.hint = hint;
-    this.retryAfter = retryAfter;
-    this.answer = answer;
-    this.connection = connection;
+    super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    this.hint = details.hint;
+    this.retryAfter = details.retryAfter;
+    this.answer = details.answer;
+    this.connection = details.connection;
+    this.isHostDown = details.isHostDown;
+    this.isPartMissing = details.isPartMissing;
+    this.needsFullFetch = details.needsFullFetch;
   }
 }
 

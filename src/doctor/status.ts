@@ -6,11 +6,9 @@ import { explain, hasCode, LarderError } from '../errors.ts';
 import { countStored, NOTHING_STORED, type Store, storedCountsSchema } from '../inventory/inventory.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
+import type { LastTrouble } from '../upstream/health.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
-
-/** The status shows a failure of this age or less in place of the note that the upstream is slow. */
-const RECENT_FAILURE_MS = 60_000;
 
 const AUDIT_LOG_MS = 2_000;
 
@@ -67,7 +65,7 @@ export async function readStatus(
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
-  const troubles = findTroubles(client);
+  const troubles = client.health.listLastTroubles();
   return {
     sealed: isSealed(),
     warnings: [
@@ -78,10 +76,7 @@ export async function readStatus(
       ...client.health.describe(),
       ...unknownWarnings,
     ],
-    registries: Object.keys(upstreams.hosts).map((hostname) => ({
-      hostname,
-      lastTrouble: troubles.get(hostname),
-    })),
+    registries: Object.keys(upstreams.hosts).map((hostname) => describeHost(hostname, troubles)),
     otherHosts: listOtherHosts(config, troubles),
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
@@ -89,26 +84,18 @@ export async function readStatus(
   };
 }
 
-/** Returns the last failure of each upstream. One that is slow or silent is in trouble before any request has failed. */
-function findTroubles({ troubles, health }: Dependencies['client']): Dependencies['client']['troubles'] {
-  const found = new Map(troubles);
-  for (const { name, registry, message } of health.listLate()) {
-    const upstream = registry === 'git' ? `git ${name}` : registry;
-    const hasJustFailed = Date.now() - Date.parse(troubles.get(upstream)?.at ?? '') < RECENT_FAILURE_MS;
-    if (!hasJustFailed) found.set(upstream, { at: new Date().toISOString(), message });
-  }
-  return found;
+function describeHost(hostname: string, troubles: readonly LastTrouble[], isGit = false): Status['registries'][number] {
+  const last = troubles.find(({ upstream }) => hostname === (isGit ? upstream.gitHost : upstream.hostname));
+  return { hostname, lastTrouble: last && { at: new Date(last.at).toISOString(), message: last.message } };
 }
 
 function listOtherHosts(
   { clis, tools, git }: Dependencies['config'],
-  troubles: Dependencies['client']['troubles'],
+  troubles: readonly LastTrouble[],
 ): Status['otherHosts'] {
-  const troubledGitHosts = [...troubles.keys()].flatMap((key) => /^git (.+)/.exec(key)?.[1] ?? []);
+  const troubledGitHosts = troubles.flatMap(({ upstream }) => upstream.gitHost ?? []);
   const describe = (serves: 'CLIs' | 'tools' | 'git', hostnames: string[]) =>
-    Array.from(new Set(hostnames), (hostname) => {
-      return { hostname, serves, lastTrouble: troubles.get(serves === 'git' ? `git ${hostname}` : hostname) };
-    });
+    Array.from(new Set(hostnames), (hostname) => ({ ...describeHost(hostname, troubles, serves === 'git'), serves }));
   return [
     ...describe(
       'CLIs',

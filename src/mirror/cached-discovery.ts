@@ -19,10 +19,8 @@ export async function discoverCached(
   upstream: Upstream,
   { metadata, unstored, freshMs }: DiscoveryCaches,
 ): Promise<Services> {
-  const name = `discovery ${upstream.hostname}`;
-  client.health.relate(name, discoveryUrl(upstream));
   const key = discoveryKey(upstream);
   const cache = client.network.secrets.hide(key) === key ? metadata : unstored;
   const load = (): Promise<Services> => discover(client, upstream);
-  return (await cache.read(key, freshMs, load, { hosts: client.health.of(name) })).value;
+  return (await cache.read(key, freshMs, load, { hosts: client.health.of(() => [discoveryUrl(upstream)]) })).value;
 }

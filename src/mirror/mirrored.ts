@@ -7,7 +7,7 @@ import type { Answer, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import { LarderError } from '../errors.ts';
 import type { Layout } from '../storage/layout.ts';
-import { filesOf, type HostHealth } from '../upstream/health.ts';
+import type { HostHealth } from '../upstream/health.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import { ClientRules } from './client-rules.ts';
@@ -103,7 +103,7 @@ export abstract class Mirrored<
   }
 
   get listHost(): HostState {
-    return this.origin.listHost;
+    return this.parts.health.of(() => [this.origin.listHost]);
   }
 
   /**
@@ -139,7 +139,8 @@ export abstract class Mirrored<
     if (answer.value.missingDates && answer.value.versions.length === 0) throw answer.value.missingDates;
     const displacing = selectDisplacing(answer.value);
     if (displacing.length === 0) return answer;
-    const fileHost = health.of(await this.relateFileHost(answer.value.stored));
+    const storedHost = await this.findStoredFileHost(answer.value.stored);
+    const fileHost = health.of(() => [storedHost ?? this.origin.fileHost]);
     return leaveOutInOutage(answer, displacing, { hostname, listHost: this.listHost, fileHost }, this.validity);
   }
 
@@ -196,9 +197,13 @@ export abstract class Mirrored<
     return this.origin.dates;
   }
 
-  /** Notes which host has the files, if the store tells. Returns the name under which `HostHealth` knows that host. */
-  protected async relateFileHost(_stored: readonly ListedVersion[]): Promise<string> {
-    return filesOf(`${this.address}`);
+  protected get releaseHosts(): HostState {
+    return this.parts.health.of(() => this.origin.releaseHosts);
+  }
+
+  /** Returns the host that has the files, if the records of stored versions name it. */
+  protected async findStoredFileHost(_stored: readonly ListedVersion[]): Promise<URL | undefined> {
+    return undefined;
   }
 
   /** Every question to the origin goes through this, so that a sealed view asks nobody. @throws SEALED */
@@ -269,7 +274,7 @@ export abstract class Mirrored<
       validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
       findStored: async () => recorded,
-      hosts: this.origin.releaseHosts,
+      hosts: this.releaseHosts,
     });
     return reading.catch((error) => store.rethrow(error));
   }

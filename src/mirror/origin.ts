@@ -1,18 +1,20 @@
-import type { HostState } from '../cache/metadata-cache.ts';
 import type { Dates } from '../upstream/publication-dates.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { VersionList } from '../upstream/version-list.ts';
 
 /**
  * Where the versions of one address come from, such as its registry. Each kind adds the methods for its files. An origin
- * applies no rule and keeps no answer: `Mirrored` does both.
+ * applies no rule, and leaves the caching of lists and releases to `Mirrored`. It names its hosts, each by any URL of it,
+ * so that `Mirrored` can tell when they are in trouble.
  */
 export interface Origin {
   readonly upstream: Upstream;
-  /** The health of the host that has the list of versions. */
-  readonly listHost: HostState;
-  /** The health of all hosts that are needed to describe one version. */
-  readonly releaseHosts: HostState;
+  /** The host that has the list of versions. */
+  readonly listHost: URL;
+  /** All hosts that are needed to describe one version. */
+  readonly releaseHosts: readonly URL[];
+  /** The host that has the files. Undefined while no answer of a registry has named it. */
+  readonly fileHost: URL | undefined;
   /** Undefined when the origin does not tell when versions were published. */
   readonly dates: DateSource | undefined;
   /**

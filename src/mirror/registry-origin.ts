@@ -1,24 +1,24 @@
 import { Module, type Provider } from '../address/address.ts';
-import type { HostState } from '../cache/metadata-cache.ts';
 import { hasCode } from '../errors.ts';
-import { discover, discoveryUrl, type Services, serviceUrl } from '../upstream/discovery.ts';
-import { apiOf, filesOf } from '../upstream/health.ts';
+import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { VersionList } from '../upstream/version-list.ts';
 import type { DateSource, Origin } from './origin.ts';
+import type { RegistryHosts, Service } from './registry-hosts.ts';
 
 /** What is needed to ask a registry. */
 export interface RegistryParts {
   readonly upstreamClient: UpstreamClient;
+  readonly registryHosts: RegistryHosts;
   /** Returns the services of a registry, from the cache if it can. */
   readonly discover: (upstream: Upstream) => Promise<Services>;
 }
 
 /** A provider or a module at a registry, whose API is found by service discovery. */
 export abstract class RegistryOrigin<A extends Provider | Module> implements Origin {
-  private readonly service: 'providers' | 'modules';
+  private readonly service: Service;
 
   constructor(
     protected readonly parts: RegistryParts,
@@ -30,14 +30,16 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
 
   abstract versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
 
-  get listHost(): HostState {
-    return this.parts.upstreamClient.health.of(apiOf(this.upstream.hostname, this.service));
+  get listHost(): URL {
+    return this.parts.registryHosts.apiOf(this.upstream, this.service);
   }
 
-  /** After a start the file host of this address is not known yet, so those of the whole registry count too. */
-  get releaseHosts(): HostState {
-    const { hostname } = this.upstream;
-    return this.parts.upstreamClient.health.of(apiOf(hostname, this.service), filesOf(this.address), filesOf(hostname));
+  get releaseHosts(): readonly URL[] {
+    return [this.listHost];
+  }
+
+  get fileHost(): URL | undefined {
+    return this.parts.registryHosts.filesOf(this.address);
   }
 
   get dates(): DateSource | undefined {
@@ -57,11 +59,9 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
    */
   protected async ask<T>(question: (base: string) => Promise<T>): Promise<T> {
     const { upstream, service } = this;
-    const { upstreamClient, discover: findServices } = this.parts;
-    const api = apiOf(upstream.hostname, service);
-    upstreamClient.health.relate(api, discoveryUrl(upstream)); // until the services are known
+    const { upstreamClient, registryHosts, discover: findServices } = this.parts;
     const base = serviceUrl(await findServices(upstream), `${service}.v1`, upstream.hostname);
-    upstreamClient.health.relate(api, new URL(base));
+    registryHosts.noteApi(upstream, service, new URL(base));
     return question(base).catch(async (error) => {
       if (hasCode(error, 'NOT_FOUND')) await discover(upstreamClient, upstream);
       throw error;

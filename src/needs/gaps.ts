@@ -60,8 +60,7 @@ async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> |
   try {
     return (await find()).size === undefined ? notStored : undefined;
   } catch (error) {
-    // An error with a cause names the part that is missing, such as a git submodule.
-    if (hasCode(error, 'SEALED')) return error.cause ? { ...notStored, reason: error.message } : notStored;
+    if (hasCode(error, 'SEALED')) return error.isPartMissing ? { ...notStored, reason: error.message } : notStored;
     // A sealed mirror knows only what is stored, so the upstream may still have the item.
     if (hasCode(error, 'NOT_FOUND')) return { ...notStored, reason: `in the store, ${explain(error)}` };
     if (error instanceof LarderError) return { reason: explain(error), code: error.code };

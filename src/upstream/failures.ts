@@ -1,7 +1,7 @@
-import type { IncomingHttpHeaders } from 'node:http';
-import { type ErrorCode, type ErrorDetails, type FailedAnswer, hasCode, LarderError } from '../errors.ts';
+import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
+import { pauseError, type Refusal, readPause } from './pause.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -38,16 +38,9 @@ const PROXY_HINTS = [
 ] as const;
 
 /** An answer that is not the one asked for. */
-interface WrongAnswer {
+interface WrongAnswer extends Refusal {
   /** Knows the secrets that the answer may repeat. */
   readonly network: Network;
-  readonly url: URL;
-  readonly statusCode: number;
-  readonly headers: IncomingHttpHeaders;
-  /** Its body, or the start of it. */
-  readonly text: string;
-  /** The Authorization header of the request, so that it can be hidden when the answer repeats it. */
-  readonly authorization: string | undefined;
 }
 
 /**
@@ -63,12 +56,8 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
   const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
   const hasProxy = hint === NEEDS_PROXY && network.proxyFor(url) !== undefined;
   const connection = { reason, isTimeout: /timed?out/i.test(reason), isAtProxy: proxy !== undefined };
-  return new LarderError('UPSTREAM_UNREACHABLE', said, { cause: error, connection, hint: hasProxy ? undefined : hint });
-}
-
-/** Whether a host gave no answer or asked for a pause. An answer such as 500 may concern a single provider. */
-export function isHostDown(error: unknown): boolean {
-  return hasCode(error, 'UPSTREAM_UNREACHABLE') && (error.cause !== undefined || error.retryAfter !== undefined);
+  const details = { cause: error, connection, isHostDown: true, hint: hasProxy ? undefined : hint };
+  return new LarderError('UPSTREAM_UNREACHABLE', said, details);
 }
 
 /**
@@ -76,7 +65,7 @@ export function isHostDown(error: unknown): boolean {
  * @param setting the setting that would give the host credentials, for the hint
  */
 export function errorOf(answer: WrongAnswer, setting: string): LarderError {
-  const { statusCode: status, url, headers, text, authorization } = answer;
+  const { statusCode: status, url, text, authorization } = answer;
   const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
     new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });
   const { code, hint: advice } = parseObject(text) ?? {};
@@ -92,10 +81,12 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     if (isMissing || !titleOf(text)) return fail('NOT_FOUND', said);
     return fail('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
   }
-  // GitHub also answers 403 when its rate limit is used up, and says when that ends in seconds since the epoch.
-  const resetAt = headers['x-ratelimit-remaining'] === '0' ? Number(headers['x-ratelimit-reset']) : undefined;
-  const isRationed = status === 403 && Boolean(headers['x-ratelimit-limit'] && (resetAt || headers['retry-after']));
-  if (status === 401 || (status === 403 && !isRationed)) {
+  const pause = readPause(answer, setting);
+  if (pause) {
+    const error = pauseError(url.host, pause);
+    return pause.limit ? error : fail('UPSTREAM_UNREACHABLE', said, { retryAfter: error.retryAfter, isHostDown: true });
+  }
+  if (status === 401 || status === 403) {
     const hint = authorization
       ? `check the credentials configured for ${url.host}`
       : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
@@ -105,12 +96,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     const hint = `check the url of the upstream, or ${LOOP_HINT}`;
     return fail('UPSTREAM_INVALID', `${url.host} leads to this mirror instead of the registry`, { hint });
   }
-  if (status === 429 || isRationed || status >= 500) {
-    const asked = `${headers['retry-after']}`; // seconds or a date
-    const retryAfter = Number(asked) || ((Date.parse(asked) || (resetAt ?? 0) * 1_000) - Date.now()) / 1_000;
-    return fail('UPSTREAM_UNREACHABLE', said, { retryAfter: retryAfter > 0 ? retryAfter : undefined });
-  }
-  return fail('UPSTREAM_INVALID', said);
+  return fail(status === 429 || status >= 500 ? 'UPSTREAM_UNREACHABLE' : 'UPSTREAM_INVALID', said);
 }
 
 function meaningOf(text: string): FailedAnswer['meaning'] {

@@ -1,27 +1,41 @@
 import { LRUCache } from 'lru-cache';
 import type { Background } from '../background.ts';
 import type { HostState, Trouble } from '../cache/metadata-cache.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Timing } from '../timing.ts';
-import { isHostDown } from './failures.ts';
+import { type Pause, pauseError, scopeOf } from './pause.ts';
+import type { Upstream } from './upstream.ts';
 
 /** When a download has had no answer for this long, its host is probed. Some hosts fetch a file before they answer. */
 const SUSPECT_MS = 5_000;
 const CHECK_EVERY_MS = 250;
-/** A longer `Retry-After` is cut to this, so that recovery takes 10 s at most. */
-const LONGEST_PAUSE_MS = 8_000;
+/** The longest time between two probes when a host passes on the pause of another one, so that recovery takes 10 s at most. */
+const LONGEST_PROBE_GAP_MS = 8_000;
 /** A host is down when so many different requests in a row got no answer. A single path may fail by itself. */
 const DOWN_AFTER_PATHS = 3;
 /** A host that nobody has needed for this long is no longer probed. */
 const FORGET_AFTER_MS = 3_600_000;
 
+/** A failure of this age or less is reported in place of the note that its host is slow. */
+const RECENT_FAILURE_MS = 60_000;
+
+/** The configured upstream that a host is asked for. Its hostname is a label of metrics. */
+export type AskedFor = Pick<Upstream, 'hostname' | 'gitHost'>;
+
+/** The last failure of an upstream. It stays after a recovery, and may be a refusal or an invalid answer. */
+export interface LastTrouble {
+  readonly upstream: AskedFor;
+  /** In milliseconds since the epoch. */
+  readonly at: number;
+  readonly message: string;
+}
+
 /** One request to a host, with its retries and redirects. */
 export interface HostRequest {
   readonly url: URL;
-  /** The configured registry that it is made for, or `git`. A label of metrics. */
-  readonly registry: string;
+  readonly upstream: AskedFor;
   /** Whether a healthy host may take long for it. Such a request is also sent while its host is down. */
   readonly isDownload: boolean;
   /** Asks the host something small, within a deadline. Throws as the request does. */
@@ -35,23 +49,12 @@ export interface HostRequest {
   readonly cancelled?: AbortSignal | undefined;
 }
 
-/** Names the host of a registry's API, for `relate`. */
-export function apiOf(hostname: string, kind: 'providers' | 'modules'): string {
-  return `${kind} ${hostname}`;
-}
-
-/** Names the host that has the files of a provider, a module or a repository; for a registry, the one used last. */
-export function filesOf(owner: { toString(): string }): string {
-  return `files ${owner}`;
-}
-
 /**
- * Knows which registries, file hosts and git hosts are slow, silent or failing. It learns that from all requests, and
- * probes such a host in the background until it is back.
+ * Has one record for each registry, file host and git host: whether it is slow, silent or failing, the pause that it has
+ * asked for, and its last failure. Learns that from all requests, and probes a host in trouble until it is back.
  */
 export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>({ max: 1_000 });
-  private readonly origins = new LRUCache<string, string>({ max: 20_000 });
 
   constructor(
     private readonly timing: Timing,
@@ -69,21 +72,26 @@ export class HostHealth {
     return host.observe(request, send);
   }
 
-  /** Notes that a host has sent `Retry-After`, before the request is tried again. */
-  notePause(url: URL, error: LarderError): void {
-    this.hostAt(url).fail(error);
+  notePause(url: URL, pause: Pause): void {
+    this.hostAt(url).notePause(pause);
   }
 
-  /** Notes which host something is at. @param name such as one from `apiOf` or `filesOf` */
-  relate(name: string, url: URL): void {
-    this.origins.set(name, originOf(url));
+  /** @throws UPSTREAM_UNREACHABLE with `retryAfter`, during the pause of a host */
+  requireNoPause(url: URL, hasCredentials: boolean): void {
+    this.hostAt(url).requireNoPause(hasCredentials);
   }
 
-  /** Returns the state of the hosts that the names are related to, now or later. */
-  of(...names: string[]): HostState {
+  /** Remembers an error for `listLastTroubles`, if it is the fault of the upstream. */
+  noteLastTrouble(url: URL, upstream: AskedFor, error: unknown): void {
+    if (hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'INTEGRITY'))
+      this.hostAt(url).lastTroubles.set(nameOf(upstream), { upstream, at: Date.now(), message: error.message });
+  }
+
+  /** Returns the state of some hosts. @param listHosts is called for each question, because answers may name new hosts */
+  of(listHosts: () => readonly (URL | undefined)[]): HostState {
     const findTroubled = (): Host | undefined => {
-      for (const name of names) {
-        const host = this.hosts.peek(this.origins.get(name) ?? '');
+      for (const url of listHosts()) {
+        const host = url && this.hosts.peek(originOf(url));
         if (host?.findTrouble()) return host;
       }
     };
@@ -92,30 +100,33 @@ export class HostHealth {
 
   /** Returns one sentence for each host in trouble. They may name private addresses, so they are for operators. */
   describe(): string[] {
-    return [...this.hosts.values()].flatMap((host) => host.findFullError()?.message ?? []);
+    return [...this.hosts.values()].flatMap((host) => host.findFullError() ?? []).map(explain);
   }
 
-  /** Lists the hosts that are slow or silent now, each with the `registry` of its last request. */
-  listLate(): { name: string; registry: string; message: string }[] {
-    return [...this.hosts.values()].flatMap((host) => {
+  /** Returns the last trouble of each upstream. One that is slow or silent is in trouble before any request has failed. */
+  listLastTroubles(): LastTrouble[] {
+    const hosts = [...this.hosts.values()];
+    const failures = hosts.flatMap((host) => [...host.lastTroubles.values()]).sort((a, b) => a.at - b.at);
+    const newest = new Map(failures.map((failure) => [nameOf(failure.upstream), failure]));
+    for (const host of hosts) {
+      const { upstream } = host;
       const trouble = host.findTrouble();
-      if (!trouble || trouble.kind === 'failing') return [];
-      return [{ name: host.name, registry: host.registry, message: trouble.error.message }];
-    });
+      if (!upstream || !trouble || trouble.kind === 'failing') continue;
+      const hasJustFailed = Date.now() - (newest.get(nameOf(upstream))?.at ?? 0) < RECENT_FAILURE_MS;
+      if (!hasJustFailed) newest.set(nameOf(upstream), { upstream, at: Date.now(), message: trouble.error.message });
+    }
+    return [...newest.values()];
   }
 
   /** Starts the probes that are due, and reports changes. */
   private check(logger: Pick<Logger, 'info' | 'warn'>): void {
     const counts = new Map<string, number>();
-    for (const [origin, host] of [...this.hosts.entries()]) {
-      const isForgotten = performance.now() - host.neededAt > FORGET_AFTER_MS;
-      const isTroubled = !isForgotten && host.findTrouble() !== undefined;
-      counts.set(host.registry, (counts.get(host.registry) ?? 0) + Number(isTroubled));
-      if (isForgotten) this.hosts.delete(origin);
-      else {
-        host.reportChange(logger);
-        host.probeIfDue();
-      }
+    for (const host of [...this.hosts.values()]) {
+      if (performance.now() - host.neededAt > FORGET_AFTER_MS) host.forget();
+      host.reportChange(logger);
+      host.probeIfDue();
+      const registry = host.upstream?.hostname;
+      if (registry) counts.set(registry, (counts.get(registry) ?? 0) + (host.findTrouble() ? 1 : 0));
     }
     for (const [registry, count] of counts) this.metrics.troubledHosts.set({ host: registry }, count);
   }
@@ -129,11 +140,18 @@ export class HostHealth {
 
 /** Times are by `performance.now()`. */
 class Host {
-  registry = '';
+  /** Of its last request. */
+  upstream: AskedFor | undefined;
+  /** By the name of the upstream. A file host may serve several. */
+  readonly lastTroubles = new Map<string, LastTrouble>();
   neededAt = performance.now();
   /** Whether the log has its current trouble. */
   private isReported = false;
   private trouble: Trouble | undefined;
+  /** By the requests that they hold for. They may be over. */
+  private readonly pauses: { all?: Pause; anonymous?: Pause } = {};
+  /** Whether any request has had credentials, so that a limit for requests without them is no trouble. */
+  private getsCredentials = false;
   /** The error of the request that has failed last, with the address that `trouble` leaves out. */
   private lastFailure: LarderError | undefined;
   /** The requests that began after the last prompt answer and still wait, the oldest first. */
@@ -155,6 +173,8 @@ class Host {
   ) {}
 
   findTrouble(): Trouble | undefined {
+    const paused = this.findPauseError(this.getsCredentials);
+    if (paused) return { kind: 'failing', error: paused };
     if (this.trouble || !this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload)) return this.trouble;
     return { kind: 'silent', error: this.tooSlow() };
   }
@@ -162,27 +182,46 @@ class Host {
   /** Returns the error of the current trouble with all its details, for operators. */
   findFullError(): LarderError | undefined {
     const trouble = this.findTrouble();
-    return trouble?.kind === 'failing' ? this.lastFailure : trouble?.error;
+    return trouble === this.trouble && trouble?.kind === 'failing' ? this.lastFailure : trouble?.error;
+  }
+
+  /** Keeps the pause that ends last. */
+  notePause(pause: Pause): void {
+    const scope = scopeOf(pause);
+    if (pause.until > (this.pauses[scope]?.until ?? 0)) this.pauses[scope] = pause;
+    this.neededAt = performance.now();
+  }
+
+  requireNoPause(hasCredentials: boolean): void {
+    this.getsCredentials ||= hasCredentials;
+    const error = this.findPauseError(hasCredentials);
+    if (error) throw error;
+  }
+
+  /** Ends the probes of a host that nobody needs. Its last failures stay. */
+  forget(): void {
+    this.forgetTrouble();
+    this.isReported = false;
   }
 
   /** Lets one refresh through every few seconds, which shows when only some paths of the host fail. */
   mayRefresh(): boolean {
     if (this.trouble?.kind === 'slow') return true;
     if (performance.now() < this.nextRefreshAt) return false;
-    this.nextRefreshAt = performance.now() + this.pauseAfter(this.trouble?.error);
+    this.nextRefreshAt = performance.now() + this.gapAfter(this.trouble?.error);
     return true;
   }
 
   /** @throws UPSTREAM_UNREACHABLE with the last reason, while the host is down */
   admit(request: HostRequest): void {
-    this.registry = request.registry;
+    this.upstream = request.upstream;
     this.neededAt = performance.now();
     this.latest = request;
     const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
     if (request.isDownload || !this.trouble || unanswered.length < DOWN_AFTER_PATHS) return;
-    const { message, hint, retryAfter, answer, connection } = this.trouble.error;
-    const said = `${message}; it is asked again in a few seconds`;
-    throw new LarderError('UPSTREAM_UNREACHABLE', said, { hint, retryAfter, answer, connection });
+    if (this.isPaused) return; // the error of the pause says when it is asked again
+    const { error } = this.trouble;
+    throw new LarderError('UPSTREAM_UNREACHABLE', `${error.message}; it is asked again in a few seconds`, error);
   }
 
   async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
@@ -191,15 +230,12 @@ class Host {
     const end = (error?: unknown): void => {
       const isLatestNews = this.waiting.delete(entry); // else the host has answered another request meanwhile
       const isLate = !request.isDownload && performance.now() - entry.startedAt >= this.timing.slowMs;
-      if (hasCode(error, 'SEALED')) {
-        this.forgetTrouble(); // no probe could find out when it ends
-        this.isReported = false;
-      }
+      if (hasCode(error, 'SEALED')) this.forget(); // no probe could find out when its trouble ends
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
-        if (!isLatestNews) return;
+        if (!isLatestNews || (error.retryAfter && this.isPaused)) return; // a pause ends by itself
         this.noteFailure(request, error);
-        if (isLate && isHostDown(error)) this.noteSilence();
+        if (isLate && error.isHostDown) this.noteSilence();
       } else if (!isLate) this.noteAnswer(request);
       else if (isLatestNews) this.noteLateAnswer(request);
     };
@@ -213,11 +249,11 @@ class Host {
     }
   }
 
-  fail(error: LarderError): void {
+  private fail(error: LarderError): void {
     this.lastFailure = error;
     this.trouble = { kind: 'failing', error: this.withoutAddress(error) };
     if (error.retryAfter === undefined) return;
-    this.nextProbeAt = performance.now() + this.pauseAfter(error);
+    this.nextProbeAt = performance.now() + this.gapAfter(error);
     this.nextRefreshAt = this.nextProbeAt;
   }
 
@@ -233,7 +269,7 @@ class Host {
    * was answered instead, so that one broken path does not keep its host in trouble.
    */
   probeIfDue(): void {
-    if (this.isProbing || performance.now() < this.nextProbeAt) return;
+    if (this.isProbing || performance.now() < this.nextProbeAt || this.findPauseError(this.getsCredentials)) return;
     if (!this.findTrouble() && !this.hasWaitedFor(SUSPECT_MS, () => true)) return;
     const triesAnother = this.faults.size === 1 && this.lastProbed === this.latest;
     const request = (triesAnother && this.lastAnswered) || this.latest;
@@ -246,6 +282,16 @@ class Host {
       .finally(() => {
         this.isProbing = false;
       });
+  }
+
+  private get isPaused(): boolean {
+    return this.findPauseError(false) !== undefined;
+  }
+
+  private findPauseError(hasCredentials: boolean): LarderError | undefined {
+    const { all, anonymous } = this.pauses;
+    const pause = [hasCredentials ? undefined : anonymous, all].find((each) => each && Date.now() < each.until);
+    return pause && pauseError(this.name, pause);
   }
 
   private noteAnswer(request: HostRequest): void {
@@ -279,8 +325,8 @@ class Host {
 
   /** An answer such as 500 may concern a single provider, so it counts for the host only when a second path has it. */
   private noteFailure({ url }: HostRequest, error: LarderError): void {
-    this.noteFault(url, isHostDown(error) ? 'unanswered' : 'error');
-    if (isHostDown(error) || this.faults.size > 1 || this.trouble) this.fail(error);
+    this.noteFault(url, error.isHostDown ? 'unanswered' : 'error');
+    if (error.isHostDown || this.faults.size > 1 || this.trouble) this.fail(error);
   }
 
   private noteFault({ pathname }: URL, fault: 'late' | 'error' | 'unanswered'): void {
@@ -309,9 +355,13 @@ class Host {
     );
   }
 
-  private pauseAfter(error: LarderError | undefined): number {
-    return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PAUSE_MS) : this.timing.probeMs;
+  private gapAfter(error: LarderError | undefined): number {
+    return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PROBE_GAP_MS) : this.timing.probeMs;
   }
+}
+
+function nameOf({ hostname, gitHost }: AskedFor): string {
+  return gitHost ? `git ${gitHost}` : hostname;
 }
 
 /** Unlike `URL.origin`, it also tells ssh hosts apart. */

@@ -1,5 +1,5 @@
 import { readToken } from '../settings/schema.ts';
-import { readAuthorities } from './trust.ts';
+import { readCertificates } from './trust.ts';
 import type { Upstream } from './upstream.ts';
 
 /** Describes a host that is no registry, such as an OIDC issuer. An operator has named it, so it may be private. */
@@ -12,7 +12,7 @@ export function namedHost(
     hostname: host,
     token: () => readToken({ tokenFile }, host),
     forwardsToken: false,
-    certificates: () => ({ ca: ca && readAuthorities(ca).join('\n'), cert: undefined, key: undefined }),
+    certificates: () => readCertificates(host, { ca }),
     privateNetwork: true,
     signatures: 'ignore',
   };

@@ -2,6 +2,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode } from '../errors.ts';
 
 const MAX_ATTEMPTS = 3;
+/** A timer may fire a little before a pause has ended by the clock. */
+const MARGIN_MS = 10;
 
 interface RetryOptions {
   /** The pause after the first attempt. It doubles with each further one. */
@@ -20,7 +22,7 @@ export async function retry<T>(
       return await attempt();
     } catch (error) {
       if (!hasCode(error, 'UPSTREAM_UNREACHABLE') || attempts === MAX_ATTEMPTS) throw error;
-      const waitMs = error.retryAfter ? error.retryAfter * 1_000 : retryMs * 2 ** (attempts - 1);
+      const waitMs = error.retryAfter ? error.retryAfter * 1_000 + MARGIN_MS : retryMs * 2 ** (attempts - 1);
       if (waitMs > longestWaitMs) throw error;
       await delay(waitMs, undefined, { signal }).catch(() => Promise.reject(error));
     }

@@ -3,6 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { LRUCache } from 'lru-cache';
+import { LarderError } from '../errors.ts';
+import type { Certificates } from './upstream.ts';
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the authorities of the machine. */
 const SYSTEM_BUNDLES = [
@@ -56,7 +58,28 @@ function withoutDuplicates(certificates: readonly string[]): string[] {
   return [...new Map(certificates.map((pem) => [pem.replace(/\s/g, ''), pem])).values()];
 }
 
-/** Returns the certificates in a file; none when it cannot be read, as in Go. */
+interface CertificateFiles {
+  readonly ca?: string | undefined;
+  readonly clientCertificate?: { readonly cert: string; readonly key: string } | undefined;
+}
+
+/**
+ * Reads the CA and the client certificate that the settings name for a host.
+ * @param owner the host or its settings, for the error
+ * @throws UPSTREAM_UNREACHABLE
+ */
+export function readCertificates(owner: string, { ca, clientCertificate: own }: CertificateFiles): Certificates {
+  const read = (setting: string, file: string | undefined): string | undefined => {
+    try {
+      return file && readFileSync(file, 'utf8');
+    } catch (cause) {
+      throw new LarderError('UPSTREAM_UNREACHABLE', `the ${setting} configured for ${owner} cannot be read`, { cause });
+    }
+  };
+  return { ca: read('ca', ca), cert: read('clientCertificate', own?.cert), key: read('clientCertificate', own?.key) };
+}
+
+/** Returns the certificates in a file that an environment variable names; none when it cannot be read, as in Go. */
 export function readAuthorities(file: string): string[] {
   try {
     return splitCertificates(readFileSync(file, 'utf8'));

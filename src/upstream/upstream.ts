@@ -2,6 +2,8 @@
 export interface Upstream {
   /** With the port unless it is 443. */
   readonly hostname: string;
+  /** Of a git host: its name, which `status` shows apart from a registry of the same name. */
+  readonly gitHost?: string;
   /** The bearer token for this host and port alone. */
   readonly token: () => Promise<string | undefined>;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */

@@ -11,6 +11,7 @@ import { ModuleRegistry } from '../../src/kinds/modules/registry.ts';
 import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
 import { ProviderRegistry } from '../../src/kinds/providers/registry.ts';
 import { Metrics } from '../../src/metrics.ts';
+import { RegistryHosts } from '../../src/mirror/registry-hosts.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
 import { readModule } from '../../src/terraform/configuration.ts';
 import { readLockFile } from '../../src/terraform/lock-file.ts';
@@ -173,7 +174,7 @@ fuzz('answers of registries are read or refused', fc.record({ document, edits })
     const modules = new ModuleRegistry(client, upstream, baseOf('modules.v1'));
     for (const listed of (await modules.versions(module)).versions) await modules.location(module, listed);
     const provider = Provider.parse(upstream.hostname, 'acme', 'fuzz');
-    const providers = new ProviderRegistry(client, upstream, baseOf('providers.v1'));
+    const providers = new ProviderRegistry(client, upstream, baseOf('providers.v1'), new RegistryHosts());
     for (const listed of (await providers.versions(provider)).versions) await providers.release(provider, listed);
     return true;
   });

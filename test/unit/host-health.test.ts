@@ -10,7 +10,7 @@ import { pass, sleep, timed, useFakeClock } from './clock.ts';
 useFakeClock();
 
 const unreachable = (details: object) => new LarderError('UPSTREAM_UNREACHABLE', 'no luck', details);
-const noConnection = (reason: string) => unreachable({ cause: reason, connection: { reason } });
+const noConnection = (reason: string) => unreachable({ isHostDown: true, connection: { reason } });
 const BEHAVIOURS = {
   good: () => sleep(80),
   slow: () => sleep(3_000),
@@ -19,9 +19,11 @@ const BEHAVIOURS = {
   refusing: () => sleep(600).then(() => Promise.reject(noConnection('ECONNREFUSED'))),
   failing: () => sleep(600).then(() => Promise.reject(unreachable({}))),
   sealed: () => Promise.reject(new LarderError('SEALED', 'the mirror is sealed')),
-  busy: () => sleep(80).then(() => Promise.reject(unreachable({ retryAfter: 3_600 }))),
+  busy: () => sleep(80).then(() => Promise.reject(unreachable({ retryAfter: 3_600, isHostDown: true }))),
 };
 type Behaviour = keyof typeof BEHAVIOURS;
+const REGISTRY = new URL('https://registry.test');
+const upstream = { hostname: 'r' };
 const PATHS = Array.from({ length: 10 }, (_, index) => `/p${index}`);
 
 /** A cache in front of one host, which knows an expired answer for each path. */
@@ -38,13 +40,12 @@ async function createMirror() {
       return Date.now();
     };
     const url = new URL(path, 'https://registry.test');
-    health.relate('api', url);
     return health.watch(
-      { url, registry: 'r', isDownload, cancelled, restart, probe: ask(isDownload ? '/' : path) },
+      { url, upstream, isDownload, cancelled, restart, probe: ask(isDownload ? '/' : path) },
       ask(path),
     );
   };
-  const hosts = health.of('api');
+  const hosts = health.of(() => [REGISTRY]);
   const read = (path: string) => cache.read(`list ${path}`, 0, () => send(path), { hosts });
   const init = async () => {
     for (const path of PATHS) await read(path);
@@ -165,16 +166,16 @@ test('only operators learn which address a host has failed for', async () => {
   const send = (path: string) => {
     const error = new LarderError('UPSTREAM_UNREACHABLE', `503 for ${path}`, {
       retryAfter: 1,
+      isHostDown: true,
       answer: { status: 503 },
     });
     const fail = () => Promise.reject(error);
     const url = new URL(path, 'https://registry.test');
-    health.relate('api', url);
-    return health.watch({ url, registry: 'r', isDownload: false, probe: fail }, fail).catch(({ message }) => message);
+    return health.watch({ url, upstream, isDownload: false, probe: fail }, fail).catch(({ message }) => message);
   };
   for (const path of ['/a', '/b', '/private']) expect(await send(path)).toBe(`503 for ${path}`);
   const forClients = 'registry.test answered 503 to another request';
   expect(await send('/public')).toBe(`${forClients}; it is asked again in a few seconds`);
-  expect(health.of('api').findTrouble().error.message).toBe(forClients);
+  expect(health.of(() => [REGISTRY]).findTrouble().error.message).toBe(forClients);
   expect(health.describe()).toEqual(['503 for /private']);
 });

@@ -13,7 +13,6 @@ import { refuseIfSealed } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { OpenFile } from '../../storage/files.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
-import { filesOf } from '../../upstream/health.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import type { ModuleLocation, ModuleSource } from '../../upstream/module-source.ts';
 import type { SecretPaths } from '../../upstream/secret-paths.ts';
@@ -193,15 +192,13 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /** Assumes that a new version has its files at the same host as the newest stored version. */
-  protected override async relateFileHost(stored: readonly ListedVersion[]): Promise<string> {
+  protected override async findStoredFileHost(stored: readonly ListedVersion[]): Promise<URL | undefined> {
     const newest = stored
       .map(({ version }) => version)
       .sort(compareVersions)
       .at(-1);
     const release = newest && (await this.findStoredIfKnown(newest));
-    if (release && 'source' in release.location)
-      this.parts.health.relate(filesOf(this.address), this.findFileHost(release.location.source));
-    return filesOf(this.address);
+    return release && 'source' in release.location ? this.findFileHost(release.location.source) : undefined;
   }
 
   private findFileHost(source: ModuleSource): URL {

@@ -4,9 +4,7 @@ import { CLIS, type Cli, HASHICORP, OPENTOFU } from '../../address/cli.ts';
 import type { Build } from '../../address/format.ts';
 import { canonicalVersion, type Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import type { HostState } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
-import { apiOf, filesOf } from '../../upstream/health.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { listOf } from '../../upstream/json.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -57,17 +55,15 @@ export class CliPublisher implements ProviderOrigin {
     this.sendsTokenForFiles = upstream.url !== undefined;
   }
 
-  get listHost(): HostState {
-    return this.client.health.of(apiOf(this.upstream.hostname, 'providers'));
+  get listHost(): URL {
+    return this.listUrl;
   }
 
-  get releaseHosts(): HostState {
-    const { hostname } = this.upstream;
-    return this.client.health.of(apiOf(hostname, 'providers'), filesOf(this.cli), filesOf(hostname));
+  get releaseHosts(): readonly URL[] {
+    return [this.listHost, this.fileHost];
   }
 
-  /** A URL of the host that has the files. */
-  get filesUrl(): URL {
+  get fileHost(): URL {
     return new URL(this.upstream.url ?? this.site.files(this.cli.name));
   }
 
@@ -139,9 +135,6 @@ export class CliPublisher implements ProviderOrigin {
 
   /** Asks the publisher. The list and the files that it names must exist, so a 404 becomes UPSTREAM_INVALID. */
   private ask<T>(question: () => Promise<T>, hintFor404?: string): Promise<T> {
-    const { health } = this.client;
-    health.relate(apiOf(this.upstream.hostname, 'providers'), this.listUrl);
-    health.relate(filesOf(this.cli), this.locate(this.site.files(this.cli.name)));
     return question().catch((error) => {
       throw hasCode(error, 'NOT_FOUND')
         ? new LarderError('UPSTREAM_INVALID', error.message, { hint: hintFor404 })

@@ -59,7 +59,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
       [],
     );
     const listed = versions.find(({ version }) => version === newest);
-    if (!listed || this.origin.releaseHosts.findTrouble()) return;
+    if (!listed || this.releaseHosts.findTrouble()) return;
     if (await this.parts.catalog.find(this.recordOf(listed.version))) return;
     this.parts.nextReleases.begin(`${this.address} ${newest}`, () => this.askForRelease(listed));
   }
@@ -163,9 +163,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     };
     const { startedAt, parts, view } = this;
     const key = `size ${this.directory} ${sha256}`;
-    return (
-      await view.metadata.read(key, parts.freshness.packages, load, { startedAt, hosts: this.origin.releaseHosts })
-    ).value;
+    return (await view.metadata.read(key, parts.freshness.packages, load, { startedAt, hosts: this.releaseHosts }))
+      .value;
   }
 
   /**

@@ -22,6 +22,12 @@ export interface ProviderOrigin extends Origin {
 
 /** A provider at its registry. Its archives are all zips, so a build is a platform. */
 export class ProviderAtRegistry extends RegistryOrigin<Provider> implements ProviderOrigin {
+  /** SHA256SUMS and its signature are at the file host. */
+  override get releaseHosts(): readonly URL[] {
+    const files = this.parts.registryHosts.likelyFilesOf(this.address);
+    return files ? [this.listHost, files] : [this.listHost];
+  }
+
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
     return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
   }
@@ -43,6 +49,6 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
   }
 
   private registry(base: string, upstream: Upstream = this.upstream): ProviderRegistry {
-    return new ProviderRegistry(this.parts.upstreamClient, upstream, base);
+    return new ProviderRegistry(this.parts.upstreamClient, upstream, base, this.parts.registryHosts);
   }
 }

@@ -57,8 +57,8 @@ export class Providers implements Kind {
           const { versions } = await new CliPublisher(client, upstream, cli).versions();
           return `${versions.length} of ${cli.name} are listed`;
         };
-        const { filesUrl } = new CliPublisher(client, upstream, main);
-        const steps: Step[] = [...connectionSteps(client, upstream, filesUrl), ['releases', () => list(main)]];
+        const { fileHost } = new CliPublisher(client, upstream, main);
+        const steps: Step[] = [...connectionSteps(client, upstream, fileHost), ['releases', () => list(main)]];
         const products = mirrored.filter((cli) => cli.hostname === main.hostname && cli !== main);
         const targets = products.map((cli): Step => [`releases of ${cli.name}`, () => list(cli)]);
         return withCooldown({ subject: main.hostname, steps, targets }, config, client, upstream);

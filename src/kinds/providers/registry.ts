@@ -3,8 +3,7 @@ import * as z from 'zod';
 import type { Platform, Provider } from '../../address/address.ts';
 import { canonicalVersion } from '../../address/version.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
-import { isHostDown } from '../../upstream/failures.ts';
-import { filesOf } from '../../upstream/health.ts';
+import type { RegistryHosts } from '../../mirror/registry-hosts.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { verifySignature } from '../../upstream/signature.ts';
@@ -22,6 +21,7 @@ export class ProviderRegistry {
     private readonly client: UpstreamClient,
     private readonly upstream: Upstream,
     private readonly base: string,
+    private readonly hosts: RegistryHosts,
   ) {}
 
   /** @throws NOT_FOUND when the registry has no such provider */
@@ -137,7 +137,7 @@ export class ProviderRegistry {
       } catch (error) {
         if (!hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'UPSTREAM_UNREACHABLE')) throw error;
         if (error.code === 'UPSTREAM_UNREACHABLE') failures += 1;
-        if (isHostDown(error) || failures === MAX_FAILED_PLATFORMS) throw error;
+        if (error.isHostDown || failures === MAX_FAILED_PLATFORMS) throw error;
         if (error.code !== 'NOT_FOUND') problem = error;
       }
     }
@@ -165,7 +165,7 @@ export class ProviderRegistry {
 
   private noteFileHost(provider: Provider, { download_url, url }: PackageDocument): void {
     const files = URL.parse(download_url, url.href);
-    if (files) for (const owner of [provider, provider.hostname]) this.client.health.relate(filesOf(owner), files);
+    if (files) this.hosts.noteFiles(provider, files);
   }
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {

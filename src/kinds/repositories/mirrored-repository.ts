@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { HostState, MetadataCache } from '../../cache/metadata-cache.ts';
+import type { MetadataCache } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Logger } from '../../logger.ts';
 import type { Download } from '../../mirror/download.ts';
@@ -16,7 +16,6 @@ import { SILENT_GIT_MS, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
-import { filesOf } from '../../upstream/health.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import { createCounter } from '../../upstream/unpack.ts';
 import { addressOf, REPOSITORY_PATH, repositoryUrl } from './address.ts';
@@ -97,7 +96,7 @@ export class MirroredRepository {
     const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
-      hosts: this.findHost(),
+      hosts: this.parts.upstreamClient.health.of(() => [this.host]),
     });
     if (isComplete || (await this.has(names))) return;
     if (error) throw error;
@@ -114,11 +113,9 @@ export class MirroredRepository {
     if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
   }
 
-  /** Returns the health of the host that is asked for the repository. */
-  findHost(): HostState {
-    const { health } = this.parts.upstreamClient;
-    health.relate(filesOf(this.address), targetOf(this.parts.gitHosts, this.url, { withheld: undefined }));
-    return health.of(filesOf(this.address));
+  /** A URL of the host that is asked for the repository. */
+  get host(): URL {
+    return targetOf(this.parts.gitHosts, this.url, { withheld: undefined });
   }
 
   /** Whether this replica has a clone. */
@@ -245,8 +242,8 @@ export class MirroredRepository {
     const lack = await load({ ...this.view, isSealed: () => true }).catch((error: Error) => error);
     if (lack && isSealed()) {
       if (!hasCode(lack, 'SEALED')) throw lack;
-      // The commit is stored, so a submodule or a Git LFS file is missing. The cause makes `gaps` report which.
-      if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { cause: lack });
+      // The commit is stored, so a submodule or a Git LFS file is missing.
+      if (await this.has([ref ?? 'HEAD'])) throw new LarderError('SEALED', lack.message, { isPartMissing: true });
     }
     const store = async (): Promise<void> => {
       if (!isSealed()) await load(this.view);

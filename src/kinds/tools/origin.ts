@@ -1,14 +1,12 @@
 import { hash } from 'node:crypto';
 import { TOOL_HOST, type Tool, type ToolChecks } from '../../address/tool.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import type { HostState, Trouble } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Origin } from '../../mirror/origin.ts';
-import { filesOf } from '../../upstream/health.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { VersionList } from '../../upstream/version-list.ts';
 import { selectDocuments } from './checksums.ts';
-import { API_HOST, type GitHub } from './github.ts';
+import type { GitHub } from './github.ts';
 import type { Release, ReleaseFile } from './release.ts';
 import { fetchReleases, parseRelease, type ReleaseList } from './release-list.ts';
 
@@ -31,18 +29,16 @@ export class ToolAtGitHub implements Origin {
     return this.github.api;
   }
 
-  /** A rate limit is trouble until it is reset, although GitHub answers probes meanwhile. */
-  get listHost(): HostState {
-    const host = this.github.client.health.of(API_HOST);
-    const findTrouble = (): Trouble | undefined => {
-      const error = this.github.findPause();
-      return error ? { kind: 'failing', error } : host.findTrouble();
-    };
-    return { ...host, findTrouble };
+  get listHost(): URL {
+    return new URL(this.github.apiUrl);
   }
 
-  get releaseHosts(): HostState {
-    return this.github.client.health.of(API_HOST, filesOf(TOOL_HOST));
+  get releaseHosts(): readonly URL[] {
+    return [this.listHost, this.fileHost];
+  }
+
+  get fileHost(): URL {
+    return this.isPrivate ? this.listHost : new URL(this.github.filesUrl);
   }
 
   async versions(earlier: VersionList | undefined): Promise<ReleaseList> {
@@ -107,9 +103,8 @@ export class ToolAtGitHub implements Origin {
     send: (url: URL, sendsToken: boolean) => Promise<T>,
   ): Promise<T> {
     const { github, tool } = this;
-    this.relateHosts();
     if (this.isPrivate && !github.isLarder && id !== undefined)
-      return github.withinLimit(() => send(new URL(`${github.apiUrl}/repos/${tool.path}/releases/assets/${id}`), true));
+      return send(new URL(`${github.apiUrl}/repos/${tool.path}/releases/assets/${id}`), true);
     const path = `${tool.path}/releases/download/${encodeURIComponent(tag)}/${encodeURIComponent(name)}`;
     return send(new URL(`${github.filesUrl}/${path}`), github.isLarder);
   }
@@ -120,21 +115,12 @@ export class ToolAtGitHub implements Origin {
    */
   private async prepare(): Promise<void> {
     const { github, tool } = this;
-    this.relateHosts();
     if (this.isPrivate || !github.hasToken) return;
     const url = new URL(`${github.apiUrl}/repos/${tool.path}`);
-    const { json } = await github
-      .withinLimit(() => github.client.getJson(github.api, url, VISIBILITY_MS))
-      .catch((error) => this.rethrow(error));
+    const { json } = await github.client.getJson(github.api, url, VISIBILITY_MS).catch((error) => this.rethrow(error));
     if (json['private'] === true) throw this.noRepository();
     if (json['private'] !== false)
       throw github.client.invalid(this.upstream, `${url.host} does not say whether ${tool.path} is private`);
-  }
-
-  private relateHosts(): void {
-    const { client, apiUrl, filesUrl } = this.github;
-    client.health.relate(API_HOST, new URL(apiUrl));
-    for (const owner of [TOOL_HOST, this.tool]) client.health.relate(filesOf(owner), new URL(filesUrl));
   }
 
   /** Another Larder says itself why it lacks a repository. */

@@ -1,7 +1,7 @@
 import type { Router } from 'express';
 import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
-import { explain, LarderError } from '../../errors.ts';
+import { LarderError } from '../../errors.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import { openForRequest } from '../../http/open.ts';
@@ -103,8 +103,7 @@ export class Tools implements Kind {
   }
 
   async listWarnings(): Promise<string[]> {
-    const pause = this.github.findPause();
-    return pause ? [explain(pause)] : [];
+    return [];
   }
 
   start(): void {}

@@ -25,7 +25,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
   } catch (error) {
     const isMissing = hasCode(error, 'NOT_FOUND');
     if (isMissing) await remote.requireRefs(directory);
-    const needsAll = isMissing ? LOCAL_REF.test(ref ?? '') : /support shallow|invalid refspec/.test(`${error}`);
+    const needsAll = isMissing ? LOCAL_REF.test(ref ?? '') : error instanceof LarderError && error.needsFullFetch;
     if (!needsAll) throw error;
     await fetchAll(remote, directory);
   }

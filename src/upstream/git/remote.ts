@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../async.ts';
@@ -7,7 +7,7 @@ import { LarderError } from '../../errors.ts';
 import { readToken } from '../../settings/schema.ts';
 import { storing } from '../../storage/files.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
-import { readAuthorities } from '../trust.ts';
+import { readAuthorities, readCertificates } from '../trust.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
 import { type Connection, environmentOf, type GitHost } from './connection.ts';
@@ -83,9 +83,13 @@ export class Remote {
     return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false, withoutGit }));
   }
 
-  /** Notes a failure for `status`, under a name that tells the git host from a registry of the same name. */
+  /** Notes a failure for `status`. */
   private watchTrouble<T>(work: () => Promise<T>): Promise<T> {
-    return this.options.client.watchTrouble({ hostname: `git ${this.url.host}` }, work);
+    const { url } = this;
+    return work().catch((error) => {
+      this.options.client.health.noteLastTrouble(url, { hostname: 'git', gitHost: url.host }, error);
+      throw error;
+    });
   }
 
   /** Follows redirects, and notes how each host answers. */
@@ -121,7 +125,7 @@ export class Remote {
       const probe = (): Promise<void> => this.watchTrouble(() => this.probe(connection));
       const request = {
         url: connection.target,
-        registry: 'git',
+        upstream: connection.upstream,
         isDownload,
         probe,
         restart,
@@ -235,8 +239,8 @@ export class Remote {
     const withheld = code === 'UPSTREAM_REFUSED' ? options.rightsFor(url).withheld : undefined;
     return new LarderError(code, `git cannot fetch ${ref} of ${this}: ${reason.slice(0, 400)}`, {
       hint: withheld ?? fix?.replace('HOST', url.host),
-      // An error with a cause tells that the host gave no answer.
-      cause: code === 'UPSTREAM_UNREACHABLE' && NO_ANSWER.test(stderr) ? 'no answer' : undefined,
+      isHostDown: code === 'UPSTREAM_UNREACHABLE' && NO_ANSWER.test(stderr),
+      needsFullFetch: /support shallow|invalid refspec/.test(stderr),
     });
   }
 }
@@ -298,6 +302,7 @@ export function gitUpstream(
 ): Upstream {
   return {
     hostname: 'git', // a label of metrics, and modules can name any host
+    gitHost: name,
     token: async () => undefined,
     loginSetting: withheld ? `git.${name}.token and .registries` : `git.${name}.token`,
     forwardsToken: false,
@@ -310,9 +315,5 @@ export function gitUpstream(
 /** Returns the CA certificates that git trusts beside the common ones, in PEM format. */
 function readTrusted(variables: NodeJS.ProcessEnv, name: string, { ca }: GitHost): string {
   const fromEnvironment = readAuthorities(variables['GIT_SSL_CAINFO'] ?? '');
-  try {
-    return [...fromEnvironment, ca ? readFileSync(ca, 'utf8') : ''].join('\n');
-  } catch (cause) {
-    throw new LarderError('UPSTREAM_UNREACHABLE', `git.${name}.ca cannot be read`, { cause });
-  }
+  return [...fromEnvironment, readCertificates(`git.${name}`, { ca }).ca ?? ''].join('\n');
 }

@@ -1,6 +1,5 @@
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
-import type { HostState } from '../../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../../errors.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Config } from '../../../settings/schema.ts';
@@ -47,8 +46,9 @@ export class ModuleInGit implements ModuleOrigin {
   /** A package has only a part of its repository. */
   readonly sharesPackages = false;
   readonly upstream: Upstream;
-  readonly listHost: HostState;
-  readonly releaseHosts: HostState;
+  readonly listHost: URL;
+  readonly releaseHosts: readonly URL[];
+  readonly fileHost: URL;
   readonly dates: DateSource = {
     canBeBackdated: true,
     hint: 'check the store',
@@ -72,8 +72,9 @@ export class ModuleInGit implements ModuleOrigin {
       ...gitUpstream(parts.upstreamClient.network.variables, host, settingsOf(parts.gitHosts, { host }), ALL_RIGHTS),
       hostname: host,
     };
-    this.listHost = repository.findHost();
-    this.releaseHosts = this.listHost;
+    this.listHost = repository.host;
+    this.releaseHosts = [this.listHost];
+    this.fileHost = this.listHost;
   }
 
   async versions(earlier: VersionList | undefined): Promise<VersionList> {

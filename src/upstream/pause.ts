@@ -1,0 +1,83 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import type { Infer } from '../schemas.ts';
+import { parseObject } from './json.ts';
+
+/** A longer pause is cut to this. GitHub counts requests by the hour. */
+export const LONGEST_PAUSE_MS = 3_600_000;
+/** How long GitHub wants clients to wait when it refuses them for a limit and names no time. */
+const GITHUB_PAUSE_MS = 60_000;
+const GITHUB_HOSTS = /(?:^|\.)(?:github|githubusercontent)\.com$/;
+
+export const pauseSchema = z.object({
+  /** In milliseconds since the epoch. */
+  until: z.number(),
+  /** The status of the answer that asked for it. */
+  status: z.number(),
+  limit: z.enum(['rate limit', 'secondary rate limit']).optional(),
+  /** Set when only the limit for requests without credentials is used up. Names the setting for credentials. */
+  loginSetting: z.string().optional(),
+});
+/** A time in which a host does not want to be asked. */
+export type Pause = Infer<typeof pauseSchema>;
+
+/** The parts of an answer that can ask for a pause. */
+export interface Refusal {
+  readonly url: URL;
+  readonly statusCode: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Its body, or the start of it. */
+  readonly text: string;
+  /** The Authorization header of the request. */
+  readonly authorization: string | undefined;
+}
+
+/**
+ * Returns the pause that an answer asks for.
+ * @param loginSetting the setting that would give the host credentials
+ * @see https://docs.github.com/en/rest/using-the-rest-api/rate-limits-for-the-rest-api#exceeding-the-rate-limit
+ */
+export function readPause(answer: Refusal, loginSetting?: string): Pause | undefined {
+  const { url, statusCode: status, headers, text, authorization } = answer;
+  if (status !== 403 && status !== 429 && status < 500) return undefined;
+  const now = Date.now();
+  const lasting = (ms: number): Pause => ({ until: now + Math.min(ms, LONGEST_PAUSE_MS), status });
+  // A host names times by its own clock.
+  const hostNow = Date.parse(`${headers.date}`) || now;
+  const asked = `${headers['retry-after']}`; // seconds or a date
+  const askedMs = /^[\d.]+$/.test(asked) ? Number(asked) * 1_000 : Date.parse(asked) - hostNow;
+  const resetMs = Number(headers['x-ratelimit-reset']) * 1_000 - hostNow;
+  if (status < 500 && headers['x-ratelimit-remaining'] === '0' && resetMs > 0) {
+    const pause = lasting(Math.max(resetMs, askedMs || 0));
+    return { ...pause, limit: 'rate limit', loginSetting: authorization ? undefined : loginSetting };
+  }
+  if (status < 500 && /secondary rate limit|abuse detection/i.test(text))
+    return { ...lasting(askedMs > 0 ? askedMs : GITHUB_PAUSE_MS), limit: 'secondary rate limit' };
+  if (askedMs > 0) return lasting(askedMs);
+  return status === 429 && GITHUB_HOSTS.test(url.hostname) ? lasting(GITHUB_PAUSE_MS) : undefined;
+}
+
+/** Returns which requests have to wait. A host counts those with credentials apart from those without. */
+export function scopeOf({ loginSetting }: Pause): 'all' | 'anonymous' {
+  return loginSetting ? 'anonymous' : 'all';
+}
+
+/** Whether another Larder passes on the pause of one of its upstreams. It still serves everything else. */
+export function isPassedOn({ headers, text }: Refusal): boolean {
+  return /^larder\b/.test(`${headers['proxy-status']}`) || parseObject(text)?.['code'] === 'UPSTREAM_UNREACHABLE';
+}
+
+/** Returns the error for a request that is not sent. It names no path, because all clients of the host get it. */
+export function pauseError(host: string, { until, status, limit, loginSetting }: Pause): LarderError {
+  const end = new Date(until).toISOString();
+  const message = limit
+    ? `the ${limit} of ${host} is used up until ${end}`
+    : `${host} answered ${status} and asked for a pause until ${end}`;
+  return new LarderError('UPSTREAM_UNREACHABLE', message, {
+    hint: loginSetting && `set ${loginSetting}; the limit is much lower without credentials`,
+    retryAfter: Math.max(until - Date.now(), 1) / 1_000,
+    answer: { status },
+    isHostDown: true,
+  });
+}
