@@ -5,6 +5,8 @@
 export interface Timing {
   /** The pause between two listings of `state/`. With the time of a listing and a read, a change arrives within 2 s. */
   readonly statePollMs: number;
+  /** Within this time every replica has read a change of the state. A refresh request waits so long. */
+  readonly allReplicasMs: number;
   /** The pause between two reads of the changes that other replicas have made to the store. */
   readonly changesPollMs: number;
   /** How long a listing of the data directory is used, and so how long a change by hand may go unnoticed. */
@@ -28,6 +30,7 @@ export interface Timing {
 
 export const TIMING: Timing = {
   statePollMs: 1_300,
+  allReplicasMs: 2_000,
   changesPollMs: 1_000,
   listingMs: 5_000,
   countsMs: 30_000,

@@ -1,11 +1,11 @@
-/** Own modules with several replicas on a bucket, and with a git host that never answers. */
+/** Own modules with several replicas on a bucket. */
 import { expect } from 'vitest';
-import { askAsReader, download, GIT_HOST, listVersions, MONOREPO, startCompanyGit } from '../support/own-modules.ts';
+import { download, listVersions, startCompanyGit } from '../support/own-modules.ts';
 import { testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
 
 const test = testWith('minio');
-const { registry, repositories, git, startOwn } = await startCompanyGit();
+const { repositories, git, startOwn } = await startCompanyGit();
 
 const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
 const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
@@ -33,25 +33,4 @@ test('replicas on a bucket share the binding of a version, and the end of that b
 
   await first.admin('POST', '/purge', { patterns: [`${first.name}/${module} 1.0.0`], rebind: true });
   for (const replica of [second, first]) await expect.poll(() => readAt(replica)).toBe('# second');
-});
-
-test('while the git host never answers, it counts as in trouble, and known lists and their packages are served', async () => {
-  const larder = await startOwn({ freshness: { versions: '0s' } });
-  release('silent', 'v1.0.0');
-  repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');
-  const modules = ['platform/silent/aws', 'infra/queue/aws'];
-  for (const module of modules) await expect.poll(() => listVersions(larder, module)).toEqual(['1.0.0']);
-
-  const endSilence = registry.on(` ${GIT_HOST}/`, () => {});
-  for (const module of modules) {
-    const answer = await askAsReader(larder, `${module}/versions`);
-    expect(answer.json().modules[0].versions).toEqual([{ version: '1.0.0' }]);
-    expect(answer.headers.warning).toMatch(/^110 /);
-    await expect.poll(() => larder.output()).toContain('known answers are served at once');
-  }
-  expect((await download(larder, modules[1], '1.0.0')).files).toEqual({ 'modules/queue/main.tf': '# queue' });
-
-  release('silent', 'v1.1.0');
-  endSilence();
-  await expect.poll(() => listVersions(larder, modules[0]), { timeout: 60_000 }).toEqual(['1.0.0', '1.1.0']);
 });

@@ -1,4 +1,4 @@
-/** What own modules promise, asked over HTTP. own-modules-clients.test.ts has the real clients. */
+/** What own modules promise, asked over HTTP. test/clients/ has the real clients. */
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,7 +23,9 @@ import { zip } from '../support/zip.ts';
 const PUBLIC = ['registry.opentofu.org', 'registry.terraform.io'];
 const asReader = { authorization: `Bearer ${READER_TOKEN}` };
 
-const { registry, repositories, git, startOwn } = await startCompanyGit();
+const { registry, repositories, git, startOwn, startSecond } = await startCompanyGit((options) =>
+  startInProcess({ timing: { allReplicasMs: 0 }, ...options }),
+);
 const namespaces = {
   together: { repository: `${GIT_HOST}/infra/together.git`, directory: '{name}', system: 'aws', anonymous: 'read' },
   lost: { repository: `${GIT_HOST}/infra/lost.git`, tag: '{name}-{version}', system: 'aws' },
@@ -75,7 +77,8 @@ describe('versions', () => {
     const lists = await Promise.all(['old', 'new'].map((name) => listVersions(larder, `together/${name}/aws`)));
     expect(lists).toEqual([['1.0.0', '1.1.0'], ['1.1.0']]);
     const unknown = await larder.get('/v1/modules/together/other/aws/versions');
-    expect([unknown.status, `${unknown.body}`]).toEqual([404, expect.stringContaining('with the directory other')]);
+    expect(unknown.status).toBe(404);
+    expect(`${unknown.body}`).toContain('with the directory other');
     expect(registry.count('together.git/info/refs')).toBe(1); // each fetch begins there
   });
 
@@ -93,7 +96,7 @@ describe('versions', () => {
   });
 
   test('show without a refresh request when the list has expired', async () => {
-    const quick = await startOwn({ freshness: { versions: '1s' } });
+    const quick = await startOwn({ freshness: { versions: '200ms' } });
     release('quick', 'v1.0.0');
     await listVersions(quick, 'platform/quick/aws');
     release('quick', 'v1.1.0');
@@ -383,8 +386,9 @@ describe('an own namespace never falls through', () => {
       call(`${larder.name}/platform/squatted/aws`) + call('platform/squatted/aws'),
     );
     expect(await larder.command(['warm', directory])).toMatchObject({ exitCode: 1 });
-    for (const host of [larder.name, PUBLIC[0]])
-      expect((await larder.command(['doctor', `${host}/platform/squatted/aws`])).exitCode).not.toBe(0);
+    const examine = (host) => larder.command(['doctor', `${host}/platform/squatted/aws`]);
+    expect(await examine(larder.name)).toMatchObject({ exitCode: 1 });
+    expect(await examine(PUBLIC[0])).toMatchObject({ exitCode: 2 });
     expect(askedPublic()).toEqual([]);
 
     const services = (await larder.get('/.well-known/terraform.json')).json();
@@ -445,8 +449,8 @@ test('a private module is closed to anonymous clients, also when its answers are
 
 describe('the refresh request', async () => {
   const { token } = await larder.admin('POST', '/tokens', { name: 'hook', roles: ['refresh'] });
-  const post = (headers, body = {}) =>
-    larder.get('/admin/refresh', {
+  const post = (headers, body = {}, at = larder) =>
+    at.get('/admin/refresh', {
       method: 'POST',
       headers: { 'content-type': 'application/json', ...headers },
       body: JSON.stringify(body),
@@ -461,25 +465,28 @@ describe('the refresh request', async () => {
       '/admin/status',
     ])
       expect((await larder.get(path, { headers })).status, path).toBe(403);
-    expect([(await post({})).status, (await post(asReader)).status]).toEqual([401, 403]);
+    expect((await post({})).status).toBe(401);
+    expect((await post(asReader)).status).toBe(403);
     expect((await larder.admin('GET', '/tokens')).tokens).toMatchObject([{ name: 'hook', roles: ['refresh'] }]);
     expect(readFileSync(join(larder.data, 'state/tokens.json'), 'utf8')).not.toContain('refresh');
   });
 
   test('with another method than POST is told so', async () => {
     const answer = await larder.get('/admin/refresh', { headers: { authorization: `Bearer ${token}` } });
-    expect([answer.status, answer.headers.allow]).toEqual([405, 'POST']);
+    expect(answer).toMatchObject({ status: 405, headers: { allow: 'POST' } });
     expect(answer.json().errors).toEqual(['/admin/refresh takes POST, not GET']);
   });
 
   test('is the webhook of GitHub and of GitLab, and reaches another replica', async () => {
-    const replica = await startOwn({ data: larder.data }, larder.name);
+    const replica = larder;
+    // It waits for the other replicas as long as the program does.
+    const hooked = await startOwn({ data: larder.data }, larder.name, { timing: {} });
     const url = `https://${GIT_HOST}/${repositoryOf('hooked')}`;
     const ofGitHub = { authorization: `Basic ${btoa(`hook:${token}`)}` };
     expect((await askAsReader(replica, 'platform/hooked/aws/versions')).status).toBe(404);
 
     release('hooked', 'v1.0.0');
-    const pushed = await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: url } });
+    const pushed = await post(ofGitHub, { ref: 'refs/tags/v1.0.0', repository: { clone_url: url } }, hooked);
     expect(pushed.json()).toEqual({ repositories: 1, isDone: true });
     expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
     expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0']);
@@ -488,6 +495,7 @@ describe('the refresh request', async () => {
     await post(
       { 'x-gitlab-token': token },
       { object_kind: 'tag_push', ref: 'refs/tags/v1.1.0', project: { git_http_url: url } },
+      hooked,
     );
     expect(await listVersions(replica, 'platform/hooked/aws')).toEqual(['1.0.0', '1.1.0']);
 
@@ -534,4 +542,44 @@ test('doctor counts the tags that fit, looks for the directory in the newest one
   const unnamed = (await larder.command(['doctor'])).output;
   expect(unnamed).toContain(`name a module, as in larder doctor ${larder.name}/platform/network/aws`);
   expect(unnamed).toMatch(/not checked .*together .* fit \{version\}; name a module to have its directory checked/);
+});
+
+test('while the git host never answers, it counts as in trouble, and known lists and their packages are served', async () => {
+  const larder = await startOwn({ freshness: { versions: '0s' } });
+  release('silent', 'v1.0.0');
+  repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');
+  const modules = ['platform/silent/aws', 'infra/queue/aws'];
+  for (const module of modules) await expect.poll(() => listVersions(larder, module)).toEqual(['1.0.0']);
+
+  const endSilence = registry.on(` ${GIT_HOST}/`, () => {});
+  for (const module of modules) {
+    const answer = await askAsReader(larder, `${module}/versions`);
+    expect(answer.json().modules[0].versions).toEqual([{ version: '1.0.0' }]);
+    expect(answer.headers.warning).toMatch(/^110 /);
+    await expect.poll(() => larder.output()).toContain('known answers are served at once');
+  }
+  expect((await download(larder, modules[1], '1.0.0')).files).toEqual({ 'modules/queue/main.tf': '# queue' });
+
+  release('silent', 'v1.1.0');
+  endSilence();
+  await expect.poll(() => listVersions(larder, modules[0]), { timeout: 60_000 }).toEqual(['1.0.0', '1.1.0']);
+});
+
+test('a second Larder serves them under its own name, keeps them private, and inherits blocks', async () => {
+  release('chained', 'v1.0.0');
+  release('chained', 'v1.1.0');
+  repositories.commit(MONOREPO, { 'modules/chained/main.tf': '# chained' }, 'modules/chained/v1.0.0');
+  await refresh('infra/chained/aws');
+  const inner = await startSecond(larder, (config) => Object.assign(config, { freshness: { versions: '1s' } }));
+  expect(await listVersions(inner, 'platform/chained/aws')).toEqual(['1.0.0', '1.1.0']);
+  expect((await download(inner, 'platform/chained/aws', '1.1.0')).files).toEqual({ 'main.tf': '# v1.1.0' });
+  const { files, subdir } = await download(inner, 'infra/chained/aws', '1.0.0');
+  expect(files[`${subdir}/main.tf`]).toBe('# chained');
+  for (const root of ['', `/registry/${larder.name}`])
+    expect((await inner.get(`${root}/v1/modules/platform/chained/aws/versions`)).status).toBe(401);
+  await expect(listVersions(inner, 'platform/unknown/aws')).rejects.toThrow(/^404 /);
+
+  const patterns = [`${larder.name}/platform/chained/aws 1.0.0`];
+  await larder.admin('PUT', '/blocks', { patterns, reason: 'it opens port 22' });
+  await expect.poll(async () => (await inner.command(['block'])).output).toContain('it opens port 22');
 });

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { buffer, json } from 'node:stream/consumers';
@@ -17,30 +17,29 @@ export class GitRepositories {
    */
   commit(repository: string, files: Record<string, string>, tag?: string): string {
     const directory = join(this.root, repository);
-    const git = (...args: string[]) =>
-      execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.test', ...args], {
-        cwd: directory,
-        env: { ...process.env, GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null' },
-        encoding: 'utf8',
-        stdio: ['ignore', 'pipe', 'ignore'],
-      }).trim();
+    const commands = existsSync(join(directory, '.git'))
+      ? []
+      : [['init', '--quiet', '--initial-branch=main', '--template=']];
     mkdirSync(directory, { recursive: true });
-    git('init', '--quiet', '--initial-branch=main');
     for (const [path, content] of Object.entries(files)) {
       const file = join(directory, path);
       const [kind, target = '', commit] = content.split(' ');
       mkdirSync(kind === 'submodule' ? file : dirname(file), { recursive: true });
       if (kind === '->') symlinkSync(target, file);
       else if (kind === 'submodule') {
-        git('config', '--file=.gitmodules', `submodule.${path}.path`, path);
-        git('config', '--file=.gitmodules', `submodule.${path}.url`, target);
-        git('update-index', '--add', '--cacheinfo', `160000,${commit},${path}`);
+        commands.push(['config', '--file=.gitmodules', `submodule.${path}.path`, path]);
+        commands.push(['config', '--file=.gitmodules', `submodule.${path}.url`, target]);
+        commands.push(['update-index', '--add', '--cacheinfo', `160000,${commit},${path}`]);
       } else writeFileSync(file, content);
     }
-    git('add', '--all');
-    git('commit', '--quiet', '--message=test');
-    if (tag) git('tag', tag);
-    return git('rev-parse', 'HEAD');
+    commands.push(['add', '--all'], ['commit', '--quiet', '--message=test']);
+    if (tag) commands.push(['tag', tag]);
+    return runAll(directory, [...commands, ['rev-parse', 'HEAD']]);
+  }
+
+  /** Runs git in one of the repositories, and returns what it writes. */
+  git(repository: string, args: string[], env = {}): string {
+    return runAll(join(this.root, repository), [args], env);
   }
 
   /** Publishes a file of Git LFS and returns its pointer. */
@@ -89,6 +88,19 @@ export class GitRepositories {
   remove(): void {
     rmSync(this.root, { recursive: true, force: true });
   }
+}
+
+/** Runs git commands from one shell, because it costs a large process more to start a program than git needs to run. */
+function runAll(cwd: string, commands: string[][], env = {}): string {
+  const quote = (word: string) => `'${word.replaceAll("'", `'\\''`)}'`;
+  const git = 'git -c user.name=test -c user.email=test@example.test -c maintenance.auto=false';
+  const script = commands.map((args) => `${git} ${args.map(quote).join(' ')}`).join(' && ');
+  return execFileSync('sh', ['-c', script], {
+    cwd,
+    env: { ...process.env, GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null', ...env },
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'pipe'],
+  }).trim();
 }
 
 /** Answers as a host does for a renamed repository. @param url its new address */

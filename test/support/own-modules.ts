@@ -1,9 +1,9 @@
 /** A company's git host, and a Larder with the settings of docs/own-modules.md. */
-import { execFileSync } from 'node:child_process';
+
 import { join } from 'node:path';
-import { list } from 'tar';
 import { inject } from 'vitest';
 import { parse } from 'yaml';
+import { filesIn } from './as-client.ts';
 import { GitRepositories } from './git-host.ts';
 import { type Larder, startLarder } from './larder.ts';
 import { readBlocks } from './manual.ts';
@@ -22,7 +22,8 @@ export function readRecipe(heading: string, hosts: Record<string, string>): stri
   return readBlocks('docs/own-modules.md', heading).map(({ text }) => all.reduce(replace, text));
 }
 
-export async function startCompanyGit() {
+/** @param start starts each Larder */
+export async function startCompanyGit(start = startLarder) {
   const ca = join(inject('identity'), 'ca.pem');
   const registry = await startRegistry();
   const repositories = new GitRepositories();
@@ -32,30 +33,45 @@ export async function startCompanyGit() {
     req.headers.authorization === `Basic ${btoa(`git:${GIT_TOKEN}`)}` ? next() : res.writeHead(401).end(),
   );
 
-  /** Runs git in a repository of the host. */
-  const git = (repository: string, args: string[], env = {}): string =>
-    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.test', ...args], {
-      cwd: join(repositories.root, repository),
-      env: { ...process.env, GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null', ...env },
-      encoding: 'utf8',
-      stdio: ['ignore', 'pipe', 'ignore'],
-    }).trim();
-
   /**
    * The `name` of the result is an IP address, because the CLIs refuse a hostname without a dot.
    * @param config replaces sections of the manual's settings; its `namespaces` are added to those of the manual
+   * @param options more for `start`, such as `timing`
    */
-  const startOwn = async ({ namespaces = {}, ...config } = {}, name?: string): Promise<Larder & { name: string }> => {
+  const startOwn = async (
+    { namespaces = {}, ...config } = {},
+    name?: string,
+    options = {},
+  ): Promise<Larder & { name: string }> => {
     const port = await freePort();
     name ??= `127.0.0.1:${port}`;
     const manual = parse(readRecipe('Set up a namespace', { 'larder.corp.example': name })[0]);
     manual.git[GIT_HOST].ca = ca;
     Object.assign(manual.modules.namespaces, namespaces);
     const access = { tokens: [{ name: 'reader', token: READER_TOKEN }] };
-    const larder = await startLarder({ registry, port, config: { ...manual, access, ...config }, env: { GIT_TOKEN } });
+    const larder = await start({
+      registry,
+      port,
+      config: { ...manual, access, ...config },
+      env: { GIT_TOKEN },
+      ...options,
+    });
     return Object.assign(larder, { name });
   };
-  return { ca, registry, repositories, git, startOwn };
+
+  /** Starts a Larder behind another one, with a name of its own and without access to git. */
+  const startSecond = async (first: { name: string }, change = (_config) => {}) => {
+    const port = await freePort();
+    const name = `127.0.0.1:${port}`;
+    const hosts = { 'larder.corp.example': first.name, 'larder.plant.example': name };
+    const config = parse(readRecipe('Chains and sealed mirrors', hosts)[0]);
+    config.upstreams.hosts[first.name].ca = ca;
+    config.access = { tokens: [{ name: 'reader', token: READER_TOKEN }] };
+    change(config);
+    const env = { OUTER_TOKEN: READER_TOKEN, NO_PROXY: '127.0.0.1' };
+    return Object.assign(await start({ registry, port, config, env }), { name });
+  };
+  return { ca, registry, repositories, git: repositories.git.bind(repositories), startOwn, startSecond };
 }
 
 /** Asks the module registry protocol at the root, with a token. @param path such as `platform/net/aws/versions` */
@@ -79,11 +95,5 @@ export async function download(larder: Larder, module: string, version: string) 
   const [path, subdir = ''] = new URL(`${located.headers['x-terraform-get']}`).pathname.split('//');
   const { status, body } = await larder.get(path);
   if (status !== 200) throw new Error(`${status} ${body}`);
-  const files: Record<string, string> = {};
-  const onReadEntry = (entry) => {
-    files[entry.path] = '';
-    entry.on('data', (chunk) => (files[entry.path] += chunk));
-  };
-  list({ sync: true, onReadEntry }).end(body);
-  return { body, files, subdir };
+  return { body, files: filesIn(body), subdir };
 }

@@ -102,6 +102,7 @@ export class Modules implements Kind {
       namespaces: this.parts.ownNamespaces,
       isSealed: view.isSealed,
       list: (module) => this.open(module, view).versions(),
+      timing: this.parts.timing,
     });
     const bindings = new CarriedBindings(new Bindings(this.parts.stateStore), this.parts.ownNamespaces);
     return [refresh, ...moduleTransferRoutes(parts, bindings), ...moduleUploadRoutes(parts)];

@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
+import { createGitHome } from '../../support/as-client.ts';
 import { GitRepositories } from '../../support/git-host.ts';
 import { startLarder } from '../../support/larder.ts';
 import { startRegistry } from '../../support/registry.ts';
@@ -9,13 +10,13 @@ import { atEnd, testWith } from '../../support/resources.ts';
 import { init } from '../../support/terraform.ts';
 
 const test = testWith('terraform');
+const ca = join(inject('identity'), 'ca.pem');
 
 test.for(['host', 'mirror'] as const)('init works cold, warm and without any upstream (%s)', async (door) => {
   const registry = await startRegistry();
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
   registry.on(/ git\.example\.test/, repositories.serve);
-  const ca = join(inject('identity'), 'ca.pem');
   const larder = await startLarder({ registry, config: { git: { 'git.example.test': { ca } } } });
 
   const shared = repositories.commit('acme/shared.git', { 'main.tf': 'output "shared" { value = "here" }\n' });
@@ -94,4 +95,53 @@ test('what the mirror does not have comes from where the CLI looks next', async 
   const { exitCode, output } = await init({ door: 'mirror', larder, registry, providers });
   expect(exitCode, output).toBe(0);
   expect(registry.requests.filter(({ host }) => host === 'elsewhere.example.test')).not.toEqual([]);
+});
+
+test('modules whose source is a git repository are installed cold, warm, and sealed without their host', async () => {
+  const registry = await startRegistry();
+  const repositories = new GitRepositories();
+  atEnd(() => repositories.remove());
+  registry.on(' github.com/', repositories.serve);
+  const larder = await startLarder({
+    registry,
+    config: { freshness: { versions: '1h' }, git: { 'github.com': { ca } } },
+  });
+  repositories.commit(
+    'acme/net.git',
+    { 'main.tf': 'module "inner" {\n  source = "./inner"\n}', 'inner/a.tf': '' },
+    'v1',
+  );
+  repositories.commit('acme/net.git', { 'inner/b.tf': '' }, 'v2');
+  const sources = [
+    'github.com/acme/net?ref=v1',
+    'git::https://github.com/acme/net?ref=v2&depth=1',
+    'git@github.com:acme/net.git//inner?ref=main',
+    'git::ssh://git@github.com/acme/net.git',
+  ];
+  const text = JSON.stringify({
+    module: Object.fromEntries(sources.map((source, index) => [`m${index}`, { source }])),
+  });
+  const install = async () => {
+    const directory = await createGitHome(larder);
+    writeFileSync(join(directory, 'main.tf.json'), text);
+    const { exitCode, output } = await init({ door: 'host', larder, directory });
+    expect(exitCode, output + larder.output()).toBe(0);
+    const has = (path: string) => existsSync(join(directory, '.terraform/modules', path));
+    expect(['m0', 'm1', 'm2', 'm3'].filter((name) => has(`${name}/inner/b.tf`))).toEqual(['m1', 'm2', 'm3']);
+  };
+  const needs = { files: [{ path: 'main.tf.json', text }] };
+  const items = ['github.com/acme/net v1', 'github.com/acme/net v2', 'github.com/acme/net main', 'github.com/acme/net'];
+  const missing = items.map((item) => ({ item, reason: 'it is not stored' }));
+  expect(await larder.admin('POST', '/gaps', needs)).toMatchObject({ missing, problems: [] });
+
+  await install();
+  await install();
+  const { length } = registry.requests;
+  expect(await larder.admin('POST', '/gaps', needs)).toMatchObject({ missing: [], problems: [] });
+  expect(registry.requests).toHaveLength(length);
+
+  await larder.admin('PUT', '/seal', { sealed: true });
+  await registry.stop();
+  await larder.restart();
+  await install();
 });

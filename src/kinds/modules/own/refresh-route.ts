@@ -7,11 +7,10 @@ import { ignoreNotFound, LarderError } from '../../../errors.ts';
 import { type Route, route } from '../../../http/route.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { Infer } from '../../../schemas.ts';
+import type { Timing } from '../../../timing.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { OwnModules } from './own-modules.ts';
 
-/** Within this time every replica has read a change of the state. */
-const ALL_REPLICAS_MS = 2_000;
 /** GitHub and GitLab give a webhook 10 s. */
 const LONGEST_MS = 8_000;
 const AT_ONCE = 8;
@@ -41,6 +40,7 @@ interface RefreshParts {
   readonly isSealed: () => boolean;
   /** Lists the versions of a module into the cache. */
   readonly list: (module: Module) => Promise<unknown>;
+  readonly timing: Timing;
 }
 
 /** The request with which a pipeline or a webhook says that a tag has been pushed. */
@@ -68,7 +68,7 @@ export function refreshRoute(parts: RefreshParts): Route {
       if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
       const modules = [query.module ?? []].flat().map((text) => parseOwn(text, own, namespaces));
       const named = modules.length > 0 ? modules.map((each) => own.originOf(each).repository) : findInEvent(own, body);
-      return named?.length === 0 ? { repositories: 0, isDone: true } : refresh(own, parts.list, modules, named);
+      return named?.length === 0 ? { repositories: 0, isDone: true } : refresh(own, parts, modules, named);
     },
   });
 }
@@ -79,13 +79,13 @@ export function refreshRoute(parts: RefreshParts): Route {
  */
 async function refresh(
   own: OwnModules,
-  list: RefreshParts['list'],
+  { list, timing }: RefreshParts,
   modules: readonly Module[],
   named: readonly MirroredRepository[] | undefined,
 ): Promise<Refreshed> {
   const addresses = named?.map(({ address }) => address);
   await own.expire(addresses);
-  const hasSpread = delay(ALL_REPLICAS_MS);
+  const hasSpread = delay(timing.allReplicasMs);
   const known = (await own.listKnown()).filter(({ repository }) => addresses?.includes(repository.address) ?? true);
   const all = named ?? [...own.listMonorepos(), ...known.map(({ repository }) => repository)];
   const repositories = new Map(all.map((repository) => [repository.address, repository]));
