@@ -235,7 +235,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const allKinds: Kind[] = Object.values(kinds);
   const inventory: Store = { catalog, kinds: allKinds.map(({ stored }) => stored) };
   await storeGitMirrors(kinds.repository.clones, logger);
-  for (const kind of allKinds) kind.start(background);
+  for (const kind of allKinds) kind.start?.(background);
 
   await base.cliCredentials?.read();
   const privatePackages = new PrivatePackages(
@@ -348,7 +348,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     await app.locals.audit.close();
     await Promise.all([artifacts.close(), pages.descriptions.close()]);
     await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
-    await Promise.all([catalog.close(), ...allKinds.map((kind) => kind.close())]);
+    await Promise.all([catalog.close(), ...allKinds.map((kind) => kind.close?.())]);
     await usedLists.share();
     await documents.close();
     await base.close();

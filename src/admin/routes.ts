@@ -60,7 +60,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
   const { config, files, background, seal, workers } = base;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
-    ...(await Promise.all(kinds.map((kind) => kind.listWarnings()))).flat(),
+    ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
   const getStatus = () => readStatus(inventory, traffic, base, listWarnings);
   return [

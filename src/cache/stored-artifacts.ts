@@ -15,9 +15,24 @@ export interface Place {
   readonly hashPath: string;
   /** Returns the SHA-256 in the store's records, in hexadecimal. Asks no upstream. */
   recordedSha256(): Promise<string | undefined>;
+  /** Whether the store has another SHA-256 for it too, so that the file is compared before any of it is sent. */
+  isInDoubt?(recorded: string): Promise<boolean>;
+  /**
+   * Is called for a file that differs from its record. Returns an error when the record may be the wrong one of the two.
+   * Such a file is neither served nor replaced.
+   */
+  findDispute?(actual: string, recorded: string): Promise<LarderError | undefined>;
+}
+
+interface Verdict {
+  /** The recorded SHA-256 that the file was compared with. */
+  readonly sha256: string;
+  readonly isIntact: boolean;
+  readonly dispute?: LarderError | undefined;
 }
 
 export interface Stored extends Entry {
+  readonly findDispute?: Place['findDispute'];
   readonly path: string;
   readonly sha256: string;
   /** False while its hash is computed, and for a file that was copied in and has not been used yet. */
@@ -32,8 +47,8 @@ export class StoredArtifacts {
   /** The SHA-256 of each download that is verified and has no hash file yet, by path. */
   readonly justVerified = new Map<string, string>();
   /** By `keyOf`. */
-  private readonly verdicts = new LRUCache<string, { sha256: string; isIntact: boolean }>({ max: 20_000 });
-  private readonly comparing = new SingleFlight<boolean>();
+  private readonly verdicts = new LRUCache<string, Verdict>({ max: 20_000 });
+  private readonly comparing = new SingleFlight<Verdict | undefined>();
   private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
   /** When each was last marked as used, by path. */
   private readonly marked = new LRUCache<string, number>({ max: 10_000 });
@@ -49,16 +64,19 @@ export class StoredArtifacts {
     return entry !== undefined && entry.size > 0 && this.verdicts.get(keyOf(path, entry))?.isIntact !== false;
   }
 
-  /** @throws STORAGE */
-  async find({ path, hashPath, recordedSha256 }: Place): Promise<Stored | undefined> {
+  /** @throws STORAGE; INTEGRITY when its record and its hash file disagree */
+  async find({ path, hashPath, recordedSha256, isInDoubt, findDispute }: Place): Promise<Stored | undefined> {
     const [entry, hash] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
     const sha256 = entry?.size && (await recordedSha256());
     if (!entry || !sha256) return undefined;
-    const stored = { ...entry, path, sha256, hasHash: hash !== undefined };
+    const stored = { ...entry, path, sha256, hasHash: hash !== undefined, findDispute };
     const isVouchedFor =
       (hash !== undefined && hash.modifiedAt >= entry.modifiedAt) || this.justVerified.get(path) === sha256;
-    const isIntact = this.verdictOn(stored) ?? (isVouchedFor || (await this.compare(stored)));
-    return isIntact ? stored : undefined;
+    let verdict = this.verdictOn(stored);
+    if (!verdict && isVouchedFor && !(hash && (await isInDoubt?.(sha256)))) return stored;
+    verdict ??= await this.compare(stored);
+    if (verdict?.dispute && stored.hasHash) throw verdict.dispute;
+    return verdict?.isIntact ? stored : undefined;
   }
 
   /** Returns undefined when the file is no longer what `find` has found. @throws STORAGE */
@@ -66,10 +84,10 @@ export class StoredArtifacts {
     const file = await this.files.open(stored.path, stored.sha256);
     if (file?.size !== stored.size) {
       await file?.close();
-      if (await this.catalog.confirm(stored.path)) this.judge(stored, false);
+      if (await this.catalog.confirm(stored.path)) await this.judge(stored, undefined);
       return undefined;
     }
-    if (this.verdictOn(stored)) return file;
+    if (this.verdictOn(stored)?.isIntact) return file;
     return {
       size: file.size,
       read: (range) => (range ? file.read(range) : this.readAndCompare(stored, file)),
@@ -99,37 +117,47 @@ export class StoredArtifacts {
     for await (const chunk of file.read()) {
       hash.update(chunk);
       bytes += chunk.length;
-      if (bytes === stored.size && !this.judge(stored, hash.digest('hex') === stored.sha256)) {
+      const verdict = bytes === stored.size ? await this.judge(stored, hash.digest('hex')) : undefined;
+      if (verdict && !verdict.isIntact) {
         const hint = 'try again: it is fetched anew, unless the mirror is sealed';
-        throw new LarderError('INTEGRITY', `${stored.path} is damaged in the store`, { hint });
+        throw verdict.dispute ?? new LarderError('INTEGRITY', `${stored.path} is damaged in the store`, { hint });
       }
       yield chunk;
     }
   }
 
-  private compare(stored: Stored): Promise<boolean> {
+  private compare(stored: Stored): Promise<Verdict | undefined> {
     const key = `${keyOf(stored.path, stored)} ${stored.sha256}`;
-    const compare = async (): Promise<boolean> => {
+    const compare = async (): Promise<Verdict | undefined> => {
       const file = await this.files.open(stored.path);
-      if (!file) return false;
-      return this.judge(stored, (await computeSha256(file).finally(() => file.close())) === stored.sha256);
+      return file && this.judge(stored, await computeSha256(file).finally(() => file.close()));
     };
     return this.comparing.run(key, () => this.few.execute(compare));
   }
 
-  private verdictOn(stored: Stored): boolean | undefined {
+  private verdictOn(stored: Stored): Verdict | undefined {
     const verdict = this.verdicts.get(keyOf(stored.path, stored));
-    return verdict?.sha256 === stored.sha256 ? verdict.isIntact : undefined;
+    return verdict?.sha256 === stored.sha256 ? verdict : undefined;
   }
 
-  private judge(stored: Stored, isIntact: boolean): boolean {
+  /** @param actual the SHA-256 of the file; undefined when it has the wrong size */
+  private async judge(stored: Stored, actual: string | undefined): Promise<Verdict> {
     const { path, sha256, hasHash } = stored;
-    this.verdicts.set(keyOf(path, stored), { sha256, isIntact });
+    const isIntact = actual === sha256;
+    const dispute = actual && !isIntact ? await stored.findDispute?.(actual, sha256) : undefined;
+    const verdict = { sha256, isIntact, dispute };
+    this.verdicts.set(keyOf(path, stored), verdict);
     if (!isIntact) this.logger.warn('a stored file does not match its record', { path, hint: 'run larder verify' });
     // Cached lists of versions have judged this file by its hash file, and were wrong. Drop them.
     if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]);
-    return isIntact;
+    return verdict;
   }
+}
+
+/** @throws INTEGRITY when a file differs from its record, and the record may be the wrong one of the two */
+export async function refuseIfDisputed({ findDispute }: Place, actual: string, recorded: string): Promise<void> {
+  const dispute = actual === recorded ? undefined : await findDispute?.(actual, recorded);
+  if (dispute) throw dispute;
 }
 
 function keyOf(path: string, { tag, modifiedAt }: Entry): string {

@@ -112,7 +112,7 @@ async function explainSeal({ config, sealState }: Dependencies): Promise<string 
 function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
   const { config, client, upstreams } = dependencies;
   const namespaces = new OwnNamespaces(config);
-  const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget(target))).map(parseAddress);
+  const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget?.(target))).map(parseAddress);
   const addresses = named.flatMap((address): (Provider | Module)[] => {
     // `larder refresh` takes an own module without its hostname. Here, that reads as a provider of an unknown registry.
     if (

@@ -73,7 +73,7 @@ async function examine(file: StoredFile, kind: Kind, files: Files): Promise<'int
   const stored = await files.open(file.path);
   if (!stored) return 'gone';
   const actual = await computeSha256(stored).finally(() => stored.close());
-  const { sha256, isHashValid } = await kind.readExpected(file, await files.readText(file.hashPath));
+  const { sha256, isHashValid } = await kind.readExpected(file, await files.readText(file.hashPath), actual);
   if (sha256 !== undefined && actual !== sha256) return 'damaged';
   return isHashValid ? 'intact' : 'unverified';
 }

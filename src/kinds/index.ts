@@ -20,7 +20,7 @@ export const KIND_CLASSES: readonly KindClass[] = Object.values({
 } satisfies Record<KindName, KindClass>);
 
 export function listStandIns(config: Config, variables: NodeJS.ProcessEnv): StandIn[] {
-  return KIND_CLASSES.flatMap((kind) => kind.listStandIns(config, variables));
+  return KIND_CLASSES.flatMap((kind) => kind.listStandIns?.(config, variables) ?? []);
 }
 
 export type Kinds = ReturnType<typeof createKinds>;

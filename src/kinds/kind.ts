@@ -89,14 +89,19 @@ export interface Kind {
   protocols(access: Access): Record<string, Router>;
   /** Returns the routes of the admin API that this kind's `Transfer` calls for `export` and `import`. */
   adminRoutes(): Route[];
-  /** For `verify`. @param hashFile the text of the artifact's hash file; undefined when it has none */
-  readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected>;
+  /**
+   * For `verify`.
+   * @param hashFile the text of the artifact's hash file; undefined when it has none
+   * @param actual the SHA-256 that the artifact has
+   * @throws INTEGRITY when the records of the artifact disagree, so that it must stay as it is
+   */
+  readExpected(file: StoredFile, hashFile: string | undefined, actual: string): Promise<Expected>;
   /** Replaces an artifact, and keeps a damaged one in `damaged/`. @throws why it cannot be fetched again */
   repair(file: StoredFile, damage: Damage): Promise<void>;
   /** Lists what `status` should report about the content of this kind. */
-  listWarnings(): Promise<string[]>;
-  start(background: Background): void;
-  close(): Promise<void>;
+  listWarnings?(): Promise<string[]>;
+  start?(background: Background): void;
+  close?(): Promise<void>;
 }
 
 /** What is known of a kind without a server. These are the static members of its class. */
@@ -106,9 +111,9 @@ export interface KindClass {
    * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
    * messages, and the blocks of those that are Larders are followed.
    */
-  listStandIns(config: Config, variables: NodeJS.ProcessEnv): StandIn[];
+  listStandIns?(config: Config, variables: NodeJS.ProcessEnv): StandIn[];
   /** Whether a target of `doctor` is for `examinations` alone. All others are read as addresses at registries. */
-  ownsTarget(target: string): boolean;
+  ownsTarget?(target: string): boolean;
   /**
    * Lists the checks of the hosts that only this kind asks.
    * @param targets the addresses and URLs that the operator has named, of all kinds

@@ -39,8 +39,8 @@ interface ReleaseQuestion<T> {
   readonly record: string;
   readonly schema: z.ZodType<T>;
   readonly freshMs: number;
-  /** Asks the origin, and writes the record. */
-  readonly load: () => Promise<T>;
+  /** Asks the origin, and writes the record. @param cached the last answer, if the cache has it */
+  readonly load: (cached: T | undefined) => Promise<T>;
   /** An incomplete release expires within seconds. */
   readonly isComplete: (release: T) => boolean;
 }
@@ -264,10 +264,10 @@ export abstract class Mirrored<
     const isUnreadable = recorded === undefined && store.outage !== undefined && freshMs > 0;
     const maxAgeMs = isUnreadable ? Number.POSITIVE_INFINITY : recorded ? freshMs : 0;
     // Another request may have loaded the release since the record was looked for.
-    const loadOnce = async (): Promise<T> => {
+    const loadOnce = async (cached: T | undefined): Promise<T> => {
       const isNew = !recorded && (await store.withoutOutage(this.parts.catalog.find(record)));
       const written = isNew ? await store.withoutOutage(store.readRecord(record, schema)) : undefined;
-      return written && isComplete(written) ? written : load();
+      return written && isComplete(written) ? written : load(cached);
     };
     const reading = this.view.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, loadOnce, {
       startedAt: this.startedAt,

@@ -36,8 +36,6 @@ export interface ListedVersion {
   readonly platforms: readonly Platform[];
   /** Whether the origin marks it as a prerelease, as GitHub may although the version does not show that. */
   readonly isPrerelease?: boolean;
-  /** Since when the registry has listed it, in milliseconds since the epoch; only noted with a cooldown. */
-  readonly firstSeen?: number | undefined;
 }
 
 /** Returns what a later request needs to ask whether an answer has changed. */

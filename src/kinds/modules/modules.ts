@@ -38,8 +38,6 @@ export class Modules implements Kind {
   static readonly layout = moduleLayout;
   /** Only of own namespaces. Registries also have providers, so `doctor` checks them itself. */
   static readonly examinations = examineNamespaces;
-  static readonly listStandIns = () => [];
-  static readonly ownsTarget = () => false;
 
   readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
   readonly readExpected = readExpectedFromHashFile;

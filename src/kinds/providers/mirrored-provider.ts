@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import { type Archive, newestVersion, type Program, parseArchiveName } from '../../address/archive.ts';
 import { type Build, formatOf, ZIP } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
@@ -6,7 +5,7 @@ import { unlessLate } from '../../async.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { HeadStarts } from '../../cache/head-starts.ts';
 import type { Answer } from '../../cache/metadata-cache.ts';
-import type { Place } from '../../cache/stored-artifacts.ts';
+import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
@@ -17,9 +16,10 @@ import { refuseIfSealed } from '../../mirror/view.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';
-import { archivePath, providerLayout, recordName, recordPath } from './layout.ts';
+import { providerLayout, recordName, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import type { ProviderOrigin } from './origin.ts';
+import { ProviderRecords, type RecordParts } from './records.ts';
 import type { Release } from './release.ts';
 import { releaseSchema } from './release.ts';
 
@@ -29,16 +29,15 @@ export type ArchiveFile = Readonly<{ build: Build; sha256: string; size: number 
 /** How long a request waits while archives that an operator has copied into the store are compared with their records. */
 const COMPARE_MS = 3_000;
 
-export interface ProviderParts extends VersionParts {
+export interface ProviderParts extends VersionParts, RecordParts {
   /** The releases that clients will probably ask for next. */
   readonly nextReleases: HeadStarts<Release>;
-  /** Computes the `h1:` hash of an open archive. Resolves to an empty text for what is no zip. */
-  readonly hashZip: (descriptor: number) => Promise<string>;
 }
 
 /** A provider or a CLI: versions with a signed release, and an archive for each platform. */
 export class MirroredProvider extends Mirrored<Program, ProviderOrigin, ProviderParts> {
   protected readonly listsBlocked = false;
+  private readonly records = new ProviderRecords(this.parts, this.store, this.address);
 
   async describe(version: Version): Promise<ProviderDetails> {
     const { value: release } = await this.release(version);
@@ -80,11 +79,11 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
 
   /** Like `release`, but without the cooldown, which does not apply to an import. */
   private async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
-    const load = async () => {
+    const ask = async (): Promise<Release> => {
       const listed = await this.find(version);
-      const release = await (this.parts.nextReleases.take(`${this.address} ${version}`) ?? this.askForRelease(listed));
-      return this.keepFirst(version, release);
+      return this.parts.nextReleases.take(`${this.address} ${version}`) ?? this.askForRelease(listed);
     };
+    const load = (cached: Release | undefined) => this.records.fetch(version, cached, ask);
     const isComplete = ({ packages }: Release) => !build || packages[build] !== undefined;
     const question = { record: this.recordOf(version), schema: releaseSchema, load, isComplete };
     const { packages: freshMs } = this.parts.freshness;
@@ -93,7 +92,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     if (soonerMs !== undefined && soonerMs < freshMs)
       answer = await this.readRelease(version, { ...question, freshMs: soonerMs });
     // The record may know more than the cache: another process may have written it.
-    const first = await this.store.withoutOutage(this.firstRelease(version));
+    const first = await this.store.withoutOutage(this.records.read(version));
     const value = first ? mergeRelease(first, answer.value).release : answer.value;
     if (isComplete(value)) return { ...answer, value };
     const reason = build && answer.value.unanswered?.[build];
@@ -174,7 +173,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
    */
   async findArchive(version: Version, build: Build, upload?: Incoming): Promise<Download> {
     this.rules.select(version);
-    const place = this.placeOf(version, build);
+    const place = this.records.placeOfArchive(version, build);
     const artifact: Artifact = {
       ...place,
       expectedSha256: async () => {
@@ -191,6 +190,16 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     };
     const download = await this.downloadOf(artifact);
     return { ...download, sha256: download.sha256 ?? (await artifact.expectedSha256()) };
+  }
+
+  /**
+   * For `verify`: returns the SHA-256 that a stored archive should have.
+   * @throws INTEGRITY when it has another one, but its hash file contradicts the record too
+   */
+  async findExpectedSha256(version: Version, build: Build, actual: string): Promise<string | undefined> {
+    const { sha256 } = await this.findArchive(version, build);
+    if (sha256) await refuseIfDisputed(this.records.placeOfArchive(version, build), actual, sha256);
+    return sha256;
   }
 
   /** @throws UPSTREAM_INVALID for a file that no client can unpack, so that it is not stored */
@@ -211,10 +220,9 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     const addsPlatforms = Object.keys(release.packages).some((build) => !known?.value.packages[build]);
     if (known && !(known.stale && addsPlatforms)) return;
     await this.origin.verifyImported(version, release);
-    const first = await this.firstRelease(version);
+    const first = await this.records.read(version);
     const packages = first?.shasums === release.shasums ? { ...first.packages, ...release.packages } : release.packages;
-    const merged = first ? mergeRelease(first, { ...release, packages }).release : release;
-    await this.parts.catalog.writeText(this.recordOf(version), JSON.stringify(merged));
+    await this.records.import(version, { ...release, packages });
   }
 
   /** Lists the archives that can be served without the registry. @param only the one version to look at */
@@ -234,46 +242,14 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
 
   /** Whether an archive without a hash file matches its record. A slow comparison counts as no, and goes on in the background. */
   private async isRightCopy({ version, build }: Archive): Promise<boolean> {
-    const finding = this.parts.artifacts.stored.find(this.placeOf(version, build));
+    const finding = this.parts.artifacts.stored.find(this.records.placeOfArchive(version, build));
     return Boolean(await unlessLate(this.startedAt + COMPARE_MS - performance.now(), finding));
-  }
-
-  private placeOf(version: Version, build: Build): Place {
-    const path = archivePath({ program: this.address, version, build });
-    const recordedSha256 = async (): Promise<string | undefined> =>
-      (await this.firstRelease(version))?.packages[build]?.sha256;
-    return { path, hashPath: providerLayout.hashPathOf(path), recordedSha256 };
   }
 
   /** Reads the hash file of an archive. Returns undefined for a damaged one, or clients would write it into their lock files. */
   private async readH1(version: Version, build: Build): Promise<string | undefined> {
-    const text = await this.parts.catalog.readText(this.placeOf(version, build).hashPath);
+    const text = await this.parts.catalog.readText(this.records.placeOfArchive(version, build).hashPath);
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];
-  }
-
-  /**
-   * Records a release, and keeps the digests that were recorded first: a version that is published again with other bytes, or without some of them, is
-   * either a mistake or an attack. New platforms are accepted.
-   */
-  private async keepFirst(version: Version, later: Release): Promise<Release> {
-    const first = await this.store.withoutOutage(this.firstRelease(version));
-    const { release, changed } = first ? mergeRelease(first, later) : { release: later, changed: [] };
-    if (changed.length > 0) {
-      this.parts.metrics.changedReleases.inc();
-      const record = this.recordOf(version);
-      this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
-        record,
-        changed,
-        hint: 'to accept the new ones, remove the record and what is stored of the version',
-      });
-    }
-    const isNew = !isDeepStrictEqual(JSON.parse(JSON.stringify(release)), first);
-    if (isNew) await this.store.writeRecord(this.recordOf(version), release);
-    return release;
-  }
-
-  private firstRelease(version: Version): Promise<Release | undefined> {
-    return this.store.readRecord(this.recordOf(version), releaseSchema);
   }
 
   private recordOf(version: Version): string {

@@ -1,6 +1,6 @@
 import type { Router } from 'express';
 import type { Provider } from '../../address/address.ts';
-import { identifyProgram, type Program, parseProgram } from '../../address/archive.ts';
+import { type Archive, identifyProgram, type Program, parseProgram } from '../../address/archive.ts';
 import { CLIS, Cli } from '../../address/cli.ts';
 import { HeadStarts } from '../../cache/head-starts.ts';
 import { LarderError } from '../../errors.ts';
@@ -11,7 +11,6 @@ import { openForRequest } from '../../http/open.ts';
 import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import { withCooldown } from '../../mirror/cooldown-check.ts';
-import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
 import type { Client } from '../../policy/client.ts';
 import { listClis } from '../../settings/clis.ts';
@@ -42,9 +41,6 @@ const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 /** Providers, and the CLIs, whose releases have the same form. */
 export class Providers implements Kind {
   static readonly layout = providerLayout;
-  /** The publishers of the CLIs are among `Upstreams`, like the registries. */
-  static readonly listStandIns = () => [];
-  static readonly ownsTarget = () => false;
 
   /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
   static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
@@ -120,28 +116,23 @@ export class Providers implements Kind {
   }
 
   /** The hash file has the `h1:` hash, so the SHA-256 comes from the release. */
-  async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {
-    return { sha256: (await this.findArchive(file)).sha256, isHashValid: HASH_FILE.test(hashFile?.trim() ?? '') };
+  async readExpected(file: StoredFile, hashFile: string | undefined, actual: string): Promise<Expected> {
+    const { mirrored, version, build } = this.openStored(file);
+    const sha256 = await mirrored.findExpectedSha256(version, build, actual);
+    return { sha256, isHashValid: HASH_FILE.test(hashFile?.trim() ?? '') };
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
     const { catalog } = this.parts;
+    const { mirrored, version, build } = this.openStored(file);
     await catalog.remove(file.hashPath);
     if (damage === 'damaged') await catalog.setAside(file.path);
-    await (await this.findArchive(file)).store();
+    await (await mirrored.findArchive(version, build)).store();
   }
 
-  async listWarnings(): Promise<string[]> {
-    return [];
-  }
-
-  start(): void {}
-
-  async close(): Promise<void> {}
-
-  private findArchive({ path }: StoredFile): Promise<Download> {
+  private openStored({ path }: StoredFile): Archive & { mirrored: MirroredProvider } {
     const archive = parseArchivePath(path);
     if (!archive) throw new LarderError('INVALID_ADDRESS', `${path} is no archive of a provider`);
-    return this.open(archive.program, this.parts.views.forMaintenance()).findArchive(archive.version, archive.build);
+    return { ...archive, mirrored: this.open(archive.program, this.parts.views.forMaintenance()) };
   }
 }

@@ -113,10 +113,6 @@ export class Repositories implements Kind {
     }
   }
 
-  async listWarnings(): Promise<string[]> {
-    return [];
-  }
-
   start(background: Background): void {
     background.every('removing old git clones', CLEAN_EVERY_MS, () => this.clones.clean(), 0);
   }

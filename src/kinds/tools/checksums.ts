@@ -26,11 +26,11 @@ const signers = new LRUCache<string, Signer>({ max: 1_000 });
 
 /** The checksum files of a release, verified as the settings demand. */
 export class Checksums {
-  /** @param digests the SHA-256 of each listed file, by name */
+  /** @param lists for each checksum file, the SHA-256 of the files that it lists, by name */
   private constructor(
     private readonly subject: string,
     private readonly checks: ToolChecks,
-    private readonly digests: ReadonlyMap<string, string>,
+    private readonly lists: ReadonlyMap<string, ReadonlyMap<string, string>>,
     readonly signer: Signer | undefined,
   ) {}
 
@@ -48,12 +48,21 @@ export class Checksums {
     }
     const { signed = all, signer } = checks.key ? await selectSigned(subject, all, files, checks.key) : {};
     // Reversed, so that the line that came first counts.
-    return new Checksums(subject, checks, new Map(signed.flatMap(parseChecksums).reverse()), signer);
+    const lists = new Map(signed.map((list) => [list.name, new Map(parseChecksums(list).reverse())]));
+    return new Checksums(subject, checks, lists, signer);
   }
 
   /** Returns the SHA-256 that is listed for a file. */
   find(name: string): string | undefined {
-    return this.digests.get(name);
+    return [...this.lists.values()].find((digests) => digests.has(name))?.get(name);
+  }
+
+  /** Finds a checksum file that lists a file with another SHA-256. */
+  findOther(name: string, expected: string): { list: string; sha256: string } | undefined {
+    for (const [list, digests] of this.lists) {
+      const sha256 = digests.get(name);
+      if (sha256 && sha256 !== expected) return { list, sha256 };
+    }
   }
 
   /** @param sha256 what the mirror expects of the file, if it knows */

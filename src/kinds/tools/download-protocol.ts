@@ -49,7 +49,7 @@ export function releaseDownloads(open: OpenTool, access: Access): Router {
     const file = await mirrored.findFile(version, name);
     // A file without a published checksum has a SHA-256 only when it has been fetched.
     if (!file.sha256) await file.store();
-    const sha256 = file.sha256 ?? (await mirrored.findRecordedSha256(version, name));
+    const sha256 = file.sha256 ?? (await mirrored.findFile(version, name)).sha256;
     if (!sha256) throw new LarderError('STORAGE', `the SHA-256 of ${name} could not be recorded`);
     const { tag } = (await mirrored.release(version)).value;
     res.type('text').set({ 'Cache-Control': 'no-cache', 'Larder-Verified-By': file.proof });

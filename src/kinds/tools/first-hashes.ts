@@ -4,8 +4,10 @@ import type { Version } from '../../address/version.ts';
 import { LarderError } from '../../errors.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
-import { firstHashName, toolLayout } from './layout.ts';
+import { assetPath, firstHashPath, toolLayout } from './layout.ts';
 import type { ReleaseFile } from './release.ts';
+
+const SHA256 = /^[0-9a-f]{64}$/;
 
 interface Store {
   readonly catalog: Catalog;
@@ -18,18 +20,39 @@ export interface Arrived {
   readonly bytes: number;
 }
 
-/** Returns undefined for a file that has never arrived. @throws INTEGRITY, STORAGE */
+/**
+ * Returns undefined for a file that has never arrived. Restores a missing or damaged hash from the hash file of the
+ * stored file.
+ * @throws INTEGRITY, STORAGE
+ */
 export async function readFirstHash(
   { catalog }: Store,
   tool: Tool,
   version: Version,
   name: string,
 ): Promise<string | undefined> {
-  const path = pathOf(tool, version, name);
+  const path = firstHashPath(tool, version, name);
   const text = (await catalog.readText(path))?.trim();
-  if (text === undefined || /^[0-9a-f]{64}$/.test(text)) return text;
+  if (text && SHA256.test(text)) return text;
+  const hashPath = toolLayout.hashPathOf(assetPath(tool, version, name));
+  const copy = (await catalog.find(hashPath)) && (await catalog.readText(hashPath))?.trim();
+  if (copy && SHA256.test(copy)) {
+    await catalog.writeText(path, copy);
+    return copy;
+  }
+  if (text === undefined) return undefined;
   const hint = `restore it, or run larder purge '${tool} ${version}' to accept whatever GitHub has now`;
   throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+}
+
+/** Like `readFirstHash` for a file that is not expected to have one, so the store is asked only if it lists one. */
+export async function findFirstHash(
+  store: Store,
+  tool: Tool,
+  version: Version,
+  name: string,
+): Promise<string | undefined> {
+  return (await store.catalog.find(firstHashPath(tool, version, name))) && readFirstHash(store, tool, version, name);
 }
 
 /** Records the hash of a file, unless another replica was first. @throws INTEGRITY for other bytes; STORAGE */
@@ -43,13 +66,9 @@ export async function keepFirstHash(
   const subject = `${name} of ${tool} ${version}`;
   // Without this check, the error page of a proxy could be recorded as the file.
   if (bytes !== size) throw new LarderError('INTEGRITY', `${subject} should have ${size} bytes but has ${bytes}`);
-  const path = pathOf(tool, version, name);
+  const path = firstHashPath(tool, version, name);
   const first = (await files.createText(path, sha256)).trim();
   if (first !== sha256)
     throw new LarderError('INTEGRITY', `${subject} should have the SHA-256 ${first} but has ${sha256}`);
   await catalog.writeText(path, sha256); // so that the catalogs of all replicas learn of it
-}
-
-function pathOf(tool: Tool, version: Version, name: string): string {
-  return `${toolLayout.directoryOf(`${tool}`)}/${firstHashName(version, name)}`;
 }

@@ -1,3 +1,4 @@
+import type { Tool } from '../../address/tool.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import type { Layout, ParsedPath } from '../../storage/layout.ts';
 import { splitPath } from '../../storage/listing.ts';
@@ -31,16 +32,20 @@ export const toolLayout: Layout = {
   },
 };
 
-export function recordName(version: Version): string {
-  return `${version}@${RECORD}`;
+export function recordPath(tool: Tool, version: Version): string {
+  return `${ROOT}/${tool}/${version}@${RECORD}`;
 }
 
 export function assetName(version: Version, file: string): string {
   return `${version}@${file}${ARTIFACT}`;
 }
 
-export function firstHashName(version: Version, file: string): string {
-  return `${version}@${file}${FIRST_HASH}`;
+export function assetPath(tool: Tool, version: Version, file: string): string {
+  return `${ROOT}/${tool}/${assetName(version, file)}`;
+}
+
+export function firstHashPath(tool: Tool, version: Version, file: string): string {
+  return `${ROOT}/${tool}/${version}@${file}${FIRST_HASH}`;
 }
 
 /** The inverse of `assetName`; undefined for any other name. */

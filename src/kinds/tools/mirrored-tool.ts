@@ -4,6 +4,7 @@ import type { Tool } from '../../address/tool.ts';
 import { compareVersions, isPrerelease, type Version } from '../../address/version.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { Answer } from '../../cache/metadata-cache.ts';
+import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
@@ -12,7 +13,7 @@ import { refuseIfSealed } from '../../mirror/view.ts';
 import { contentOf, type Proof } from './checksums.ts';
 import type { ToolDetails } from './details.ts';
 import { platformOf, selectPrograms } from './file-names.ts';
-import { assetName, parseAssetName, toolLayout } from './layout.ts';
+import { parseAssetName, recordPath, toolLayout } from './layout.ts';
 import type { ToolAtGitHub } from './origin.ts';
 import { type RecordParts, ReleaseRecords } from './records.ts';
 import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
@@ -124,14 +125,11 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     if (file.content !== undefined) return inMemory(contentOf(file), checksums.proofOf(file, file.sha256));
     const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
     const proof = checksums.proofOf(file, sha256);
-    const refusal = checksums.refusal(file, proof);
+    const refusal = checksums.refusal(file, proof) ?? this.records.findContradiction(version, file, sha256, checksums);
     if (refusal) throw refusal;
 
-    const path = `${this.directory}/${assetName(version, name)}`;
     const artifact: Artifact = {
-      path,
-      hashPath: toolLayout.hashPathOf(path),
-      recordedSha256: () => this.records.findSha256(version, file),
+      ...this.records.placeOfFile(version, file),
       expectedSha256: async () => sha256,
       fetch: async (offset, signal) => {
         if (upload) return upload;
@@ -144,10 +142,33 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return { ...(await this.downloadOf(artifact)), sha256, proof };
   }
 
-  /** Returns the SHA-256 that the store has recorded for a file. Asks no upstream. @throws STORAGE */
-  async findRecordedSha256(version: Version, name: string): Promise<string | undefined> {
-    const file = (await this.records.read(version))?.files.find((each) => each.name === name);
-    return file && this.records.findSha256(version, file);
+  /**
+   * For `verify`: returns the SHA-256 that a stored file should have. Asks GitHub only for a record that cannot be read.
+   * @throws INTEGRITY when the records of the file disagree; STORAGE
+   */
+  async findExpectedSha256(version: Version, name: string, actual: string): Promise<string | undefined> {
+    const { records } = this;
+    const recorded = await records.read(version);
+    if (!recorded) this.refuseIfUnlisted(version);
+    const release = recorded ?? (await this.releaseAtAnyAge(version)).value;
+    const file = release.files.find((each) => each.name === name);
+    const sha256 = file && (await records.findSha256(version, file));
+    if (!file || !sha256) return undefined;
+    await refuseIfDisputed(records.placeOfFile(version, file), actual, sha256);
+    const contradiction = records.findContradiction(
+      version,
+      file,
+      sha256,
+      await records.readChecksums(version, release),
+    );
+    if (contradiction) throw contradiction;
+    return sha256;
+  }
+
+  /** No rule applies to maintenance, but GitHub is never asked for what is not listed. @throws NOT_ALLOWED */
+  refuseIfUnlisted(version: Version): void {
+    if (!this.parts.tools.includes(`${this.address}`, version))
+      throw new LarderError('NOT_ALLOWED', `${this.address} ${version} is no longer in tools.releases`);
   }
 
   async describe(version: Version): Promise<ToolDetails> {
@@ -158,7 +179,9 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       const { name, size: bytes } = file;
       const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
       const verifiedBy = checksums.proofOf(file, sha256);
-      const refusal = checksums.refusal(file, verifiedBy)?.message;
+      const refusal = (
+        checksums.refusal(file, verifiedBy) ?? this.records.findContradiction(version, file, sha256, checksums)
+      )?.message;
       const isStored = stored?.fileNames.includes(name) ?? false;
       return { name, platform: platformOf(name), bytes, sha256, isStored, verifiedBy, refusal };
     };
@@ -181,8 +204,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       throw new LarderError('INTEGRITY', `the release that is imported as ${this.address} ${version} has another tag`);
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
     if (known && !known.stale && !this.view.isSealed()) return;
-    const { release: merged } = await this.records.merge(version, release);
-    await this.parts.catalog.writeText(this.records.pathOf(version), JSON.stringify(merged));
+    await this.records.import(version, release);
   }
 
   /** Waits until the list is nearly too old. Without a token it is fresh for longer than the refresher assumes. */
@@ -245,10 +267,10 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   private async releaseAtAnyAge(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
     const answer = await this.readRelease(version, {
-      record: this.records.pathOf(version),
+      record: recordPath(this.address, version),
       schema: releaseSchema,
       freshMs: this.parts.freshness.packages,
-      load: async () => this.records.keepFirst(version, await this.askForRelease(version)),
+      load: (cached) => this.records.fetch(version, cached, () => this.askForRelease(version)),
       // An old release counts as complete, or requests for a file that it never had would use up GitHub's rate limit.
       isComplete: (release) =>
         suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,

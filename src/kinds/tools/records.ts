@@ -1,63 +1,77 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
-import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
-import type { Files } from '../../storage/files.ts';
+import type { Place } from '../../cache/stored-artifacts.ts';
+import type { LarderError } from '../../errors.ts';
+import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
+import type { RequestStore } from '../../mirror/request-store.ts';
+import { splitPath } from '../../storage/listing.ts';
 import { Checksums, type Proof } from './checksums.ts';
-import { type Arrived, keepFirstHash, readFirstHash } from './first-hashes.ts';
-import { recordName, toolLayout } from './layout.ts';
+import { type Arrived, findFirstHash, keepFirstHash, readFirstHash } from './first-hashes.ts';
+import { assetPath, firstHashPath, parseAssetName, recordPath, toolLayout } from './layout.ts';
 import { mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
 
-export interface RecordParts extends StoreParts {
+export interface RecordParts extends FirstReleaseParts {
   readonly tools: ToolList;
-  readonly files: Files;
 }
 
 /** What the store has recorded about the releases of one tool, so that each file stays as it was first. Asks no upstream. */
-export class ReleaseRecords {
+export class ReleaseRecords extends FirstReleases<Release> {
   constructor(
-    private readonly parts: RecordParts,
-    private readonly store: RequestStore,
+    protected override readonly parts: RecordParts,
+    store: RequestStore,
     private readonly tool: Tool,
-  ) {}
-
-  /** Adds what GitHub says now to the record, and warns of files that have changed. @throws INTEGRITY */
-  async keepFirst(version: Version, later: Release): Promise<Release> {
-    const { first, release, changed } = await this.merge(version, later);
-    const record = this.pathOf(version);
-    if (changed.length > 0) {
-      this.parts.metrics.changedReleases.inc();
-      const hint = `to accept the new ones, run larder purge '${this.tool} ${version}'`;
-      this.parts.logger.warn('a version was published again with other bytes; the first ones stay', {
-        record,
-        changed,
-        hint,
-      });
-    }
-    if (!isDeepStrictEqual(JSON.parse(JSON.stringify(release)), first)) await this.store.writeRecord(record, release);
-    return release;
+  ) {
+    super(parts, store, {
+      layout: toolLayout,
+      address: `${tool}`,
+      schema: releaseSchema,
+      recordOf: (version) => recordPath(tool, version),
+      merge: (version, first, later) => this.merge(version, first, later),
+      sha256Of: (version, { files }, path) => {
+        const name = parseAssetName(splitPath(path)[1])?.file;
+        const file = files.find((each) => each.name === name);
+        return file && (file.sha256 ?? readFirstHash(parts, tool, version, file.name));
+      },
+      computeHash: (_path, sha256) => sha256,
+    });
   }
 
-  /** Verifies a release, gives its files the SHA-256 of its checksums, and joins it with the record. Writes nothing. */
-  async merge(
-    version: Version,
-    later: Release,
-  ): Promise<{ first: Release | undefined; release: Release; changed: string[] }> {
-    const first = await this.store.withoutOutage(this.read(version));
-    const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);
-    const isKnown = ({ name }: ReleaseFile): boolean => first?.files.some((each) => each.name === name) ?? false;
-    const files = later.files.map((file) =>
-      isKnown(file) ? file : { ...file, sha256: checksums.find(file.name) ?? file.sha256 },
-    );
-    return {
-      first,
-      ...(first ? mergeRelease(first, { ...later, files }) : { release: { ...later, files }, changed: [] }),
-    };
-  }
-
-  /** Returns what is recorded for a file: a published SHA-256, or else that of its first bytes. @throws STORAGE */
+  /**
+   * Returns what is recorded for a file: a published SHA-256, or else that of its first bytes.
+   * @throws INTEGRITY when it has both, and they differ; STORAGE
+   */
   async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
-    return sha256 ?? readFirstHash(this.parts, this.tool, version, name);
+    const { parts, tool } = this;
+    if (!sha256) return readFirstHash(parts, tool, version, name);
+    const first = await this.store.withoutOutage(findFirstHash(parts, tool, version, name));
+    if (!first || first === sha256) return sha256;
+    const [record, other] = [recordPath(tool, version), firstHashPath(tool, version, name)];
+    throw this.dispute(version, `${record} gives ${name} the SHA-256 ${sha256}, but ${other} gives ${first}`);
+  }
+
+  /** Returns INTEGRITY when a checksum file of the release, such as one that was added later, contradicts the record. */
+  findContradiction(
+    version: Version,
+    file: ReleaseFile,
+    sha256: string | undefined,
+    checksums: Checksums,
+  ): LarderError | undefined {
+    const other = sha256 && checksums.findOther(file.name, sha256);
+    if (!other) return undefined;
+    const said = `${other.list} of the release gives ${other.sha256}`;
+    return this.dispute(
+      version,
+      `${this.recordOf(version, file)} gives ${file.name} the SHA-256 ${sha256}, but ${said}`,
+    );
+  }
+
+  placeOfFile(version: Version, file: ReleaseFile): Place {
+    const place = this.placeOf(version, assetPath(this.tool, version, file.name), this.recordOf(version, file));
+    return {
+      ...place,
+      recordedSha256: () => this.findSha256(version, file),
+      isInDoubt: async (recorded) => (await this.parts.catalog.readText(place.hashPath))?.trim() !== recorded,
+    };
   }
 
   /** Is called for each file that has arrived. @throws INTEGRITY, STORAGE */
@@ -76,11 +90,18 @@ export class ReleaseRecords {
     return Checksums.read(`${this.tool} ${version}`, release, checks);
   }
 
-  read(version: Version): Promise<Release | undefined> {
-    return this.store.readRecord(this.pathOf(version), releaseSchema);
+  /** Verifies a release, gives its new files the SHA-256 of its checksums, and joins it with the first one. */
+  private async merge(version: Version, first: Release | undefined, later: Release): Promise<Merged<Release>> {
+    const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);
+    const isKnown = ({ name }: ReleaseFile): boolean => first?.files.some((each) => each.name === name) ?? false;
+    const files = later.files.map((file) =>
+      isKnown(file) ? file : { ...file, sha256: checksums.find(file.name) ?? file.sha256 },
+    );
+    return first ? mergeRelease(first, { ...later, files }) : { release: { ...later, files }, changed: [] };
   }
 
-  pathOf(version: Version): string {
-    return `${toolLayout.directoryOf(`${this.tool}`)}/${recordName(version)}`;
+  /** Returns the path of the record that has the SHA-256 of a file. */
+  private recordOf(version: Version, { name, sha256 }: ReleaseFile): string {
+    return sha256 ? recordPath(this.tool, version) : firstHashPath(this.tool, version, name);
   }
 }

@@ -85,30 +85,24 @@ export class Tools implements Kind {
     return toolTransferRoutes(transferPartsOf(this.parts, (tool: Tool, view) => this.open(tool, view)));
   }
 
-  async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+  async readExpected(file: StoredFile, hashFile: string | undefined, actual: string): Promise<Expected> {
     const { mirrored, version, name } = this.openStored(file);
-    const sha256 = await mirrored.findRecordedSha256(version, name);
+    const sha256 = await mirrored.findExpectedSha256(version, name, actual);
     return { sha256, isHashValid: sha256 !== undefined && hashFile?.trim() === sha256 };
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
-    const { catalog, tools } = this.parts;
+    const { catalog } = this.parts;
     const { mirrored, version, name } = this.openStored(file);
     await catalog.remove(file.hashPath);
     if (damage === 'damaged') await catalog.setAside(file.path);
-    // No rule applies to maintenance, but GitHub is never asked for what is not listed.
-    if (!tools.includes(`${mirrored.address}`, version))
-      throw new LarderError('NOT_ALLOWED', `${mirrored.address} ${version} is no longer in tools.releases`);
+    mirrored.refuseIfUnlisted(version);
     await (await mirrored.findFile(version, name)).store();
   }
 
   async listWarnings(): Promise<string[]> {
     return [];
   }
-
-  start(): void {}
-
-  async close(): Promise<void> {}
 
   private openStored({ path, contents }: StoredFile): { mirrored: MirroredTool; version: Version; name: string } {
     const asset = parseAssetName(splitPath(path)[1]);

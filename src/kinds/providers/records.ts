@@ -1,0 +1,68 @@
+import { randomUUID } from 'node:crypto';
+import { open, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Program } from '../../address/archive.ts';
+import { type Build, formatOf, ZIP } from '../../address/format.ts';
+import type { Version } from '../../address/version.ts';
+import type { Place } from '../../cache/stored-artifacts.ts';
+import { hasCode } from '../../errors.ts';
+import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releases.ts';
+import type { RequestStore } from '../../mirror/request-store.ts';
+import { storing } from '../../storage/files.ts';
+import { archivePath, parseArchivePath, providerLayout, recordPath } from './layout.ts';
+import { mergeRelease } from './merge-release.ts';
+import { type Release, releaseSchema } from './release.ts';
+
+export interface RecordParts extends FirstReleaseParts {
+  /** A local directory for temporary files. */
+  readonly scratch: string;
+  /** Computes the `h1:` hash of an open archive. Resolves to an empty text for what is no zip. */
+  readonly hashZip: (descriptor: number) => Promise<string>;
+}
+
+/** The records of the releases of one provider or CLI. */
+export class ProviderRecords extends FirstReleases<Release> {
+  constructor(
+    parts: RecordParts,
+    store: RequestStore,
+    private readonly program: Program,
+  ) {
+    const buildOf = (path: string): Build => parseArchivePath(path)?.build ?? '';
+    super(parts, store, {
+      layout: providerLayout,
+      address: `${program}`,
+      schema: releaseSchema,
+      recordOf: (version) => recordPath(program, version),
+      merge: (_version, first, later) => (first ? mergeRelease(first, later) : { release: later, changed: [] }),
+      sha256Of: (_version, { packages }, path) => packages[buildOf(path)]?.sha256,
+      computeHash: (path, sha256) => (formatOf(buildOf(path)) === ZIP ? hashStoredZip(parts, path) : `zh:${sha256}`),
+    });
+  }
+
+  placeOfArchive(version: Version, build: Build): Place {
+    const isInDoubt = async (recorded: string): Promise<boolean> => {
+      const release = await this.read(version);
+      const shasums = (release?.packages[build]?.checksums ?? release)?.shasums;
+      return Boolean(shasums && !shasums.toLowerCase().includes(recorded));
+    };
+    return { ...this.placeOf(version, archivePath({ program: this.program, version, build })), isInDoubt };
+  }
+}
+
+/** Computes the `h1:` hash from a local copy, because the store may be a bucket. Returns an empty text for what is no zip. */
+async function hashStoredZip({ files, scratch, hashZip }: RecordParts, path: string): Promise<string> {
+  const stored = await files.open(path);
+  if (!stored) return '';
+  const copy = join(scratch, randomUUID());
+  try {
+    await storing(() => writeFile(copy, stored.read()));
+    const file = await storing(() => open(copy));
+    return await hashZip(file.fd).finally(() => file.close());
+  } catch (error) {
+    if (!hasCode(error, 'UPSTREAM_INVALID')) throw error;
+    return ''; // it is past a limit, so it was never stored like this
+  } finally {
+    await stored.close();
+    await rm(copy, { force: true });
+  }
+}
