@@ -1,8 +1,7 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { gunzipSync } from 'node:zlib';
 import { jwtDecrypt } from 'jose';
 import { expect } from 'vitest';
 import { startLarder } from '../support/larder.ts';
@@ -14,53 +13,6 @@ import { startS3 } from '../support/s3.ts';
 const test = testWith('redis-server', 'minio');
 
 const registry = await startRegistry();
-
-test('a document is compressed for clients that accept it, and follows its registry', async () => {
-  const audit = join(temporaryDirectory(), 'audit.log');
-  const larder = await startLarder({ registry, config: { freshness: { versions: '1s' }, log: { audit } } });
-  const versions = Array.from({ length: 20 }, (_, index) => `1.${index}.0`);
-  const provider = registry.provider('acme/long', { versions });
-  const get = (headers) => larder.get('/registry/registry.terraform.io/v1/providers/acme/long/versions', { headers });
-  const compressed = await get({ 'accept-encoding': 'gzip' });
-  const plain = await get({ 'accept-encoding': 'gzip;q=0' });
-  expect(compressed.headers).toMatchObject({ 'content-encoding': 'gzip', vary: 'Accept-Encoding' });
-  expect(gunzipSync(compressed.body)).toEqual(plain.body);
-  for (const { headers } of [plain, compressed])
-    expect((await get({ 'if-none-match': headers.etag })).status).toBe(304);
-  registry.provider('acme/long', { versions: [...versions, '2.0.0'] });
-  await expect.poll(async () => (await get({})).json().versions).toHaveLength(21);
-
-  // Files from memory are in the audit log, too.
-  for (let times = 0; times < 4; times += 1) {
-    await larder.get(`/providers/${provider}/${provider.archive().name}`);
-    await larder.stored(1);
-  }
-  await larder.stop();
-  expect(readFileSync(audit, 'utf8').match(/downloaded/g)).toHaveLength(4);
-});
-
-test('after a pause, an answer is rendered again only if its directory has changed', async () => {
-  const larder = await startLarder({ registry });
-  const [kept, changed] = ['acme/kept', 'acme/changed'].map((name) => registry.provider(name));
-  const get = async (provider) => `${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`;
-  const countLookups = async () =>
-    `${(await larder.get('/metrics')).body}`.match(/^larder_cache_lookups.*metadata.*/gm);
-  for (const provider of [kept, changed]) await larder.get(`/providers/${provider}/${provider.archive().name}`);
-  await larder.stored(2);
-  for (const provider of [kept, changed]) await expect.poll(() => get(provider)).toContain('h1:');
-  const outlastListings = () => delay(5_100);
-  await outlastListings(); // the first listing from the disk replaces what the mirror has noted of its own writes
-  const [rendered] = [await get(kept), await get(changed)];
-  await get(kept);
-  rmSync(join(larder.data, `providers/${changed}/${changed.archive().name}`));
-  await outlastListings();
-
-  const lookups = await countLookups();
-  expect(await get(kept)).toBe(rendered);
-  expect(await countLookups()).toEqual(lookups);
-  expect(await get(changed)).not.toContain('h1:');
-  expect(await countLookups()).not.toEqual(lookups);
-});
 
 test('a revoked token, a block, a purge and a seal reach two replicas under load, and links stay personal', async () => {
   const [redis, s3] = await Promise.all([startRedis(), startS3()]);

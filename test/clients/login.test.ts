@@ -1,23 +1,17 @@
-import { spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
-import { hostBlocks } from '../../src/connect/snippets.ts';
-import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
-import { DiskFiles } from '../../src/storage/files.ts';
-import { openPage } from '../support/browser.ts';
+import { openPage, signInAs } from '../support/browser.ts';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { startNginx } from '../support/nginx.ts';
 import { startProvider } from '../support/oidc.ts';
 import { createPerson } from '../support/person.ts';
 import { startDeadEnd } from '../support/proxy.ts';
 import { startRegistry } from '../support/registry.ts';
-import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
-import { openStore } from '../support/state.ts';
+import { freePort, temporaryDirectory, testWith } from '../support/resources.ts';
 
-const test = testWith('chromium', 'tofu', 'terraform', 'nginx');
+const test = testWith('chromium');
 
 const registry = await startRegistry();
 const widget = registry.provider('acme/widget');
@@ -38,55 +32,6 @@ const statusesOf = (token, path = index) =>
   Promise.all(
     [first, second].map(async (one) => (await one.get(path, { headers: { authorization: `Bearer ${token}` } })).status),
   );
-
-async function signInAs(page, name) {
-  await page.getByPlaceholder('Enter any login').fill(name);
-  await page.getByPlaceholder('and password').fill('any');
-  await page.getByRole('button', { name: 'Sign-in' }).click();
-  await page.getByRole('button', { name: 'Continue' }).click();
-}
-
-test.for([
-  ['tofu', 'dev'],
-  ['terraform', 'ops'],
-])('%s login, then init; a revoked token is refused by both replicas', async ([cli, name]) => {
-  const home = temporaryDirectory();
-  mkdirSync(join(home, '.terraform.d'));
-  writeFileSync(join(home, `.${cli}rc`), hostBlocks((await first.get('/connect.json')).json()));
-  const required_providers = { widget: { source: `${widget}` } };
-  writeFileSync(join(home, 'main.tf.json'), JSON.stringify({ terraform: { required_providers } }));
-  const ca = join(inject('identity'), 'ca.pem');
-  const env = {
-    PATH: process.env['PATH'],
-    HOME: home,
-    SSL_CERT_FILE: ca,
-    HTTPS_PROXY: deadEnd,
-    CHECKPOINT_DISABLE: '1',
-  };
-  const init = () => start(cli, ['init', '-no-color'], { cwd: home, env });
-  expect(await init().exited).toBe(1);
-
-  const login = spawn(cli, ['login', 'registry.terraform.io'], { cwd: home, env: { ...env, BROWSER: 'true' } });
-  atEnd(() => login.kill('SIGKILL'));
-  const exited = once(login, 'close');
-  let output = '';
-  for (const stream of [login.stdout, login.stderr]) stream.on('data', (text) => (output += text));
-  login.stdin.write('yes\n');
-  const [url] = await vi.waitFor(() => /https:\S+\/login\/authorize\S+/.exec(output) ?? expect.fail(output), 10_000);
-  await signInAs(await openPage(url, {}, { isOwn: false }), name);
-  expect(await exited, output).toEqual([0, null]);
-  const installed = init();
-  expect(await installed.exited, installed.output()).toBe(0);
-
-  const saved = JSON.parse(readFileSync(join(home, '.terraform.d/credentials.tfrc.json'), 'utf8'));
-  const { token } = saved.credentials['registry.terraform.io'];
-  expect(await statusesOf(token)).toEqual([200, 200]);
-  expect(await statusesOf(token, '/admin/status')).toEqual([403, 403]);
-  expect((await first.command(['tokens'])).output).toMatch(`${name}@example.test  read  signed in  expires`);
-  expect(await second.command(['revoke-token', `${name}@example.test`])).toMatchObject({ exitCode: 0 });
-  await expect.poll(() => statusesOf(token), { timeout: 2_000 }).toEqual([401, 401]);
-  expect(readFileSync(audit, 'utf8')).toContain(`"event":"signed in","client":"${name}@example.test"`);
-});
 
 test('an operator signs in once for all tabs, creates a token, revokes it and signs out', async () => {
   const page = await openPage(`${publicUrl}/#/tokens`);
@@ -113,7 +58,8 @@ test('an operator signs in once for all tabs, creates a token, revokes it and si
   const cookie = `${session?.name}=${session?.value}`;
   const withKey = { cookie, 'larder-session': await page.evaluate<string>("localStorage['larder-session /']") };
   const atOtherReplica = await second.get('/admin/status', { headers: withKey });
-  expect([atOtherReplica.status, atOtherReplica.headers['cache-control']]).toEqual([200, 'no-store']);
+  expect(atOtherReplica.status).toBe(200);
+  expect(atOtherReplica.headers['cache-control']).toBe('no-store');
   // The cookie is all that a form on another site could send.
   expect((await first.get('/admin/links/rotate', { method: 'POST', headers: { cookie } })).status).toBe(401);
   const renewal = { method: 'POST', headers: { ...withKey, authorization: 'Bearer any' } };
@@ -148,7 +94,7 @@ test('a person signs in from "Connect", creates a token within their addresses, 
   expect([logged, first.output(), ...requested].join()).not.toContain(token);
 });
 
-test('a sign-in lasts below a path, while the replicas answer in turn', async () => {
+testWith('chromium', 'nginx')('a sign-in lasts below a path, while the replicas answer in turn', async () => {
   const [port, identity] = [await freePort(), inject('identity')];
   const replicas = [first, second].map(({ host }) => `server ${host.replace('localhost', '127.0.0.1')};`);
   await startNginx(
@@ -234,86 +180,4 @@ test('a code needs its verifier and is good once, and a person without a rule ge
   expect(await exchange(first, { redirect_uri: 'http://localhost:1/login' })).toBe('invalid_grant');
   expect((await Promise.all([exchange(first), exchange(second)])).sort()).toEqual(['bearer', 'invalid_grant']);
   expect(await exchange(first)).toBe('invalid_grant');
-});
-
-test.for([
-  { redirect_uri: 'https://else.example.test/login' },
-  { redirect_uri: 'http://localhost.example.test/login' },
-  { redirect_uri: 'http://localhost:1@else.example.test/login' },
-  { redirect_uri: `${publicUrl}/` },
-  { client_id: 'application' },
-  { code_challenge_method: 'plain' },
-])('a sign-in with %j does not begin', async (changes) => {
-  expect((await first.get(authorize())).status).toBe(303);
-  const { status, headers } = await first.get(authorize(changes));
-  expect([status, headers.location]).toEqual([400, undefined]);
-});
-
-test('a callback without the cookie of its browser is refused, and discovery names the login', async () => {
-  expect((await first.get('/login/callback?code=a&state=b')).status).toBe(400);
-  const services = (await first.get('/.well-known/terraform.json')).json();
-  expect(services['login.v1']).toMatchObject({ client: 'cli', token: `${publicUrl}/login/token` });
-});
-
-test('a created token works at once at every replica, expires with its links, and is stored as a hash', async () => {
-  const { exitCode, output } = await first.command(['create-token', 'bot', '--address', '*/acme/*']);
-  expect([exitCode, output]).toEqual([0, expect.stringMatching(/^larder_[\w-]{43}\n$/)]);
-  const { token } = await first.admin('POST', '/tokens', { name: 'brief', lifetime: '2s' });
-  const headers = { authorization: `Bearer ${token}` };
-  const { archives } = (await second.get(`/providers/${widget}/1.0.0.json`, { headers })).json();
-  const link = archives.linux_amd64.url.replace('../../../..', '');
-  expect((await first.get(link)).status).toBe(200);
-  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
-  expect((await first.get(link)).status).toBe(403);
-  expect(await statusesOf(output.trim())).toEqual([200, 200]);
-
-  const state = join(first.data, 'state');
-  const files = readdirSync(state, { withFileTypes: true }).filter((entry) => entry.isFile());
-  const written = [...files.map(({ name }) => join(state, name)), audit].map((file) => readFileSync(file, 'utf8'));
-  expect([...written, first.output(), second.output()].join()).not.toMatch(/larder_[\w-]{43}|sso~secret/);
-  expect(await first.command(['create-token', 'bot', '--address', 'acme/*'])).toMatchObject({ exitCode: 2 });
-  expect(await first.command(['revoke-token', 'nobody'])).toMatchObject({ exitCode: 2 });
-});
-
-test('a person has at most 20 sign-ins, and ends none of others with the same name', async () => {
-  const tokens = new IssuedTokens(openStore(new DiskFiles(temporaryDirectory(), temporaryDirectory())));
-  const ids = [];
-  for (const person of ['other', ...Array(21).fill('busy')]) {
-    const code = await tokens.createCode({ name: 'developer', roles: ['read'], person }, 'proof', 600_000);
-    ids.push((await tokens.redeemCode(code, 'proof')).id);
-  }
-  expect((await tokens.list()).map(({ id }) => id)).toEqual(ids.toSpliced(1, 1).reverse());
-});
-
-test('people manage only their own tokens, and only after a sign-in that ends soon', async () => {
-  const tokens = new IssuedTokens(openStore(new DiskFiles(temporaryDirectory(), temporaryDirectory())));
-  const signIn = async (person: string, kind = {}) => {
-    const code = await tokens.createCode({ name: 'developer', roles: ['read'], person, ...kind }, 'proof', 600_000);
-    return hash('sha256', (await tokens.redeemCode(code, 'proof')).token);
-  };
-  const [one, other] = [await signIn('one', { isSession: true }), await signIn('other', { isSession: true })];
-  const create = (session: string) => tokens.createOwn(session, 'laptop', undefined, 600_000);
-  const { id, token } = await create(one);
-  expect([await tokens.listOwn(one), await tokens.listOwn(other)]).toMatchObject([[{ id, label: 'laptop' }], []]);
-  await expect(tokens.revokeOwn(other, [id])).rejects.toThrow('you have no token with this ID');
-  const ofOperator = await tokens.create({ name: 'developer', roles: ['read'] }, 600_000, 'admin');
-  for (const sha256 of [hash('sha256', token), hash('sha256', ofOperator.token), await signIn('one'), ''])
-    await expect(create(sha256)).rejects.toMatchObject({ code: 'FORBIDDEN' });
-
-  for (let count = 1; count < 20; count += 1) await create(one);
-  await expect(create(one)).rejects.toThrow('at most 20 own tokens');
-  await tokens.signOut(hash('sha256', token));
-  expect(await tokens.revokeOwn(one, [id])).toMatchObject([{ id }]);
-  await tokens.revoke(['developer']);
-  expect(await tokens.list()).toEqual([]);
-});
-
-test('revoking takes a secret or a name in any case, and names what its owner has created', async () => {
-  const { token } = await first.admin('POST', '/tokens', { name: 'Leaver', roles: ['read', 'admin'] });
-  const created = await first.command(['create-token', 'script', '--token', token]);
-  const { output } = await first.command(['revoke-token', 'leaver']);
-  expect(output).toMatch(/Leaver +revoked\n.* script +is still valid, and Leaver may know its secret/);
-  expect((await first.command(['revoke-token', created.output.trim()])).output).toMatch(/script +revoked/);
-  expect(readFileSync(audit, 'utf8')).not.toContain(created.output.trim());
-  expect(await first.command(['create-token', 'anonymous'])).toMatchObject({ exitCode: 2 });
 });

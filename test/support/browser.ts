@@ -25,3 +25,11 @@ export async function openPage(
   await page.goto(url);
   return page;
 }
+
+/** Fills in the forms of the provider that `startProvider` starts. */
+export async function signInAs(page: Page, name: string): Promise<void> {
+  await page.getByPlaceholder('Enter any login').fill(name);
+  await page.getByPlaceholder('and password').fill('any');
+  await page.getByRole('button', { name: 'Sign-in' }).click();
+  await page.getByRole('button', { name: 'Continue' }).click();
+}

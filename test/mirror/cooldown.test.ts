@@ -1,14 +1,13 @@
 /** What a cooldown does with an address that nobody has asked for before. */
+
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
-import { startLarder } from '../support/larder.ts';
+import { expect, test } from 'vitest';
+import { startInProcess } from '../support/in-process.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
+import { installProvider } from '../support/requests-of-init.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform');
 const TERRAFORM = 'registry.terraform.io';
 const OPENTOFU = 'registry.opentofu.org';
 const PRIVATE = 'registry.example.test';
@@ -20,7 +19,7 @@ const registry = await startRegistry();
 const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
 const freshness = { versions: '0s' };
 const hosts = { [OPENTOFU]: { credentials: { token: 'token-of-registry' } } };
-const larder = await startLarder({ registry, config: { cooldown: '7d', freshness, upstreams: { hosts } } });
+const larder = await startInProcess({ registry, config: { cooldown: '7d', freshness, upstreams: { hosts } } });
 
 /** Publishes a provider and a module of one name. */
 function publish(name, versions, published) {
@@ -46,8 +45,7 @@ test.for([TERRAFORM, OPENTOFU])('at %s, the first list has its dates of publicat
   publish(name, ['1.0.0', '1.1.0', '1.2.0'], { '1.1.0': daysAgo(5), '1.2.0': new Date() });
   const before = registry.count(datesOf('first'));
   expect(await offered(name)).toEqual(['1.0.0']);
-  const { exitCode, lock, output } = await init({ door: 'host', larder, providers: [name] });
-  expect([exitCode, lock], output).toEqual([0, expect.stringMatching(/version += "1.0.0"/)]);
+  expect(await installProvider(larder, name)).toBe('1.0.0');
   const { warnings } = (await larder.get(`/registry/${host}/v1/providers/acme/first/versions`)).json();
   expect(warnings).toEqual([
     expect.stringMatching(`1.1.0 .*${dayIn(2)}`),
@@ -97,7 +95,8 @@ test('a failed lookup is an error that names the host, and no yes', async () => 
   const text = expect.stringMatching(/api.opentofu.org answered 403.*dates: false/);
   expect(await offered(`${provider}`)).toEqual({ statuses: [502, 502], text });
   const archive = await larder.get(`/providers/${provider}/${provider.archive().name}`);
-  expect([archive.status, `${archive.body}`]).toEqual([404, text]);
+  expect(archive.status).toBe(404);
+  expect(`${archive.body}`).toEqual(text);
   allow();
   expect(await offered(`${provider}`)).toEqual(['1.0.0']);
 });
@@ -134,9 +133,10 @@ test('where there are no dates, cooldown.undated chooses, and doctor says so', a
     cooldown: { default: '7d', undated: 'hold' },
     upstreams: { hosts: { [OPENTOFU]: { dates: false } } },
   };
-  const strict = await startLarder({ registry, config });
+  const strict = await startInProcess({ registry, config });
   expect(await offered(undated)).toEqual(['1.0.0']);
-  expect([await offered(undated, strict), await offered(unasked, strict)]).toEqual([[], []]);
+  expect(await offered(undated, strict)).toEqual([]);
+  expect(await offered(unasked, strict)).toEqual([]);
   expect(registry.count(datesOf('unasked'))).toBe(0);
 
   for (const host of [TERRAFORM, OPENTOFU]) registry.provider(`${host}/hashicorp/random`);
@@ -154,10 +154,10 @@ test('where there are no dates, cooldown.undated chooses, and doctor says so', a
 });
 
 test('an inner mirror gets the dates from the outer one, and a release that is known there is served in no protocol', async () => {
-  const outer = await startLarder({ registry });
+  const outer = await startInProcess({ registry });
   const chained = { url: outer.url, privateNetwork: true };
   const upstreams = { hosts: { [TERRAFORM]: chained, [OPENTOFU]: chained } };
-  const inner = await startLarder({ registry, config: { cooldown: '7d', upstreams } });
+  const inner = await startInProcess({ registry, config: { cooldown: '7d', upstreams } });
   for (const host of [TERRAFORM, OPENTOFU]) {
     publish(`${host}/acme/chained`, ['1.0.0', '2.0.0'], { '2.0.0': new Date() });
     expect(await offered(`${host}/acme/chained`, inner), host).toEqual(['1.0.0']);
@@ -179,7 +179,7 @@ test('an inner mirror gets the dates from the outer one, and a release that is k
   ];
   for (const path of paths) expect((await outer.get(path)).status, path).toBeLessThan(300);
   await outer.stop();
-  const later = await startLarder({ registry, config: { cooldown: '7d', data: outer.data } });
+  const later = await startInProcess({ registry, config: { cooldown: '7d', data: outer.data } });
   for (const path of [...paths, `${oci}/blobs/${layer.digest}`])
     expect.soft(`${(await later.get(path)).body}`, path).toContain('held back');
   expect((await later.get(`${oci}/blobs/${layer.digest}`, { method: 'HEAD' })).status).toBe(404);

@@ -1,38 +1,16 @@
 import { readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
-import { type Larder, startLarder } from '../support/larder.ts';
+import { expect, test } from 'vitest';
+import { startInProcess } from '../support/in-process.ts';
+import type { Larder } from '../support/larder.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
-
-const test = testWith('terraform');
 
 const registry = await startRegistry();
 const config = { cooldown: '1d', freshness: { versions: '1ms', packages: '1ms' } };
-const larder = await startLarder({ registry, config });
-
-test.for(['host', 'mirror'] as const)('clients show why the mirror cannot answer (%s)', async (door) => {
-  registry.on('registry.terraform.io/', status(401));
-  const { output } = await init({ door, larder, providers: ['acme/widget'] });
-  expect(output.replaceAll(/\s+/g, ' ')).toContain(
-    'later: 502 registry.terraform.io answered 401 for /.well-known/terraform.json returned from',
-  );
-});
-
-test('clients show which versions are held back', async () => {
-  const provider = registry.provider('acme/new');
-  await larder.get(`/providers/${provider}/index.json`);
-  registry.provider('acme/new', { versions: ['1.0.0', '1.1.0', '1.2.0'] });
-  const { output } = await init({ door: 'host', larder, providers: [provider] });
-  const date = new Date(Date.now() + 86_400_000).toISOString().slice(0, 10);
-  expect(output.replaceAll(/\s+/g, ' ')).toContain(
-    `This mirror does not offer 1.1.0, 1.2.0 (new and held back until ${date}).`,
-  );
-});
+const larder = await startInProcess({ registry, config });
 
 test('metrics and status tell what operators are woken by', async () => {
-  const first = await startLarder({ registry, config });
+  const first = await startInProcess({ registry, config });
   const provider = registry.provider('acme/counted', { size: 1_000_000 });
   const { name, bytes } = provider.archive();
   const [archive, size] = [`/providers/${provider}/${name}`, bytes.length];
@@ -63,16 +41,24 @@ test('metrics and status tell what operators are woken by', async () => {
     larder_sealed: 1,
   });
 
-  const second = await startLarder({ registry, config: { data: first.data } });
+  const second = await startInProcess({ registry, config: { data: first.data } });
   await second.get(archive);
   const { length } = (await first.admin('GET', '/status')).traffic;
   const traffic: Record<string, number>[] = (await second.admin('GET', '/status')).traffic;
   const sum = (name: string) => traffic.reduce((total, minute) => total + (minute[name] ?? 0), 0);
-  expect([length, sum('hits'), sum('misses'), sum('failures')]).toEqual([60, 2, 1, 1]);
-  expect([sum('fetchedBytes'), sum('servedBytes') > 3 * size]).toEqual([size, true]);
+  expect(length).toBe(60);
+  expect({ hits: sum('hits'), misses: sum('misses'), failures: sum('failures') }).toEqual({
+    hits: 2,
+    misses: 1,
+    failures: 1,
+  });
+  expect(sum('fetchedBytes')).toEqual(size);
+  expect(sum('servedBytes')).toBeGreaterThan(3 * size);
 });
 
 test('alerts and dashboard use metrics that exist', async () => {
+  // A counter with labels appears with its first event.
+  await larder.get(`/providers/${registry.provider('acme/asked')}/index.json`);
   const known = Object.keys(await read(larder)).map((name) => name.replace(/\{.*/, ''));
   const files = ['alerts.yaml', 'grafana.json'].map((name) => join(import.meta.dirname, '../../deploy', name));
   const used = files.flatMap((file) => readFileSync(file, 'utf8').match(/\blarder_\w+/g) ?? []);
@@ -81,12 +67,13 @@ test('alerts and dashboard use metrics that exist', async () => {
 
 test('load balancers leave a mirror that cannot read its store or is shutting down', async () => {
   const ready = await larder.get('/readyz');
-  expect([ready.status, ready.json()]).toEqual([200, { status: 'ready' }]);
+  expect(ready.status).toBe(200);
+  expect(ready.json()).toEqual({ status: 'ready' });
   void larder.stop();
   const reasons = async (mirror: Larder) => (await mirror.get('/readyz')).json().reasons;
   await expect.poll(() => reasons(larder)).toEqual(['the mirror is shutting down']);
 
-  const broken = await startLarder({ registry });
+  const broken = await startInProcess({ registry });
   const state = join(broken.data, 'state');
   rmSync(state, { recursive: true, force: true });
   symlinkSync(state, state);

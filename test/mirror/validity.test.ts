@@ -1,17 +1,16 @@
 import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect } from 'vitest';
-import { startLarder } from '../support/larder.ts';
+import { expect, test } from 'vitest';
+import { startInProcess } from '../support/in-process.ts';
 import { type PublishedProvider, startRegistry, status } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
+import { installProvider } from '../support/requests-of-init.ts';
+import { atEnd } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform');
 const PATIENT = { timeout: 15_000, interval: 100 };
 
 const registry = await startRegistry();
-const larder = await startLarder({ registry, config: { freshness: { packages: '0s' } } });
+const larder = await startInProcess({ registry, config: { freshness: { packages: '0s' } } });
 
 function pathOf(provider: PublishedProvider, version?: string): string {
   return `/providers/${provider}/${provider.archive(version).name}`;
@@ -46,7 +45,7 @@ test('an unsigned provider whose SHA256SUMS has vanished can still be installed'
   expect(registry.count('unsigned_1.0.0_SHA256SUMS')).toBeGreaterThan(before);
   await seal();
   expect(await readShasums()).toContain(provider.archive().sha256);
-  expect(await init({ door: 'mirror', larder, providers: [provider] })).toMatchObject({ exitCode: 0 });
+  expect(await installProvider(larder, provider, { door: 'mirror' })).toBe('1.0.0');
 });
 
 test.for([0, 100])('an archive that is cut to %i bytes is fetched again', async (length) => {

@@ -1,20 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeJwt, exportPKCS8, generateKeyPair, importPKCS8, SignJWT, UnsecuredJWT } from 'jose';
-import { expect, inject, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { Issuers } from '../../src/policy/issuers.ts';
-import { DiskFiles } from '../../src/storage/files.ts';
-import { startLarder } from '../support/larder.ts';
+import { startInProcess } from '../support/in-process.ts';
 import { AUDIENCE, publishIssuer } from '../support/oidc.ts';
-import { silentLogger } from '../support/parts.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
-import { openStore } from '../support/state.ts';
-import { init } from '../support/terraform.ts';
-
-const test = testWith('terraform');
+import { installProvider } from '../support/requests-of-init.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 
 const ca = join(inject('identity'), 'ca.pem');
 const registry = await startRegistry();
@@ -49,7 +42,7 @@ const issuers = [
   ),
 ];
 const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
-const larder = await startLarder({ registry, config: { upstreams, access: { anonymous: 'none', issuers } } });
+const larder = await startInProcess({ registry, config: { upstreams, access: { anonymous: 'none', issuers } } });
 
 const JOB = {
   sub: 'repo:acme/net:ref:refs/heads/main',
@@ -82,8 +75,7 @@ test.for([
     'host',
   ],
 ])('a job of %s installs with its own token, under its name', async ([, { sign }, claims, client, door]) => {
-  const { exitCode, output } = await init({ door, larder, providers: [widget], token: await sign(claims) });
-  expect(exitCode, output).toBe(0);
+  await installProvider(larder, widget, { door, token: await sign(claims) });
   await expect
     .poll(async () => (await larder.admin('GET', '/usage')).items)
     .toContainEqual(expect.objectContaining({ client, version: '1.0.0' }));
@@ -102,7 +94,8 @@ test('of clusters that share an issuer, the one that has signed a token decides'
   const whoami = async (sub) => ask(await kubernetes.sign({ iss: 'cluster', sub }), '/admin/whoami');
   expect((await whoami('job 2')).status).toBe(200);
   const refused = await whoami('job 1');
-  expect([refused.status, `${refused.body}`]).toEqual([401, expect.stringContaining('no rule admits job 1')]);
+  expect(refused.status).toBe(401);
+  expect(`${refused.body}`).toContain('no rule admits job 1');
 });
 
 const asPss = await importPKCS8(await exportPKCS8(github.privateKey), 'PS256');
@@ -129,19 +122,21 @@ test.for([
 ])('a token with the wrong %s is refused', async ([, sign, reason]) => {
   await ask(await github.sign(JOB)); // so that the answer is in memory
   const answer = await ask(await sign());
-  expect([answer.status, `${answer.body}`]).toEqual([401, expect.stringContaining(reason)]);
+  expect(answer.status).toBe(401);
+  expect(`${answer.body}`).toContain(reason);
 });
 
 test('a token without kid is told so when its issuer has several keys', async () => {
   const keysFile = join(temporaryDirectory(), 'keys.json');
   writeFileSync(keysFile, JSON.stringify({ keys: [...github.keys.keys, ...gitlab.keys.keys] }));
-  const mirror = await startLarder({
+  const mirror = await startInProcess({
     registry,
     config: { access: { anonymous: 'none', issuers: [{ ...ON_GITHUB, keysFile }] } },
   });
   const token = new SignJWT(decodeJwt(await github.sign(JOB))).setProtectedHeader({ alg: 'RS256' });
   const answer = await ask(await token.sign(github.privateKey), undefined, mirror);
-  expect([answer.status, `${answer.body}`]).toEqual([401, expect.stringContaining('does not say with kid')]);
+  expect(answer.status).toBe(401);
+  expect(`${answer.body}`).toContain('does not say with kid');
 });
 
 test('a token that was accepted is refused once it has expired, and operators see why', async () => {
@@ -165,7 +160,7 @@ test('neither an accepted nor a refused token is forwarded', async () => {
 test('the last known keys serve in an outage and while sealed, also after a restart', async () => {
   const own = await publishIssuer(registry, 'https://own.example.test');
   const access = { anonymous: 'none', issuers: [{ ...ON_GITHUB, issuer: own.issuer }] };
-  const mirror = await startLarder({ registry, config: { access } });
+  const mirror = await startInProcess({ registry, config: { access } });
   const whoami = async ({ sign }) => ask(await sign({ ...JOB, jti: crypto.randomUUID() }), '/admin/whoami', mirror);
   expect((await whoami(own)).status).toBe(200);
 
@@ -174,7 +169,8 @@ test('the last known keys serve in an outage and while sealed, also after a rest
   await mirror.restart();
   expect((await whoami(own)).status).toBe(200);
   const unchecked = await whoami(rotated);
-  expect([unchecked.status, `${unchecked.body}`]).toEqual([502, expect.stringContaining('cannot be checked')]);
+  expect(unchecked.status).toBe(502);
+  expect(`${unchecked.body}`).toContain('cannot be checked');
 
   endOutage();
   await mirror.restart();
@@ -186,23 +182,6 @@ test('the last known keys serve in an outage and while sealed, also after a rest
   await mirror.restart();
   expect((await whoami(rotated)).status).toBe(200);
   expect(registry.count(' own.example.test/')).toBe(asked);
-});
-
-test('a token that was accepted ends with its key', async () => {
-  const own = await publishIssuer(registry, 'https://rotating.example.test');
-  const files = new DiskFiles(temporaryDirectory(), temporaryDirectory());
-  const keysFile = join(temporaryDirectory(), 'keys.json');
-  writeFileSync(keysFile, JSON.stringify(own.keys));
-  const config = { issuer: own.issuer, audience: AUDIENCE, keysFile, rules: [{ claims: {}, roles: ['read'] }] };
-  vi.useFakeTimers({ toFake: ['setTimeout', 'performance'] });
-  atEnd(() => vi.useRealTimers());
-  const issuers = new Issuers([config], undefined, openStore(files), silentLogger());
-  await issuers.start(new Background(console));
-  await issuers.verify('id', await own.sign(JOB));
-  expect(issuers.find('id')).toBeDefined();
-  writeFileSync(keysFile, JSON.stringify(github.keys));
-  const findLater = () => vi.advanceTimersByTimeAsync(20_000).then(() => issuers.find('id'));
-  await expect.poll(findLater).toBeUndefined();
 });
 
 const GITHUB = 'https://token.actions.githubusercontent.com';

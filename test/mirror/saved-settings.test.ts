@@ -5,8 +5,8 @@ import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
 import { readCertificate } from '../../src/http/certificates.ts';
 import { readToken } from '../../src/settings/schema.ts';
-import { MAIN } from '../support/larder.ts';
-import { start, temporaryDirectory } from '../support/resources.ts';
+import { runCommand } from '../support/in-process.ts';
+import { temporaryDirectory } from '../support/resources.ts';
 
 const directory = temporaryDirectory();
 const utf16 = (text: string): Buffer => Buffer.from(`\uFEFF${text}`, 'utf16le');
@@ -38,10 +38,10 @@ test.for([
   ['an unquoted star', 'upstreams:\n  hosts:\n    origin.test:\n      include: [*/aws]', /yaml:4: .*put it in quotes/],
 ] as const)('the start stops for %s', async ([, text, message]) => {
   const env = { LARDER_DATA: temporaryDirectory(), PORT: '0' };
-  const { exited, output } = start(process.execPath, [MAIN, 'serve', '--config', save('serve.yaml', text)], { env });
-  expect(await exited).toBe(2);
-  expect(output()).toMatch(message);
-  expect(output()).not.toContain('is ready');
+  const { exitCode, output } = await runCommand(['serve', '--config', save('serve.yaml', text)], env);
+  expect(exitCode).toBe(2);
+  expect(output).toMatch(message);
+  expect(output).not.toContain('is ready');
 });
 
 test('a certificate needs its own key and must not have expired', async () => {

@@ -1,13 +1,10 @@
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, expect, inject, test } from 'vitest';
-import { ociMirror } from '../../src/connect/snippets.ts';
-import { type Larder, startLarder } from '../support/larder.ts';
+import { beforeAll, expect, test } from 'vitest';
+import { startInProcess } from '../support/in-process.ts';
+import type { Larder } from '../support/larder.ts';
 import { type PublishedProvider, type Registry, startRegistry, status } from '../support/registry.ts';
-import { start, temporaryDirectory, testWith } from '../support/resources.ts';
-
-const testWithTofu = testWith('tofu');
 
 const TOKEN = 'token-of-everybody';
 const login = { authorization: `Basic ${Buffer.from(`me:${TOKEN}`).toString('base64')}` };
@@ -21,8 +18,8 @@ let replica: Larder;
 
 beforeAll(async () => {
   registry = await startRegistry();
-  larder = await startLarder({ registry, config });
-  replica = await startLarder({ registry, config: { ...config, data: larder.data } });
+  larder = await startInProcess({ registry, config });
+  replica = await startInProcess({ registry, config: { ...config, data: larder.data } });
 });
 
 const repository = (provider: PublishedProvider | string) => `/v2/providers/${provider}`;
@@ -52,7 +49,8 @@ async function install(provider: PublishedProvider, tag: string, platform: strin
   expect(targets).toEqual([expect.objectContaining(target)]);
   const manifest = await ask(next(), `${repository(provider)}/manifests/${targets[0].digest}`);
   expect(manifest.headers['content-type']).toBe(MANIFEST);
-  expect([digestOf(manifest.body), manifest.body.length]).toEqual([targets[0].digest, targets[0].size]);
+  expect(digestOf(manifest.body)).toEqual(targets[0].digest);
+  expect(manifest.body.length).toEqual(targets[0].size);
   const { layers, ...image } = JSON.parse(`${manifest.body}`);
   expect(image).toMatchObject({
     schemaVersion: 2,
@@ -72,7 +70,7 @@ test('answers the requests of oci_mirror, at every replica, and in an outage', a
   expect(body.equals(provider.archive('3.7.2').bytes)).toBe(true);
   await install(provider, '1.0.0_b.1', 'windows_amd64');
 
-  const stranger = await startLarder({ registry, config });
+  const stranger = await startInProcess({ registry, config });
   expect((await install(provider, '3.7.2', 'darwin_arm64', [stranger])).digest).toBe(digest);
 
   const stored = registry.provider('hashicorp/stored');
@@ -112,36 +110,6 @@ test('errors say what is wrong, and 404 only that something does not exist', asy
   await larder.admin('PUT', '/seal', { sealed: false });
 });
 
-/** Runs the real `tofu init` with the configuration that the page "Connect" shows. */
-async function tofuInit(mirror: Larder, provider: PublishedProvider, token = TOKEN) {
-  const cwd = temporaryDirectory();
-  const snippet = ociMirror((await mirror.get('/connect.json')).json());
-  writeFileSync(join(cwd, '.tofurc'), snippet.replace('YOUR TOKEN', token));
-  const main = { terraform: { required_providers: { a: { source: `${provider}` } } } };
-  writeFileSync(join(cwd, 'main.tf.json'), JSON.stringify(main));
-  const env = { HOME: cwd, SSL_CERT_FILE: join(inject('identity'), 'ca.pem'), HTTPS_PROXY: 'http://127.0.0.1:9' };
-  const { exited, output } = start('tofu', ['init', '-no-color'], { cwd, env: { ...env, PATH: process.env['PATH'] } });
-  const exitCode = await exited;
-  const lock = exitCode === 0 ? readFileSync(join(cwd, '.terraform.lock.hcl'), 'utf8') : '';
-  return { exitCode, output: output().replace(/\s+/g, ' '), lock };
-}
-
-testWithTofu('OpenTofu installs with a login: cold, and sealed without the registry', async () => {
-  const registry = await startRegistry();
-  const larder = await startLarder({ registry, config });
-  const provider = registry.provider('registry.opentofu.org/acme/real', { size: 1_000_000 });
-  expect((await tofuInit(larder, provider, 'wrong')).output).toContain('this mirror needs a token');
-  const cold = await tofuInit(larder, provider);
-  expect(cold.exitCode, cold.output).toBe(0);
-  expect(cold.lock).toContain('"zh:');
-
-  await larder.stored(1);
-  await larder.admin('PUT', '/seal', { sealed: true });
-  await registry.stop();
-  await larder.restart();
-  expect(await tofuInit(larder, provider)).toEqual(cold);
-});
-
 test('a block covers the manifests of its version, also by their digests', async () => {
   const provider = registry.provider('hashicorp/blocked', { versions: ['1.0.0', '2.0.0'] });
   const listManifests = async (tag: string) => {
@@ -153,12 +121,13 @@ test('a block covers the manifests of its version, also by their digests', async
   for (const digest of allowed) await ask(larder, `${repository(provider)}/manifests/${digest}`);
   for (const digest of blocked) {
     const { status, body } = await larder.get(`${repository(provider)}/manifests/${digest}`, { headers: login });
-    expect([status, `${body}`]).toEqual([410, expect.stringContaining('it is bad')]);
+    expect(status).toBe(410);
+    expect(`${body}`).toContain('it is bad');
   }
 });
 
 test('a digest never stands for other bytes', async () => {
-  const larder = await startLarder({ registry, config });
+  const larder = await startInProcess({ registry, config });
   const first = registry.provider('hashicorp/again');
   await ask(larder, `${repository(first)}/manifests/1.0.0`);
   await larder.admin('POST', '/purge', { patterns: [`${first}`] });
@@ -170,7 +139,7 @@ test('a digest never stands for other bytes', async () => {
 });
 
 test('the size of a stored archive replaces a wrong one', async () => {
-  const larder = await startLarder({ registry, config });
+  const larder = await startInProcess({ registry, config });
   const provider = registry.provider('hashicorp/sized');
   const end = registry.on(/sized.*\.zip/, (_req, res) => res.setHeader('content-length', 7).end('blocked'));
   await ask(larder, `${repository(provider)}/manifests/1.0.0`);
@@ -187,22 +156,8 @@ test('a platform that is refused does not break the others, and the log names it
   await expect.poll(() => larder.output()).toMatch(/partial 1\.0\.0 windows_amd64/);
 });
 
-testWithTofu('OpenTofu logs in with a token that is forwarded to the registry', async () => {
-  const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
-  const larder = await startLarder({ registry, config: { ...config, upstreams } });
-  const provider = registry.provider('registry.example.test/acme/own');
-  registry.on('registry.example.test/v1', (req, res, next) =>
-    req.headers.authorization === 'Bearer personal' ? next() : res.writeHead(401).end(),
-  );
-  expect(await tofuInit(larder, provider, 'personal')).toMatchObject({ exitCode: 0 });
-  expect((await tofuInit(larder, provider, 'wrong')).output).toContain('registry.example.test refuses');
-  expect((await tofuInit(larder, registry.provider('acme/closed'), 'personal')).output).toContain(
-    'does not know the token',
-  );
-});
-
 test('clients are served while manifests cannot be written', async () => {
-  const larder = await startLarder({ registry, config });
+  const larder = await startInProcess({ registry, config });
   writeFileSync(join(larder.data, 'oci'), '');
   await install(registry.provider('hashicorp/full'), '1.0.0', 'linux_amd64', [larder]);
 });

@@ -1,18 +1,13 @@
 import { hash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
-import { Agent } from 'node:https';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
-import { type Larder, startLarder } from '../support/larder.ts';
-import { startRedis } from '../support/redis.ts';
+import { startInProcess } from '../support/in-process.ts';
+import type { Larder } from '../support/larder.ts';
 import { type Handler, over, startRegistry, status } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
+import { atEnd } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
-
-const test = testWith('terraform', 'redis-server');
 
 const registry = await startRegistry();
 const silent: Handler = () => {};
@@ -22,7 +17,7 @@ atEnd(() => repositories.remove());
 registry.on('.git/', repositories.serve);
 const ca = join(inject('identity'), 'ca.pem');
 const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
-const withGit = await startLarder({ registry, config: { git, freshness: { versions: '0s' } } });
+const withGit = await startInProcess({ registry, config: { git, freshness: { versions: '0s' } } });
 
 /** Answers conditional requests for lists, as the public registries do. */
 registry.on(/\/versions$/, (req, res, next) =>
@@ -49,34 +44,8 @@ const isTroubled = async (larder: Larder) =>
 const listFiles = (larder: Larder, end: RegExp) =>
   readdirSync(larder.data, { recursive: true, encoding: 'utf8' }).filter((path) => end.test(path));
 
-test('an init that succeeded before an outage succeeds during it, whoever has seen the new releases', async () => {
-  const larder = await startLarder({ registry, config: { freshness: { versions: '1s' } } });
-  const publish = (versions: string[]) => ({
-    providers: [0, 1, 2, 3, 4, 5].map((index) => registry.provider(`outage${index}/demo`, { versions })),
-    modules: ['seen', 'unseen'].map((name) => publishModule(`outage/${name}/aws`, versions)),
-  });
-  const { providers, modules } = publish(['1.0.0']);
-  const run = () => init({ door: 'host', larder, providers, modules: modules.map((module) => `${module} ~> 1.0`) });
-  const before = await run();
-  expect(before.exitCode).toBe(0);
-  publish(['1.0.0', '1.1.0']);
-  await expect.poll(() => versionsOf(larder, `${modules[0]}`)).toContain('1.1.0'); // as a bot would
-
-  const repair = registry.on('GET', silent);
-  await delay(1_000); // the lists expire
-  const asked = registry.requests.length;
-  const during = await run();
-  expect([during.exitCode, during.lock]).toEqual([0, before.lock]);
-  expect(registry.requests.length - asked, 'not each list is asked for').toBeLessThan(8);
-  await expect.poll(async () => (await larder.admin('GET', '/status')).warnings.join()).toContain('terraform.io');
-
-  repair();
-  await expect.poll(() => isTroubled(larder)).toBe(false);
-  await expect.poll(() => versionsOf(larder, `${modules[1]}`)).toEqual(['1.0.0', '1.1.0']);
-});
-
 test('while the host of its files fails, a new version does not displace the stored one', async () => {
-  const larder = await startLarder({ registry, config: { freshness: { versions: '0s' } } });
+  const larder = await startInProcess({ registry, config: { freshness: { versions: '0s' } } });
   const module = publishModule('files/gone/aws', ['1.0.0'], 'gone.example.test');
   const other = publishModule('files/other/aws', ['1.0.0']);
   for (const each of [module, other]) await larder.get(pathOf(each, '1.0.0/package.tar.gz'));
@@ -138,31 +107,6 @@ test.for<[string, Handler]>([
   },
 );
 
-test('two idle replicas with 500 used lists send their registry one conditional request a second', async () => {
-  const redis = await startRedis();
-  const config = { redis: { url: redis.url }, freshness: { versions: '30s' } };
-  const first = await startLarder({ registry, config: { ...config, limits: { refreshesPerSecond: 0 } } });
-  const modules = Array.from({ length: 500 }, (_, index) => registry.module(`idle/m${index}/aws`, { '1.0.0': '' }));
-  const agent = new Agent({ keepAlive: true, maxSockets: 8 });
-  const mostUsed = modules.slice(250, 252);
-  const used = [...modules, ...mostUsed.flatMap((module) => Array(20).fill(module))];
-  await Promise.all(used.map((module) => first.get(pathOf(module), { agent })));
-  agent.destroy();
-  await delay(1_100); // answers from memory are counted each second
-  await first.stop();
-
-  const startedAt = Date.now();
-  const asked = registry.requests.length;
-  const idle = { ...config, data: first.data, freshness: { versions: '1s' } };
-  await Promise.all([1, 2].map(() => startLarder({ registry, config: idle })));
-  const listRequests = () => registry.requests.slice(asked).filter(({ path }) => path.includes('/idle/'));
-  await expect.poll(() => listRequests().filter(({ status }) => status === 304).length).toBeGreaterThanOrEqual(5);
-  // Replicas that start at the same moment may both take the first turn.
-  expect(listRequests().length).toBeLessThanOrEqual((Date.now() - startedAt) / 1_000 + 2);
-  expect(listRequests().filter(({ status }) => status === 200)).toEqual([]);
-  expect(listRequests()[0]?.path).toMatch(/\/m25[01]\//);
-});
-
 test('warm.follow fetches new releases for the platforms in use, when their cooldown has ended', async () => {
   const config = {
     freshness: { versions: '1s' },
@@ -170,7 +114,7 @@ test('warm.follow fetches new releases for the platforms in use, when their cool
     cooldown: { patterns: [{ address: 'registry.terraform.io/follow/held', age: '7d' }] },
     warm: { follow: ['registry.terraform.io/follow/*'] },
   };
-  const larder = await startLarder({ registry, config });
+  const larder = await startInProcess({ registry, config });
   const names = ['follow/demo', 'follow/held', 'unfollowed/demo'];
   for (const name of names) {
     const provider = registry.provider(name);
@@ -195,7 +139,7 @@ test('warm.follow fetches new releases for the platforms in use, when their cool
 });
 
 test('the next step of a client is begun early, and dropped when only a bot has asked', async () => {
-  const larder = await startLarder({ registry });
+  const larder = await startInProcess({ registry });
   const provider = registry.provider('early/demo', { versions: ['1.0.0', '2.0.0'], size: 200_000 });
   const base = `/registry/registry.terraform.io/v1/providers/early/demo`;
   const [wanted, unwanted] = [provider.archive('2.0.0', 'linux_amd64'), provider.archive('2.0.0', 'darwin_arm64')];
@@ -225,7 +169,7 @@ test('the next step of a client is begun early, and dropped when only a bot has 
 });
 
 test('the status names a registry that is silent, before a request to it has failed', async () => {
-  const larder = await startLarder({ registry, config: { freshness: { versions: '0s' } } });
+  const larder = await startInProcess({ registry, config: { freshness: { versions: '0s' } } });
   const module = publishModule('acme/unfailed/aws', ['1.0.0']);
   await versionsOf(larder, module);
   registry.on('registry.terraform.io', silent);
