@@ -6,8 +6,8 @@ import { type Larder, startLarder } from '../../support/larder.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
-import { CLI_ARCHIVE, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
-import { clone, expectInit, HOSTS, unpack } from '../../upgrade/fixtures/open.ts';
+import { BLOCK, CLI_ARCHIVE, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
+import { clone, expectInit, expectOwnAndTools, HOSTS, OWN_AND_TOOLS, unpack } from '../../upgrade/fixtures/open.ts';
 
 const test = testWith('terraform', 'minio');
 vi.setConfig({ testTimeout: 60_000 });
@@ -52,6 +52,17 @@ test('an export of 0.3 is imported with its repository', async () => {
   expect(await larder.command(['import', join(root, 'export')])).toEqual({ exitCode: 0, output: '8 stored\n' });
   await expectInit(larder, root);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+});
+
+test('an export of 0.4 is imported with its own modules, their bindings, its tools and its block', async () => {
+  const root = unpack('0.4-disk');
+  const larder = await startSealed({ ...OWN_AND_TOOLS, clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
+  const imported = await larder.command(['import', join(root, 'export')]);
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^13 stored$/m) });
+  await expectInit(larder, root);
+  await expectOwnAndTools(larder, root);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+  expect(await larder.command(['blocks'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
 });
 
 test('the manifest of 0.1 tells what is lost or changed, and nothing is exported into its directory', async () => {

@@ -17,8 +17,8 @@ import { freePort, start, temporaryDirectory, testWith } from '../../support/res
 import { startS3 } from '../../support/s3.ts';
 import { openStore } from '../../support/state.ts';
 import { init } from '../../support/terraform.ts';
-import { BLOCK, CLI_ARCHIVE, OLD_VERSIONS, PINS, REPOSITORY, TOKEN_GRANT } from '../../upgrade/fixtures/contents.ts';
-import { clone, expectInit, type Fixture, fillBucket, HOSTS, unpack } from '../../upgrade/fixtures/open.ts';
+import { BLOCK, CLI_ARCHIVE, OLD_VERSIONS, PINS, REFRESH_GRANT, REPOSITORY, TOKEN_GRANT } from '../../upgrade/fixtures/contents.ts';
+import { clone, expectInit, expectOwnAndTools, type Fixture, fillBucket, HOSTS, OWN_AND_TOOLS, unpack } from '../../upgrade/fixtures/open.ts';
 
 const test = testWith('terraform', 'minio', 'redis-server');
 vi.setConfig({ testTimeout: 90_000 });
@@ -134,6 +134,32 @@ test.for(['0.3-disk', '0.3-bucket'] as const)('%s opens with its block, token an
   const sha256 = hash('sha256', readFileSync(join(store.root, 'token')));
   const [client, listed] = await Promise.all([tokens.get(sha256), tokens.list()]).finally(() => now.mockRestore());
   expect([client.name, listed]).toMatchObject([TOKEN_GRANT.name, [TOKEN_GRANT]]);
+});
+
+test.for(['0.4-disk', '0.4-bucket'] as const)('%s opens with its own modules, bindings and tools', async (name) => {
+  const store = await open(name);
+  rmSync(join(store.data, 'git'), { recursive: true }); // so that the bundle is read
+  const clis = { 'get.opentofu.org': { key: join(store.root, 'key.asc') } };
+  const larder = await store.serve({ ...OWN_AND_TOOLS, clis });
+  await expectWhole(larder, store);
+  await expectOwnAndTools(larder, store.root);
+  expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+  expect((await larder.admin('GET', '/blocks')).blocks).toMatchObject([BLOCK]);
+  expect((await larder.get(`/${WIDGET}/1.2.0.json`)).status).toBe(410);
+  expect(await larder.command(['verify'])).toMatchObject({ exitCode: 0 });
+  expect(larder.output()).not.toContain('upgrading');
+  // This version is not stored, so only its binding tells of it.
+  const rebound = await larder.command(['purge', '--rebind', '--dry-run', '*/platform/network/aws 1.1.0']);
+  expect(rebound).toEqual({ exitCode: 0, output: expect.stringContaining('platform/network/aws 1.1.0') });
+
+  // The tokens expire, so they are listed on the day of their creation.
+  const text = (await store.files.readText('state/tokens.json')) ?? '';
+  const copy = new MemoryFiles();
+  await copy.writeText('state/tokens.json', text);
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.parse(JSON.parse(text)[0].createdAt));
+  const listed = await new IssuedTokens(openStore(copy)).list().finally(() => now.mockRestore());
+  expect(listed).toMatchObject([REFRESH_GRANT, TOKEN_GRANT]);
 });
 
 test('the last use in 0.1 counts until the next one', async () => {
