@@ -8,6 +8,7 @@ import { decodeText } from '../text.ts';
 import { upgradeSettings } from './earlier-names.ts';
 import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
 import { normalize, type Report } from './normalize.ts';
+import { findPlaceholder } from './placeholders.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
 import { type Config, schema } from './schema.ts';
 
@@ -63,6 +64,9 @@ export function loadSettings(
   if (config) check(config, { fail, warn });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back');
+  // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.
+  if (findPlaceholder(env['LARDER_ADMIN_TOKEN'] ?? ''))
+    problems.push('LARDER_ADMIN_TOKEN: it holds a variable that nothing has replaced; set it to the secret itself');
   if (!config || problems.length > 0) throw unusable(problems);
 
   removeSecretsFromUrls(config, warn);

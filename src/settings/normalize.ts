@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/yaml.ts';
 import { findFileProblem } from './named-files.ts';
+import { explainPlaceholder } from './placeholders.ts';
 import { schema } from './schema.ts';
 
 type Shape = z.core.JSONSchema.BaseSchema;
@@ -57,7 +58,9 @@ function normalizeMap(map: Tree, shapes: Shape[], path: PropertyKey[], context: 
 }
 
 function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], context: Context): unknown {
-  if (/\$\$|\$\{(?!\w+\})/.test(written)) context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
+  const placeholder = explainPlaceholder(String(path.at(-1)), written);
+  if (placeholder) context.fail(path, placeholder);
+  else if (/\$\$|\$\{(?!\w+\})/.test(written)) context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
   const text = written.replace(/\$\{(\w+)\}/g, (_, name) => {
     if (context.env[name] === undefined) context.fail(path, `the environment variable ${name} is not set`);
     return context.env[name] ?? '';
