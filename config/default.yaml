@@ -16,6 +16,8 @@ publicUrl: null                    # how clients reach the mirror, such as https
 trustedProxies: []                 # reverse proxies and load balancers whose X-Forwarded-For names the client in the audit log:
                                    # IP addresses or ranges, such as [10.0.0.7, 10.8.0.0/16]
 data: ./data                       # also LARDER_DATA
+storeId: null                      # the ID that `larder status` shows. Larder then refuses to start with an empty or another store.
+                                   # Also LARDER_STORE_ID
 sealed: false                      # true: no upstream is asked, and `larder seal --off` is refused
 
 redis:

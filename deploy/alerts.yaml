@@ -33,6 +33,13 @@ groups:
             A download could not be stored ({{ $labels.code }}). STORAGE: free the disk, raise limits.disk or remove
             pins. INTEGRITY: the bytes are not those that were signed; ask their publisher. The log names the file.
 
+      - alert: LarderStoreIsNew
+        expr: larder_store_new == 1
+        annotations:
+          summary: >-
+            Larder has started with an empty store, so without its seal, blocks and tokens. Bring back the mount or the
+            bucket. If the store is meant to be new, put the ID that `larder status` shows into the setting storeId.
+
       - alert: LarderStoreIsDown
         expr: larder_store_up == 0
         for: 2m

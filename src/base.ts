@@ -76,7 +76,8 @@ export async function createBase(config: Config, logger: Logger, environment: En
         metrics,
       )
     : undefined;
-  const store = new StateStore(unproven, witnessOf(config, variables, logger), logger, metrics);
+  const witness = witnessOf(config, variables, logger);
+  const store = new StateStore(unproven, witness, logger, metrics, config.storeId ?? undefined);
   // A bucket charges for each request, so there the proof of the last poll counts.
   const files = new ProvenFiles(unproven, s3.bucket ? () => store.requireLastProof() : () => store.prove());
   for (const file of listStateFiles(config)) store.follow(file);

@@ -139,6 +139,10 @@ export class Metrics {
     name: 'larder_store_up',
     help: '1 while the data directory or the bucket can be read.',
   });
+  readonly storeIsNew = this.gauge({
+    name: 'larder_store_new',
+    help: '1 for a day after a start has found the store empty, unless storeId names the store.',
+  });
   readonly stateProblems = this.gauge({
     name: 'larder_state_problems',
     help: 'Files of seal, blocks, tokens, keys, pins and first-seen dates that are not good. condition: unreadable, damaged, or unreachable, which is 1 for the whole store.',

@@ -40,6 +40,8 @@ export async function prepareServer(
   for (const message of warnings) logger.warn(message);
   const app = await createApp(config, logger, environment);
   await app.store.allowWitness();
+  const announcement = app.store.announceIfNew();
+  if (announcement) logger.warn(announcement);
   const listen = async (): Promise<string> => {
     const { port, host } = config.listen;
     await once(app.server.listen(port, host), 'listening').catch(({ code }) => {

@@ -9,7 +9,7 @@ export const statusCommand = serverCommand<ServerOptions>(
   'larder status --server https://larder.corp.example',
   async (server, _args, options) => {
     const value = await server.json<Status>('/admin/status');
-    const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored } = value;
+    const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored, store = {} } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
     const withoutTrouble = options.server
       ? 'no trouble'
@@ -18,6 +18,8 @@ export const statusCommand = serverCommand<ServerOptions>(
       lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble;
     const rows = [
       ...warnings.map((warning) => ['warning', warning]),
+      ...(store.announcement ? [['note', store.announcement]] : []),
+      ...(store.id ? [['store ID', store.id]] : []),
       ['sealed', sealed ? 'yes' : 'no'],
       [
         'stored',

@@ -19,6 +19,10 @@ const hostSchema = z.object({
 
 export const statusSchema = z.object({
   sealed: z.boolean(),
+  store: z.object({
+    id: z.string().optional().describe('For the setting storeId; missing for a new store that cannot be written'),
+    announcement: z.string().optional().describe('For a day after a start has found the store empty'),
+  }),
   warnings: z.array(z.string()).describe('What fails although clients are served, such as Redis'),
   registries: z.array(hostSchema),
   otherHosts: z
@@ -68,6 +72,7 @@ export async function readStatus(
   const troubles = client.health.listLastTroubles();
   return {
     sealed: isSealed(),
+    store: { id: store.storeId, announcement: store.announceIfNew() },
     warnings: [
       ...redisWarnings,
       ...store.warnings(),

@@ -9,13 +9,15 @@ import type { Config } from './schema.ts';
 export const SHORTCUTS: Record<string, string> = {
   'listen.port': 'PORT',
   data: 'LARDER_DATA',
+  storeId: 'LARDER_STORE_ID',
   'redis.url': 'REDIS_URL',
 };
 
-export function readShortcuts({ PORT, LARDER_DATA, REDIS_URL }: NodeJS.ProcessEnv): Tree {
+export function readShortcuts({ PORT, LARDER_DATA, LARDER_STORE_ID, REDIS_URL }: NodeJS.ProcessEnv): Tree {
   return {
     ...(PORT && { listen: { port: Number(PORT) } }),
     ...(LARDER_DATA && { data: LARDER_DATA }),
+    ...(LARDER_STORE_ID && { storeId: LARDER_STORE_ID }),
     ...(REDIS_URL && { redis: { url: REDIS_URL } }),
   };
 }

@@ -60,7 +60,8 @@ function normalizeMap(map: Tree, shapes: Shape[], path: PropertyKey[], context: 
 function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], context: Context): unknown {
   const placeholder = explainPlaceholder(String(path.at(-1)), written);
   if (placeholder) context.fail(path, placeholder);
-  else if (/\$\$|\$\{(?!\w+\})/.test(written)) context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
+  else if (/\$\$|\$\{(?!\w+\})/.test(written))
+    context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
   const text = written.replace(/\$\{(\w+)\}/g, (_, name) => {
     if (context.env[name] === undefined) context.fail(path, `the environment variable ${name} is not set`);
     return context.env[name] ?? '';

@@ -269,6 +269,7 @@ export const schema = z.strictObject({
     .nullable(),
   trustedProxies: z.array(addressRange),
   data: path,
+  storeId: z.guid('write the ID that larder status shows').toLowerCase().nullable(),
   sealed: z.boolean(),
   redis,
   s3,

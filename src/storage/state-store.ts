@@ -13,6 +13,12 @@ import type { Witness } from './witness.ts';
 /** Holds a random text that never changes. An empty directory, another store or a gateway cannot show it. */
 const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+/** Holds the time at which a start has found the store empty. Stores that an earlier release has begun have none. */
+const CREATED_FILE = 'state/store-created';
+/** What a start writes to an empty store before it gives it an ID. */
+const FIRST_FILES = ['format.json', posix.basename(CREATED_FILE)];
+/** For this long, a store counts as new. */
+const NEW_FOR_MS = 24 * 3_600_000;
 /** A disk may be this slow while large archives are written. */
 const LONGEST_POLL_MS = 30_000;
 
@@ -36,6 +42,7 @@ export class StateStore {
   /** Of single files, by path. */
   private readonly problems = new Map<string, StateProblem>();
   private id: string | undefined;
+  private createdAt: number | undefined;
   private idFile: TaggedText | undefined;
   /** Why the last answer about the ID was not that of the store. */
   private mismatch: LarderError | undefined;
@@ -44,12 +51,15 @@ export class StateStore {
   private hasContent = false;
   private mayLeaveWitness = false;
 
+  /** @param configuredId the setting `storeId`. With it, no other store is used, whatever the witness says */
   constructor(
     readonly files: Files,
     readonly witness: Witness | undefined,
     readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>,
     private readonly metrics: Metrics,
+    private readonly configuredId?: string,
   ) {
+    this.id = configuredId;
     this.count();
   }
 
@@ -63,13 +73,26 @@ export class StateStore {
     return this.id;
   }
 
+  /** Says that the store has been begun empty, for a day or until the configuration names its ID. */
+  announceIfNew(): string | undefined {
+    const { createdAt, id = 'ID' } = this;
+    if (this.configuredId || createdAt === undefined || Date.now() - createdAt > NEW_FOR_MS) return undefined;
+    const fact = `this is a new store: it was empty at ${new Date(createdAt).toISOString()}, without seal, blocks or tokens`;
+    return `${fact}. If you expected an earlier store, bring back its mount or bucket. If not, set storeId: ${id}`;
+  }
+
   /** Gives a new store its ID, and begins to follow the files. Call `prove` before anything is written to the store. */
   async start(background: Background): Promise<void> {
     try {
-      this.id ??= (await this.files.createText(ID_FILE, randomUUID())).trim();
+      this.id ??= await this.createId();
     } catch (error) {
       this.logger.warn(`${ID_FILE} cannot be written`, { error }); // a full store can still serve
     }
+    const created = await this.files.readText(CREATED_FILE).catch((error) => {
+      this.logger.warn(`${CREATED_FILE} cannot be read, so it is not known whether the store is new`, { error });
+    });
+    if (created) this.createdAt = Date.parse(created) || undefined;
+    this.count();
     await Promise.allSettled(Array.from(this.states.values(), (state) => state.read()));
     background.every('following the state', background.timing.statePollMs, () => this.pollInTime());
   }
@@ -217,6 +240,15 @@ export class StateStore {
     throw new LarderError('STORAGE', 'the store lists it, but answers that it does not exist');
   }
 
+  /** Notes the time first if the store is empty, so that every replica that finds the ID also finds the time. */
+  private async createId(): Promise<string> {
+    if ((await this.files.list('state')).every((name) => FIRST_FILES.includes(name))) {
+      this.createdAt = Date.now();
+      await this.files.createText(CREATED_FILE, new Date(this.createdAt).toISOString());
+    }
+    return (await this.files.createText(ID_FILE, randomUUID())).trim();
+  }
+
   private async recall(): Promise<void> {
     const remembered = await this.witness?.read();
     this.id ??= remembered;
@@ -231,6 +263,7 @@ export class StateStore {
   }
 
   private async poll(): Promise<void> {
+    this.count(); // a store ceases to be new without any event
     let tags: ReadonlyMap<string, string> | undefined;
     try {
       tags = await this.files.listTags?.('state');
@@ -252,6 +285,11 @@ export class StateStore {
     }
     if (expected === undefined) return undefined;
     const reason = found === undefined ? `${ID_FILE} is missing` : `${ID_FILE} has another ID`;
+    if (this.configuredId) {
+      return new LarderError('STORAGE', `this is not the store that the setting storeId names: ${reason}`, {
+        hint: 'bring back its mount or bucket, or restore state/. To go on without its seal, blocks and tokens, remove storeId and start again',
+      });
+    }
     const forget = this.witness ? `remove ${this.witness.name} if it exists, and ` : '';
     return new LarderError('STORAGE', `this is not the store that Larder has used here: ${reason}`, {
       hint: `bring back its mount or bucket, or restore state/. To go on without its seal, blocks and tokens, ${forget}start again`,
@@ -269,6 +307,7 @@ export class StateStore {
 
   private count(): void {
     this.metrics.storeUp.set(Number(!this.failure));
+    this.metrics.storeIsNew.set(Number(this.announceIfNew() !== undefined));
     const conditions = Array.from(this.problems.values(), ({ condition }) => condition);
     if (this.failure) conditions.push('unreachable');
     for (const condition of CONDITIONS) {

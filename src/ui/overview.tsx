@@ -34,7 +34,7 @@ const HOST_COLUMNS: Column<Host>[] = [
 export function Overview() {
   const { value, error } = useData<Status>('status');
   if (!value) return <Loading error={error} />;
-  const { registries, otherHosts = [], sealed, stored, traffic, unknown = [], warnings } = value;
+  const { registries, otherHosts = [], sealed, store, stored, traffic, unknown = [], warnings } = value;
   const others = otherHosts.map((host) => ({ ...host, hostname: `${host.hostname} (${host.serves})` }));
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   const [hits, files] = [sum('hits'), sum('hits') + sum('misses')];
@@ -42,7 +42,7 @@ export function Overview() {
     <>
       <h1>Overview</h1>
       <Failure message={error} />
-      {warnings.map((warning) => (
+      {[...warnings, ...(store?.announcement ? [store.announcement] : [])].map((warning) => (
         <Failure key={warning} message={warning} />
       ))}
       {sealed && (

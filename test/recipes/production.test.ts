@@ -34,13 +34,15 @@ test.runIf(canRun)(
     expect(await machine.run('systemd-analyze verify --man=no /etc/systemd/system/larder.service')).toBe('');
 
     // 3.
-    const [check, checkWhileDown] = readBlocks(PAGE, '3. Check').map(({ text }) => text);
+    const [check, nameStore, checkWhileDown] = readBlocks(PAGE, '3. Check').map(({ text }) => text);
     const asOperator = (command, url = PUBLIC_URL) =>
       machine.run(check.replace('larder doctor', command).replace(PUBLIC_URL, url));
     const report = await machine.run(check);
     expect(report).toMatch(/^ok +registry\.opentofu\.org/m);
     for (const host of ['releases.hashicorp.com', 'get.opentofu.org'])
       expect(report).toMatch(new RegExp(`^warning +${host} +cooldown`, 'm'));
+    await asOperator(nameStore);
+    expect(parse(machine.read(CONFIG)).storeId).toBe(machine.read('/var/lib/larder/state/store-id'));
 
     // systemd-run needs the system's bus to wait for a command.
     await machine.run('cp /lib/systemd/system/dbus.socket /lib/systemd/system/dbus.service /etc/systemd/system');

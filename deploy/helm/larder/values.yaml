@@ -15,6 +15,10 @@ imagePullSecrets: []                # [{ name: SECRET }]
 # In a map, write {} for a registry without settings: Helm reads a missing value as null, which removes the registry.
 settings: {}
 
+# The ID that `larder status` shows after the first start. Set it then: a pod that finds an empty volume or bucket
+# refuses to start, instead of serving without the seal and the blocks.
+storeId: ""
+
 # Secrets that exist. After a change of one that becomes variables, restart the pods.
 environmentSecret: ""               # its keys become environment variables, such as LARDER_ADMIN_TOKEN or HTTPS_PROXY
 filesSecret: ""                     # its keys become files in /secrets, where relative paths in the settings start

@@ -17,8 +17,25 @@ import { freePort, start, temporaryDirectory, testWith } from '../../support/res
 import { startS3 } from '../../support/s3.ts';
 import { openStore } from '../../support/state.ts';
 import { init } from '../../support/terraform.ts';
-import { BLOCK, CLI_ARCHIVE, OLD_VERSIONS, PINS, REFRESH_GRANT, REPOSITORY, TOKEN_GRANT } from '../../upgrade/fixtures/contents.ts';
-import { clone, expectInit, expectOwnAndTools, type Fixture, fillBucket, HOSTS, OWN_AND_TOOLS, unpack } from '../../upgrade/fixtures/open.ts';
+import {
+  BLOCK,
+  CLI_ARCHIVE,
+  OLD_VERSIONS,
+  PINS,
+  REFRESH_GRANT,
+  REPOSITORY,
+  TOKEN_GRANT,
+} from '../../upgrade/fixtures/contents.ts';
+import {
+  clone,
+  expectInit,
+  expectOwnAndTools,
+  type Fixture,
+  fillBucket,
+  HOSTS,
+  OWN_AND_TOOLS,
+  unpack,
+} from '../../upgrade/fixtures/open.ts';
 
 const test = testWith('terraform', 'minio', 'redis-server');
 vi.setConfig({ testTimeout: 90_000 });

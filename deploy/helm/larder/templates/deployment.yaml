@@ -67,6 +67,9 @@ spec:
           {{- end }}
           env:
             - { name: LARDER_CONFIG, value: /etc/larder/larder.yaml }
+            {{- with .Values.storeId }}
+            - { name: LARDER_STORE_ID, value: {{ quote . }} }
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
