@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { S3 } from '@aws-sdk/client-s3';
 import { inject, vi } from 'vitest';
+import { Metrics } from '../../src/metrics.ts';
 import type { Config } from '../../src/settings/schema.ts';
 import { BucketFiles } from '../../src/storage/bucket.ts';
 import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';
@@ -88,7 +89,8 @@ export async function startS3(): Promise<TestS3> {
       return end;
     },
     breakConnections: () => proxy.closeAllConnections(),
-    open: (settings) => new BucketFiles(settings?.bucket ?? BUCKET, { ...S3_DEFAULTS, endpoint: direct, ...settings }),
+    open: (settings) =>
+      new BucketFiles(settings?.bucket ?? BUCKET, { ...S3_DEFAULTS, endpoint: direct, ...settings }, new Metrics()),
   };
 }
 

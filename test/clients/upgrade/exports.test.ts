@@ -58,11 +58,11 @@ test('an export of 0.4 is imported with its own modules, their bindings, its too
   const root = unpack('0.4-disk');
   const larder = await startSealed({ ...OWN_AND_TOOLS, clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
   const imported = await larder.command(['import', join(root, 'export')]);
-  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^13 stored$/m) });
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^14 stored$/m) });
   await expectInit(larder, root);
   await expectOwnAndTools(larder, root);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
-  expect(await larder.command(['blocks'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
+  expect(await larder.command(['block'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
 });
 
 test('the manifest of 0.1 tells what is lost or changed, and nothing is exported into its directory', async () => {

@@ -86,13 +86,14 @@ async function expectWhole(
   larder: Larder,
   { root, files }: { root: string; files: Files },
   pins = PINS,
+  otherDates: string[] = [],
 ): Promise<void> {
   expect(await larder.admin('GET', '/seal')).toMatchObject({ sealed: true });
   expect((await larder.admin('GET', '/pins')).patterns).toEqual(pins);
   await expectInit(larder, root);
   const dates = JSON.parse((await files.readText(`${WIDGET}/first-seen.json`)) ?? '');
-  expect(Object.keys(dates)).toEqual([...OLD_VERSIONS, '2.0.0']);
-  expect(Object.keys(dates).filter((version) => dates[version] > 1)).toEqual(['2.0.0']);
+  expect(Object.keys(dates)).toEqual([...otherDates, ...OLD_VERSIONS, '2.0.0']);
+  expect(Object.keys(dates).filter((version) => dates[version] > 1)).toEqual([...otherDates, '2.0.0']);
   expect(await files.readText('modules/registry.terraform.io/azure/vault/azurerm/first-seen.json')).toContain('2.0.0');
 }
 
@@ -158,7 +159,7 @@ test.for(['0.4-disk', '0.4-bucket'] as const)('%s opens with its own modules, bi
   rmSync(join(store.data, 'git'), { recursive: true }); // so that the bundle is read
   const clis = { 'get.opentofu.org': { key: join(store.root, 'key.asc') } };
   const larder = await store.serve({ ...OWN_AND_TOOLS, clis });
-  await expectWhole(larder, store);
+  await expectWhole(larder, store, PINS, ['first list']);
   await expectOwnAndTools(larder, store.root);
   expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);

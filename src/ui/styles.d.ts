@@ -1,0 +1,2 @@
+/** The build bundles the style sheets that a file imports. */
+declare module '*.css';
