@@ -58,6 +58,7 @@ export class Packer {
         logger.warn('links that lead to no file of a module were left out', {
           source: name,
           links: result.leftOut.slice(0, 20),
+          ...(result.leftOut.length > 20 && { count: result.leftOut.length }),
         });
       return open(join(directory, 'package.tar.gz'));
     };

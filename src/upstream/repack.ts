@@ -10,7 +10,7 @@ export interface Layout {
   readonly stripTop: boolean;
   /** Whether to pack that directory alone. */
   readonly onlySubdir?: boolean;
-  /** The only directories to pack, each with its path. Links in them may lead to other files. */
+  /** The only directories and files to pack, each with its path. Links in them may lead to other files. */
   readonly only?: readonly string[] | undefined;
 }
 
@@ -73,12 +73,12 @@ function listFiles(
   /** @param parents are being listed, so links to them are left out */
   const visit = (path: string, directory: string, parents: string[]): void => {
     const before = names.length;
-    for (const entry of readdirSync(directory).filter((entry) => entry !== '.git')) {
-      const name = join(path, entry);
-      if (only && !only.some((wanted) => overlap(wanted, name))) continue;
-      const place = resolveInside(root, join(directory, entry));
+    for (const entry of readdirSync(directory, { withFileTypes: true })) {
+      const [name, own] = [join(path, entry.name), join(directory, entry.name)];
+      if (entry.name === '.git' || (only && !only.some((wanted) => overlap(wanted, name)))) continue;
+      const place = entry.isSymbolicLink() ? resolveInside(root, own) : own;
       const stat = place === undefined ? undefined : statSync(place);
-      count(stat?.isFile() ? stat.size : 0);
+      count(stat?.isFile() ? stat.size : 0, name);
       if (!place || parents.includes(place)) leftOut.push(name);
       else if (stat?.isDirectory()) visit(name, place, [...parents, place]);
       else names.push(name);

@@ -10,26 +10,32 @@ import {
   rmSync,
   symlinkSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
-import { Parser, type ReadEntry } from 'tar';
+import type { ReadEntry } from 'tar';
 import type { Config } from '../settings/schema.ts';
+import { gunzip, readTar } from './tar.ts';
 import { readZip } from './zip.ts';
 
 export type Limits = Config['modules']['limits'];
 
-const MAX_LINK_BYTES = 4_096;
-/** More than gzip can reach. The parser's own limit refuses a file of zeros. */
-const MAX_RATIO = 1_100;
+/** Of a path, and of the target of a link. Linux has the same limit. */
+export const MAX_PATH_BYTES = 4_096;
+/** Each step of the file system goes through all levels of its path, so deep trees take quadratic time. */
+const MAX_LEVELS = 128;
 const FORMATS = { zip: 'PK\x03\x04', xz: '\xfd7zXZ\0', bzip2: 'BZh', gzip: '\x1f\x8b' };
 
-/** Returns a function that counts a file and its bytes, and throws a RangeError past a limit. */
-export function createCounter(limits: Limits): (size: number) => void {
+/** Counts a file and its bytes, and checks its path. Throws a RangeError past a limit. */
+export type Count = (size: number, path: string) => void;
+
+export function createCounter(limits: Limits): Count {
   let files = 0;
   let bytes = 0;
-  return (size) => {
+  return (size, path) => {
+    if (path.length > MAX_PATH_BYTES || path.split('/').length > MAX_LEVELS)
+      throw new RangeError(`it has a path of more than ${MAX_LEVELS} levels or ${MAX_PATH_BYTES} characters`);
     files += 1;
     bytes += size;
     if (files > limits.files) throw new RangeError(`it has more than ${limits.files} files (modules.limits.files)`);
@@ -52,20 +58,30 @@ export async function findFormat(file: string): Promise<string | undefined> {
  * @returns its path
  */
 type Add = (name: string, mode: number, target?: string) => string;
-type Count = ReturnType<typeof createCounter>;
 
 /**
  * Unpacks a zip or a tar, which may be compressed with gzip, xz or bzip2. Nothing is written outside of the directory,
  * but links may lead there. Blocks the thread.
+ * @param directory an absolute path
  */
 export async function unpack(archive: string, directory: string, limits: Limits): Promise<void> {
   const count = createCounter(limits);
   const links = new Map<string, string>();
+  const directories = new Set([directory]);
+  // An archive need not have entries for its directories, so they are counted apart.
+  const countDirectory = createCounter(limits);
+  const addDirectory = (path: string): void => {
+    if (directories.has(path)) return;
+    countDirectory(0, relative(directory, path));
+    addDirectory(dirname(path));
+    mkdirSync(path);
+    directories.add(path);
+  };
   const add: Add = (name, mode, target) => {
     if (name.split('/').includes('..')) throw new Error(`${name} is outside of the archive`);
-    const path = join(directory, name);
-    const isDirectory = name.endsWith('/');
-    mkdirSync(isDirectory ? path : dirname(path), { recursive: true });
+    const path = resolve(directory, `./${name}`);
+    const isDirectory = name.endsWith('/') || path === directory;
+    addDirectory(isDirectory ? path : dirname(path));
     if (isDirectory) return path;
     // Of two entries with one name, the last counts.
     links.delete(path);
@@ -77,34 +93,25 @@ export async function unpack(archive: string, directory: string, limits: Limits)
   mkdirSync(directory);
   const format = await findFormat(archive);
   if (format === 'zip') await unzip(archive, add, count);
-  else if (format === 'xz' || format === 'bzip2') await untar(decompress(format, archive), directory, add, count);
-  else await untar(createReadStream(archive), directory, add, count); // the parser knows gzip
+  else await untar(decompress(format, archive), directory, add, count);
   // Links are created last, so that no file is written through one.
   for (const [path, target] of links) symlinkSync(target, path);
 }
 
-async function untar(input: AsyncIterable<Buffer>, directory: string, add: Add, count: Count): Promise<void> {
-  // Calls these functions within `write` and `end`, which therefore throw their errors.
-  const parser = new Parser({ strict: true, maxDecompressionRatio: MAX_RATIO });
-  parser.on('error', ({ message }) => {
-    throw new Error(`this is no archive, or a damaged one (${message})`);
-  });
-  parser.on('ignoredEntry', ({ path, type }: ReadEntry) => {
-    if (type === 'SparseFile') throw new Error(`${path} is a sparse file; make the archive without --sparse`);
-  });
-  parser.on('entry', (entry: ReadEntry) => {
+function untar(chunks: AsyncIterable<Buffer>, directory: string, add: Add, count: Count): Promise<void> {
+  const onEntry = (entry: ReadEntry): void => {
     const { path: name, type, size, mode = 0, linkpath = '' } = entry;
-    count(size);
+    count(size, name);
+    if (linkpath.length > MAX_PATH_BYTES)
+      throw new RangeError(`it has a link of more than ${MAX_PATH_BYTES} characters`);
     if (type === 'Directory') add(`${name}/`, mode);
     else if (type.endsWith('Link')) add(name, mode, type === 'Link' ? join(directory, linkpath) : linkpath);
     else {
       const path = add(name, mode);
       entry.on('data', (chunk) => appendFileSync(path, chunk));
     }
-    entry.resume();
-  });
-  for await (const chunk of input) parser.write(chunk);
-  parser.end();
+  };
+  return readTar(chunks, { onEntry });
 }
 
 async function unzip(archive: string, add: Add, count: Count): Promise<void> {
@@ -116,7 +123,7 @@ async function unzip(archive: string, add: Add, count: Count): Promise<void> {
       add(`${name}/`, mode);
       continue;
     }
-    const isLink = (mode & constants.S_IFMT) === constants.S_IFLNK && entry.uncompressedSize < MAX_LINK_BYTES;
+    const isLink = (mode & constants.S_IFMT) === constants.S_IFLNK && entry.uncompressedSize < MAX_PATH_BYTES;
     const path = isLink ? undefined : add(name, mode);
     let target = '';
     let checksum = 0;
@@ -130,11 +137,20 @@ async function unzip(archive: string, add: Add, count: Count): Promise<void> {
   }
 }
 
-async function* decompress(program: 'xz' | 'bzip2', archive: string): AsyncGenerator<Buffer> {
+function decompress(format: string | undefined, archive: string): AsyncIterable<Buffer> {
+  if (format === 'xz' || format === 'bzip2') return decompressWith(format, archive);
+  return format === 'gzip' ? gunzip(createReadStream(archive)) : createReadStream(archive);
+}
+
+async function* decompressWith(program: 'xz' | 'bzip2', archive: string): AsyncGenerator<Buffer> {
   const options = program === 'xz' ? ['--memlimit=512MiB'] : [];
   const child = spawn(program, ['-dc', ...options, archive], { stdio: ['ignore', 'pipe', 'ignore'] });
-  const end = new Promise((resolve) => child.on('error', resolve).on('close', resolve));
-  yield* child.stdout as Readable;
-  const result = await end;
-  if (result !== 0) throw new Error(`${program} cannot read the archive: ${result}`);
+  const end = new Promise((settle) => child.on('error', settle).on('close', settle));
+  try {
+    yield* child.stdout as Readable;
+    const result = await end;
+    if (result !== 0) throw new Error(`${program} cannot read the archive: ${result}`);
+  } finally {
+    child.kill();
+  }
 }

@@ -1,19 +1,21 @@
-import { crc32 } from 'node:zlib';
+import { crc32, deflateRawSync } from 'node:zlib';
 
-/** Makes a zip of executable files, stored without compression. The same files give the same bytes. */
-export function zip(files: Record<string, string | Buffer>): Buffer {
+/** Makes a zip of executable files, by default without compression. The same files give the same bytes. */
+export function zip(files: Record<string, string | Buffer>, { deflate = false } = {}): Buffer {
   const local: Buffer[] = [];
   const directory: Buffer[] = [];
   let offset = 0;
   for (const [path, content] of Object.entries(files)) {
     const name = Buffer.from(path);
-    const body = Buffer.from(content);
+    const plain = Buffer.from(content);
+    const body = deflate ? deflateRawSync(plain) : plain;
     const common = Buffer.alloc(26); // from "version needed" to "extra field length"
     common.writeUInt16LE(20, 0);
+    common.writeUInt16LE(deflate ? 8 : 0, 4);
     common.writeUInt16LE(0x21, 8); // 1 January 1980
-    common.writeUInt32LE(crc32(body), 10);
+    common.writeUInt32LE(crc32(plain), 10);
     common.writeUInt32LE(body.length, 14);
-    common.writeUInt32LE(body.length, 18);
+    common.writeUInt32LE(plain.length, 18);
     common.writeUInt16LE(name.length, 22);
     const rest = Buffer.alloc(14);
     rest.writeUInt32LE(0o100755 * 0x10000, 6);

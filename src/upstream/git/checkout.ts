@@ -4,6 +4,7 @@ import { join, posix } from 'node:path';
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../../errors.ts';
 import { parseLocation } from '../module-source.ts';
+import type { Count } from '../unpack.ts';
 import { readBlobs } from './blobs.ts';
 import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';
@@ -35,12 +36,12 @@ export interface Tree {
 interface TreeOptions {
   /** Provides a commit. @param ref undefined for the default branch */
   readonly open: (url: URL, ref: string | undefined, isSubmodule: boolean) => Promise<Revision>;
-  /** Gets the size of each file, and throws to refuse the checkout. */
-  readonly count: (size: number) => void;
+  /** Gets each file, and throws to refuse the checkout. */
+  readonly count: Count;
   /** Gets the absolute address of each submodule as it is written, and throws to refuse the checkout. */
   readonly checkSubmodule?: (address: string, url: URL) => void;
-  /** Leaves out all but these paths, what is in them, and their parents. */
-  readonly only?: readonly string[] | undefined;
+  /** Selects paths of the checkout. It has to select the directories above each of them, too. */
+  readonly isWanted?: (path: string) => boolean;
   /** An absolute directory that the caller removes. */
   readonly scratch: string;
   readonly signal: AbortSignal;
@@ -57,7 +58,7 @@ type Git = (args: string[], input?: string) => Promise<string>;
 
 /** Gathers what a recursive clone with Git LFS needs, without writing its files. Parents precede their submodules. */
 export async function readTrees(url: URL, ref: string | undefined, options: TreeOptions, path = ''): Promise<Tree[]> {
-  const { open, count, only, scratch, signal } = options;
+  const { open, count, isWanted, scratch, signal } = options;
   const revision = await open(url, ref, path !== '');
   const { directory, commit } = revision;
   const index = join(scratch, randomUUID());
@@ -71,10 +72,10 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
 
   const listed: Entry[] = [];
   const listing = await git(['ls-tree', '-r', '-t', '-l', '-z', commit]);
-  for (const [, mode = '', object = '', size, name = ''] of listing.matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/g)) {
-    if (only && !isWanted(only, posix.join(path, name))) continue;
+  for (const [, mode = '', object = '', size, name = ''] of listing.matchAll(/(\d+) \w+ (\w+) +(\S+)\t([^\0]*)\0/gy)) {
+    if (isWanted?.(posix.join(path, name)) === false) continue;
     const entry = { mode, object, size: Number(size) || 0, path: name };
-    count(entry.size);
+    count(entry.size, posix.join(path, name));
     listed.push(entry);
   }
   const hasLargeFiles = await mentionsLfs(directory, listed, signal);
@@ -99,12 +100,6 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
 /** Whether a path is a directory or below it. The empty path is the top. */
 export function isWithin(directory: string, path: string): boolean {
   return directory === '' || path === directory || path.startsWith(`${directory}/`);
-}
-
-/** Also wants the files that describe Git LFS and submodules in the parents of the wanted paths. */
-function isWanted(only: readonly string[], path: string): boolean {
-  const described = path.replace(/(?:^|\/)\.git(?:attributes|modules)$/, '');
-  return only.some((wanted) => isWithin(wanted, path) || isWithin(described, wanted));
 }
 
 /** Writes the files of trees into a new directory. */
@@ -168,7 +163,7 @@ async function replacePointers(
     if (pointer) large.push({ ...entry, ...pointer });
   }
   if (large.length === 0) return entries;
-  for (const { size } of large) count(size);
+  for (const { size, path } of large) count(size, path);
   await revision.requireLargeFiles(large);
   const blobs = await findObjects(revision.directory, large.map(refOf));
   const lines = large.map(({ mode, path }, index) => `${mode} ${blobs[index]}\t${path}\0`);

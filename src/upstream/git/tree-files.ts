@@ -1,3 +1,5 @@
+import { remember } from '../../remember.ts';
+import { type Count, MAX_PATH_BYTES } from '../unpack.ts';
 import { readBlobs } from './blobs.ts';
 import type { Tree } from './checkout.ts';
 
@@ -11,29 +13,45 @@ export interface TreeFile {
   readonly object: string;
 }
 
-export const LINK = '120000';
+const LINK = '120000';
 const DIRECTORIES = ['040000', '160000'];
-/** The limits of Linux. */
-const MAX_HOPS = 40;
-export const MAX_LINK_BYTES = 4_096;
+/** How many links Linux follows in one path. */
+export const MAX_HOPS = 40;
+/** Of the targets of links, each as often as it is followed. A small repository can have 200,000 long links. */
+const MAX_LINK_BYTES = 2 * 2 ** 20;
+
+/** Returns the target of each link, by its path in the checkout. @throws RangeError past a limit */
+export async function readLinks(trees: readonly Tree[], signal: AbortSignal | undefined): Promise<Map<string, string>> {
+  const links = new Map<string, string>();
+  let bytes = 0;
+  for (const { path: top, directory, entries } of trees) {
+    const own = entries.filter(({ mode, size }) => mode === LINK && size < MAX_PATH_BYTES);
+    for (const { size } of own) bytes += size;
+    if (bytes > MAX_LINK_BYTES) throw tooManyLinks();
+    const targets = await readBlobs(directory, own, signal);
+    for (const [index, { path }] of own.entries()) links.set(inside(top, path), targets[index] ?? '');
+  }
+  return links;
+}
+
+function tooManyLinks(): RangeError {
+  return new RangeError('the targets of its links have more than 2 MiB together');
+}
 
 /**
  * Lists the files that a checkout would have, without writing it. Links count while they stay in it.
- * @param count gets the size of each file, and throws to end the list
+ * @param count gets each file, and throws to end the list
  */
 export async function listTreeFiles(
   trees: readonly Tree[],
-  count: (size: number) => void,
+  count: Count,
   signal: AbortSignal | undefined,
 ): Promise<TreeFile[]> {
   const files = new Map<string, TreeFile>();
   /** The names in each directory. The top is the empty path. */
   const names = new Map<string, string[]>([['', []]]);
-  const links = new Map<string, string>();
+  const links = await readLinks(trees, signal);
   for (const { path: top, directory, entries } of trees) {
-    const own = entries.filter(({ mode, size }) => mode === LINK && size < MAX_LINK_BYTES);
-    const targets = await readBlobs(directory, own, signal);
-    for (const [index, { path }] of own.entries()) links.set(inside(top, path), targets[index] ?? '');
     for (const { mode, object, size, path: below } of entries) {
       const path = inside(top, below);
       names.get(parentOf(path))?.push(path.slice(path.lastIndexOf('/') + 1));
@@ -42,6 +60,7 @@ export async function listTreeFiles(
     }
   }
 
+  let followedBytes = 0;
   /** Returns where a name in a directory leads; undefined for a loop, and for what is outside. */
   const resolve = (directory: string, name: string): string | undefined => {
     let [place, hops] = [directory, 0];
@@ -51,6 +70,8 @@ export async function listTreeFiles(
       if (!names.has(place) || (step === '..' && place === '')) return undefined;
       const next = step === '..' ? parentOf(place) : inside(place, step);
       const target = links.get(next);
+      followedBytes += target?.length ?? 0;
+      if (followedBytes > MAX_LINK_BYTES) throw tooManyLinks();
       if (target === undefined) place = next;
       else if (target.startsWith('/') || ++hops > MAX_HOPS) return undefined;
       else steps.push(...target.split('/').reverse());
@@ -63,7 +84,7 @@ export async function listTreeFiles(
     for (const name of names.get(directory) ?? []) {
       const place = resolve(directory, name);
       const file = place === undefined ? undefined : files.get(place);
-      count(file?.size ?? 0);
+      count(file?.size ?? 0, inside(path, name));
       if (file) found.push({ ...file, path: inside(path, name) });
       else if (place !== undefined && !parents.includes(place)) visit(inside(path, name), place, [...parents, place]);
     }
@@ -78,8 +99,9 @@ export async function readTreeFiles(
   signal: AbortSignal | undefined,
 ): Promise<{ path: string; text: string }[]> {
   const read = [];
-  for (const directory of new Set(files.map((file) => file.directory))) {
-    const own = files.filter((file) => file.directory === directory);
+  const byRepository = new Map<string, TreeFile[]>();
+  for (const file of files) remember(byRepository, file.directory, () => []).push(file);
+  for (const [directory, own] of byRepository) {
     const texts = await readBlobs(directory, own, signal);
     read.push(own.map(({ path }, index) => ({ path, text: texts[index] ?? '' })));
   }
