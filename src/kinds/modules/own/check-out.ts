@@ -1,37 +1,37 @@
 import { join, posix } from 'node:path';
 import { explain, hasCode } from '../../../errors.ts';
-import { remember } from '../../../remember.ts';
 import { readModule } from '../../../terraform/configuration.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
 import { CLI_NAMES, problemOf } from '../../../terraform/input.ts';
 import { Parser, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
-import { readBlobs } from '../../../upstream/git/blobs.ts';
-import { isWithin, type Revision, readTrees, type Tree, writeTrees } from '../../../upstream/git/checkout.ts';
-import {
-  LINK,
-  listTreeFiles,
-  MAX_LINK_BYTES,
-  parentOf,
-  readTreeFiles,
-  type TreeFile,
-} from '../../../upstream/git/tree-files.ts';
+import { isWithin, writeTrees } from '../../../upstream/git/checkout.ts';
+import { parentOf, readTreeFiles, type TreeFile } from '../../../upstream/git/tree-files.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';
 import type { Layout } from '../../../upstream/repack.ts';
-import { createCounter } from '../../../upstream/unpack.ts';
+import { type Commit, joinPath, PartialCheckout } from './partial-checkout.ts';
 
-/** Clients do not install what is in these, so their calls add nothing to a package. */
-const NOT_INSTALLED = /(?:^|\/)(?:examples?|tests?|\.[^/]+)(?:\/|$)/;
+/** The nested modules that clients may name as a subdirectory. Any other may be an example or a test, whatever its name. */
+const NESTED_MODULE = /^\/modules\//;
+const NOT_INSTALLED = /\/(?:examples?|tests?|\.[^/]+)(?:\/|$)/;
+/** Matches the literal start of a path, as in `"${path.module}/files/${var.name}"` or `fileset(path.module, "files/*")`. */
+const NAMED_PATH = /\bpath\.(?:module|root)(?:\}\/|, *"(?:%s\/)?)([^"\\$%*?{[\n]{1,1000})(?=["/])/g;
 /** Of the configuration files in one directory. */
 const MAX_BYTES = 64 * 2 ** 20;
 
-interface Source {
-  readonly url: URL;
-  readonly revision: Revision;
+interface Source extends Commit {
   /** Of the module; empty for the whole repository. */
   readonly directory: string;
-  readonly openSubmodule: (url: URL, ref: string | undefined) => Promise<Revision>;
   readonly workers: Workers;
+  /** Gets the directories outside the module that only its nested modules call, if there are any. */
+  readonly onExtraDirectories: (directories: string[]) => void;
+}
+
+/** What the configuration files of one directory refer to. */
+interface References {
+  readonly calls: readonly { readonly file: string; readonly target: string }[];
+  /** The paths within the directory that they name after `path.module`. */
+  readonly names: readonly string[];
 }
 
 /**
@@ -42,48 +42,71 @@ interface Source {
 export async function checkOutModule(source: Source, workspace: Workspace): Promise<Layout> {
   const checkout = new PartialCheckout(source, workspace);
   const { directory } = source;
-  await checkout.add(directory);
+  await checkout.add([directory], directory === '' ? 'all' : 'directory');
   const only = directory === '' ? undefined : await followCalls(checkout, source, workspace.signal);
   await writeTrees(checkout.trees, join(workspace.scratch, 'files'), workspace.signal);
   return { subdir: directory, stripTop: false, only };
 }
 
-/** Adds what a module calls to the checkout. Returns the directories of the module and of all that it calls. */
+/** Adds what a module calls to the checkout. Returns the paths that its package has. */
 async function followCalls(checkout: PartialCheckout, source: Source, signal: AbortSignal): Promise<string[]> {
   const parser = new Parser(source.workers, signal);
+  const top = source.directory;
   const reached = new Set<string>();
+  const packed = new Set([top]);
   /**
    * @param isNeeded false for a nested module that the module itself does not call. A fault in it does not fail the
    * package, and a client that names it as a subdirectory gets the CLI's own error.
+   * @returns whether the commit has the directory
    */
-  const visit = async (directory: string, isNeeded: boolean): Promise<void> => {
-    if (reached.has(directory)) return;
+  const visit = async (directory: string, caller: string, isNeeded: boolean): Promise<boolean> => {
+    if (reached.has(directory)) return true;
+    // A directory above its caller also holds what is beside the caller, up to the whole monorepo.
+    const isAbove = !isWithin(top, directory) && (isWithin(directory, caller) || isWithin(directory, top));
+    await checkout.add([directory], isAbove ? 'configuration' : 'directory');
+    const files = await checkout.listFiles(directory);
+    if (files.length === 0) return false;
     reached.add(directory);
     const report = (problem: string): void => {
       if (isNeeded) throw new RangeError(problem);
     };
-    for (const { file, target } of await readCalls(await checkout.listModuleFiles(directory), parser, signal, report)) {
-      const called = posix.join(directory, target.replaceAll('\\', '/')).replace(/^\.\/?$|\/$/, '');
+    const own = files.filter(({ path }) => parentOf(path) === directory && kindOf(path) === 'module');
+    const { calls, names } = await readReferences(own, parser, signal, report);
+    // A script may read the files beside it, so the links of its whole subdirectory are followed.
+    const named = names.map((name) => joinPath(directory, isAbove ? name : name.replace(/\/.*/, '')));
+    await checkout.add(named, 'all');
+    for (const path of isAbove ? [...own.map(({ path }) => path), ...named] : [directory]) packed.add(path);
+    for (const { file, target } of calls) {
+      const called = joinPath(directory, target.replaceAll('\\', '/'));
       const call = `${file} calls ${JSON.stringify(target)}`;
       if (isWithin('..', called)) report(`${call}, which is outside the repository`);
-      else if (!(await checkout.add(called))) report(`${call}, which the commit does not have`);
-      else await visit(called, isNeeded);
+      else if (!(await visit(called, directory, isNeeded))) report(`${call}, which the commit does not have`);
     }
+    return true;
   };
-  const { directory } = source;
-  await visit(directory, true);
-  for (const inner of await checkout.listModuleDirectories(directory))
-    if (!NOT_INSTALLED.test(inner.slice(directory.length))) await visit(inner, false);
-  return [...reached];
+  await visit(top, top, true);
+  const needed = new Set(reached);
+  for (const nested of listNestedModules(await checkout.listFiles(top), top)) await visit(nested, top, false);
+  const extra = [...reached].filter((directory) => !needed.has(directory) && !isWithin(top, directory));
+  if (extra.length > 0) source.onExtraDirectories(extra);
+  return [...packed];
 }
 
-/** Lists the relative calls in the files of one directory, as either CLI reads them. */
-async function readCalls(
+function listNestedModules(files: readonly TreeFile[], top: string): string[] {
+  const directories = new Set(files.filter(({ path }) => kindOf(path) === 'module').map(({ path }) => parentOf(path)));
+  return [...directories].filter((directory) => {
+    const below = directory.slice(top.length);
+    return NESTED_MODULE.test(below) && !NOT_INSTALLED.test(below);
+  });
+}
+
+/** Reads the files of one directory as either CLI does. */
+async function readReferences(
   listed: readonly TreeFile[],
   parser: Parser,
   signal: AbortSignal,
   report: (problem: string) => void,
-): Promise<{ file: string; target: string }[]> {
+): Promise<References> {
   if (listed.reduce((bytes, { size }) => bytes + size, 0) > MAX_BYTES)
     throw new RangeError('the configuration files of one directory have more than 64 MiB');
   const files = await readTreeFiles(listed, signal);
@@ -98,71 +121,9 @@ async function readCalls(
   const byName = new Map(files.map((file) => [posix.basename(file.path), file]));
   const read = await Promise.all(CLI_NAMES.map((cli) => readModule(byName, { cli, tests: false, parser })));
   const calls = read.flatMap(({ modules }) => modules).filter(({ source }) => isLocal(source));
-  return calls.map(({ file, source }) => ({ file, target: source }));
-}
-
-/** Some paths of a commit, with what their links lead to. Nothing is written. */
-class PartialCheckout {
-  trees: readonly Tree[] = [];
-  private readonly paths = new Set<string>();
-  private readonly submodules = new Map<string, Promise<Revision>>();
-  private files: Promise<TreeFile[]> | undefined;
-
-  constructor(
-    private readonly source: Source,
-    private readonly workspace: Workspace,
-  ) {}
-
-  /** Returns whether the commit has files in the directory. */
-  async add(directory: string): Promise<boolean> {
-    for (let wanted = [directory]; wanted.some((path) => !this.has(path)); wanted = await this.listLinkTargets()) {
-      for (const path of wanted) this.paths.add(path);
-      this.trees = await this.readTrees();
-      this.files = undefined;
-    }
-    return directory === '' || (await this.listFiles()).some(({ path }) => path.startsWith(`${directory}/`));
-  }
-
-  async listModuleFiles(directory: string): Promise<TreeFile[]> {
-    return (await this.listFiles()).filter(({ path }) => parentOf(path) === directory && kindOf(path) === 'module');
-  }
-
-  /** Lists the directories with configuration files, from one directory down. */
-  async listModuleDirectories(top: string): Promise<Set<string>> {
-    const files = (await this.listFiles()).filter(({ path }) => isWithin(top, path) && kindOf(path) === 'module');
-    return new Set(files.map(({ path }) => parentOf(path)));
-  }
-
-  private has(path: string): boolean {
-    return [...this.paths].some((added) => isWithin(added, path));
-  }
-
-  private readTrees(): Promise<Tree[]> {
-    const { url, revision, openSubmodule } = this.source;
-    const { scratch, limits, signal } = this.workspace;
-    const open = async (url: URL, ref: string | undefined, isSubmodule: boolean): Promise<Revision> =>
-      isSubmodule ? remember(this.submodules, `${url} ${ref}`, () => openSubmodule(url, ref)) : revision;
-    const only = this.paths.has('') ? undefined : [...this.paths];
-    return readTrees(url, revision.commit, { open, only, count: createCounter(limits), scratch, signal });
-  }
-
-  private listFiles(): Promise<TreeFile[]> {
-    this.files ??= listTreeFiles(this.trees, createCounter(this.workspace.limits), this.workspace.signal);
-    return this.files;
-  }
-
-  /** Leaves out links that lead out of the repository. The packer drops those. */
-  private async listLinkTargets(): Promise<string[]> {
-    const targets: string[] = [];
-    for (const { path: top, directory, entries } of this.trees) {
-      const links = entries.filter(({ mode, size }) => mode === LINK && size < MAX_LINK_BYTES);
-      const texts = await readBlobs(directory, links, this.workspace.signal);
-      for (const [index, { path }] of links.entries()) {
-        const text = texts[index] ?? '';
-        const target = posix.join(top, path, '..', text).replace(/^\.\/?$|\/$/, '');
-        if (!text.startsWith('/') && !isWithin('..', target)) targets.push(target);
-      }
-    }
-    return targets;
-  }
+  const names = files.flatMap(({ text }) => Array.from(text.matchAll(NAMED_PATH), ([, name = '']) => joinPath(name)));
+  return {
+    calls: calls.map(({ file, source }) => ({ file, target: source })),
+    names: [...new Set(names)].filter((name) => name !== '' && !name.startsWith('/') && !isWithin('..', name)),
+  };
 }

@@ -1,6 +1,7 @@
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { hasCode, LarderError } from '../../../errors.ts';
+import type { Logger } from '../../../logger.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Config } from '../../../settings/schema.ts';
 import type { Workers } from '../../../terraform/parser.ts';
@@ -31,6 +32,7 @@ export interface GitOriginParts {
   readonly upstreamClient: UpstreamClient;
   readonly workers: Workers;
   readonly timing: Timing;
+  readonly logger: Logger;
 }
 
 /** What one fetch tells about a module. */
@@ -122,7 +124,11 @@ export class ModuleInGit implements ModuleOrigin {
       rightsOf({ hostname: module.hostname, privateNetwork: Object.hasOwn(hosts, url.host) }, hosts, url);
     const openSubmodule = (url: URL, ref: string | undefined): Promise<Revision> =>
       fetchRevision(url, ref, { ...workspace, hosts, client, rightsFor });
-    const checkout = { url: repository.url, revision, directory: subdir, openSubmodule, workers };
+    const onExtraDirectories = (directories: string[]): void => {
+      const message = 'a package has directories that only its nested modules call';
+      this.parts.logger.warn(message, { module: `${module} ${version}`, directories });
+    };
+    const checkout = { url: repository.url, revision, directory: subdir, openSubmodule, workers, onExtraDirectories };
     const layout = await checkOutModule(checkout, workspace);
     await this.confirmBinding(version, revision.commit);
     return layout;

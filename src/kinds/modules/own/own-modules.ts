@@ -38,6 +38,7 @@ export class OwnModules {
       gitHosts: config.git,
       upstreamClient,
       workers: parsers,
+      logger: parts.logger,
       timing,
     };
   }
