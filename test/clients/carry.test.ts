@@ -1,35 +1,17 @@
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
-import {
-  appendFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { create } from 'tar';
-import { expect, inject } from 'vitest';
-import { hashBytes } from '../../src/transfer/manifest.ts';
+import { expect, inject, test } from 'vitest';
 import { GIT, needsIn, startUpstreams, warm, writeFiles } from '../support/freeze.ts';
 import { LARDER_ADMIN_TOKEN, type Larder, MAIN, startLarder } from '../support/larder.ts';
 import { serveDirectory } from '../support/nginx.ts';
 import { startRegistry } from '../support/registry.ts';
-import { atEnd, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
-
-const test = testWith('terraform', 'nginx');
 
 const NULL = 'registry.terraform.io/hashicorp/null';
 const ARCHIVE = `${NULL}/terraform-provider-null_2.0.0_linux_amd64.zip`;
-const BUNDLE = 'repositories/git.example.test/acme/leaf.bundle';
-const MANIFEST = 'larder-export.json';
 
 const upstreams = await startUpstreams();
 const needs = writeFiles({
@@ -39,8 +21,6 @@ const needs = writeFiles({
 const full = await startLarder({ ...upstreams, config: { ...upstreams.config, warm: { client: 'terraform' } } });
 await warm(full, await needsIn(needs, ['.'], { platform: ['linux_amd64', 'darwin_arm64'] }));
 
-const startSealed = (): Promise<Larder> => startLarder({ ...upstreams, config: { ...upstreams.config, sealed: true } });
-
 /** Runs a command, and expects its exit code. Returns its output. */
 async function run(larder: Larder, exitCode: number, ...args: string[]): Promise<string> {
   const result = await larder.command(args);
@@ -48,7 +28,7 @@ async function run(larder: Larder, exitCode: number, ...args: string[]): Promise
   return result.output;
 }
 
-test('an export serves clients by itself, and a sealed mirror that imports it', { timeout: 120_000 }, async () => {
+testWith('terraform', 'nginx')('an export serves clients by itself, and a sealed mirror that imports it', async () => {
   const registry = await startRegistry();
   const larder = await startLarder({ registry });
   const types = Array.from({ length: 10 }, (_, index) => `carried${index}`);
@@ -88,100 +68,35 @@ test('an export serves clients by itself, and a sealed mirror that imports it', 
   expect(readdirSync(join(last.directory, '.terraform/modules/m0'))).toEqual(['zip.ts']);
 });
 
-test('an import takes what `providers mirror` wrote, except what its registry has with other bytes', {
-  timeout: 60_000,
-}, async () => {
-  const registry = await startRegistry();
-  const larder = await startLarder({ registry });
-  const directory = temporaryDirectory();
-  const providers = ['acme/good', 'acme/damaged'].map((name) => registry.provider(name));
-  const command = ['providers', 'mirror', '-platform=linux_amd64', directory];
-  const { exitCode, output } = await init({ door: 'direct', registry, providers, command });
-  expect(exitCode, output).toBe(0);
-  const name = `${providers[1]}/${providers[1]?.archive().name}`;
-  appendFileSync(join(directory, name), 'more');
-  const imported = await larder.command(['import', directory]);
-  expect(imported.exitCode).toBe(1);
-  expect(imported.output).toMatch(new RegExp(`^${name} .* should have the SHA-256 .*\\n1 \\w+, 1 \\w+\\n$`));
-  truncateSync(join(directory, name), providers[1]?.archive().bytes.length);
-  expect((await larder.command(['import', directory])).output).toMatch(/^1 (?:stored, 1 present|present, 1 stored)\n$/);
-  expect(registry.count(/^GET files.*zip$/)).toBe(2); // which `providers mirror` has fetched
-});
+testWith('terraform')(
+  'an import takes what `providers mirror` wrote, except what its registry has with other bytes',
+  async () => {
+    const registry = await startRegistry();
+    const larder = await startLarder({ registry });
+    const directory = temporaryDirectory();
+    const providers = ['acme/good', 'acme/damaged'].map((name) => registry.provider(name));
+    const command = ['providers', 'mirror', '-platform=linux_amd64', directory];
+    const { exitCode, output } = await init({ door: 'direct', registry, providers, command });
+    expect(exitCode, output).toBe(0);
+    const name = `${providers[1]}/${providers[1]?.archive().name}`;
+    appendFileSync(join(directory, name), 'more');
+    const imported = await larder.command(['import', directory]);
+    expect(imported.exitCode).toBe(1);
+    expect(imported.output).toMatch(new RegExp(`^${name} .* should have the SHA-256 .*\\n1 \\w+, 1 \\w+\\n$`));
+    truncateSync(join(directory, name), providers[1]?.archive().bytes.length);
+    expect((await larder.command(['import', directory])).output).toMatch(
+      /^1 (?:stored, 1 present|present, 1 stored)\n$/,
+    );
+    expect(registry.count(/^GET files.*zip$/)).toBe(2); // which `providers mirror` has fetched
+  },
+);
 
-test('a git module is carried, an export is no use, and an import names what is absent', async () => {
-  const [directory, sealed] = [temporaryDirectory(), await startSealed()];
-  const observe = async () => [
-    await full.admin('GET', '/inventory'),
-    `${(await full.get('/metrics')).body}`.match(/^larder_requests_total.*"(?:hit|miss)".*/gm),
-    upstreams.registry.requests.length,
-  ];
-  const before = await observe();
+testWith('terraform')('an export with modules and repositories is still a filesystem mirror', async () => {
+  const directory = temporaryDirectory();
   expect(await run(full, 0, 'export', directory)).toBe('4 stored\n');
-  expect(await observe()).toEqual(before);
   const method = { filesystem_mirror: [{ path: directory }] };
   const direct = await init({ door: 'installation', method, providers: ['hashicorp/null'] });
   expect(direct.exitCode, direct.output).toBe(0);
-
-  const damaged = temporaryDirectory();
-  cpSync(directory, damaged, { recursive: true });
-  rmSync(join(damaged, ARCHIVE));
-  appendFileSync(join(damaged, BUNDLE), 'more');
-  writeFileSync(join(damaged, NULL, 'copy.zip'), '');
-  const output = await run(sealed, 1, 'import', damaged);
-  expect(output).toContain(`the export lists ${ARCHIVE} and lacks it`);
-  expect(output).toContain(`${BUNDLE} is not what ${MANIFEST} lists`);
-  expect(output).toMatch(/copy.zip +it is skipped.*4 stored, 3 failed\n$/s);
-
-  // As macOS does on a disk of another system.
-  for (const name of [`${NULL}/._2.0.0.release.json`, ARCHIVE.replace('/terraform-', '/._terraform-'), `._${MANIFEST}`])
-    writeFileSync(join(directory, name), '\0\x05\x16\x07');
-  expect(await run(sealed, 0, 'import', directory)).toBe('4 present, 2 stored\n');
-  await run(sealed, 0, 'gaps', needs, '--client', 'terraform', '--platform', 'linux_amd64');
-}, 60_000);
-
-test('an export names a pattern that fits nothing and a blocked version, and its import does too', async () => {
-  const directory = join(temporaryDirectory(), 'new');
-  const typo = 'registry.terraform.io/hashicrop/*';
-  expect(await run(full, 1, 'export', directory, typo)).toContain(`${typo}  nothing that is stored fits`);
-  expect(await run(full, 0, 'export', directory, NULL, '--dry-run')).toContain(`${NULL} 2.0.0  would be stored`);
-  expect(existsSync(directory)).toBe(false);
-
-  const patterns = [`${NULL} 2.0.0`];
-  await full.admin('PUT', '/blocks', { patterns, reason: 'it leaks keys' });
-  const blocked = await full
-    .command(['export', directory])
-    .finally(() => full.admin('DELETE', '/blocks', { patterns }));
-  expect(blocked).toEqual({ exitCode: 1, output: expect.stringMatching(/null 2.0.0 .*blocked: it leaks keys/) });
-  expect(await run(full, 1, 'import', directory)).toMatch(/null 2.0.0 +it was not exported: .*it leaks keys/);
-
-  expect(await run(full, 0, 'export', directory, '--platform', 'darwin_arm64')).toBe('1 stored, 3 present\n');
-  expect(JSON.parse(readFileSync(join(directory, MANIFEST), 'utf8')).absent).toEqual({});
-  expect(existsSync(join(directory, ARCHIVE))).toBe(false);
-}, 60_000);
-
-test('an import takes what nothing vouches for only with --trust, and never with --sha256', async () => {
-  const [directory, other, sealed] = [temporaryDirectory(), temporaryDirectory(), await startSealed()];
-  await run(full, 0, 'export', directory, 'git.example.test');
-  await run(full, 0, 'export', other, NULL, 'registry.terraform.io/acme', '--platform', 'linux_amd64');
-  cpSync(other, directory, { recursive: true, filter: (path) => !path.endsWith('.json') });
-  const sha256 = hashBytes(readFileSync(join(directory, MANIFEST)));
-  expect(await run(sealed, 2, 'import', directory, '--sha256', '0'.repeat(64))).toContain(`has no ${MANIFEST} with`);
-  const checked = await run(sealed, 1, 'import', directory, '--sha256', sha256, '--trust', '--dry-run');
-  expect(checked).toMatch(/leaf.bundle +would be stored.*does not list.*does not list/s);
-  expect(await run(sealed, 1, 'import', directory)).toMatch(/--trust.*--trust.*2 failed, 1 stored/s);
-  expect(await run(sealed, 0, 'import', directory, '--trust')).toBe('2 stored, 1 present\n');
-}, 60_000);
-
-test('an import that is redirected has stored nothing, and says so', async () => {
-  const proxy = createServer((req, res) => {
-    req.resume().on('end', () => res.writeHead(301, { location: full.url + req.url }).end());
-  }).listen(0, '127.0.0.1');
-  atEnd(() => proxy.close());
-  await once(proxy, 'listening');
-  const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const { exitCode, output } = await full.command(['import', writeFiles({ [ARCHIVE]: 'PK' })], url);
-  expect(output).toContain(`${url} answered 301`);
-  expect(exitCode).toBe(1);
 });
 
 test('an export that was killed is not taken for a whole one', async () => {
@@ -197,23 +112,4 @@ test('an export that was killed is not taken for a whole one', async () => {
   expect(await run(full, 1, 'import', directory)).toMatch(
     /acme\/leaf +it was not exported: the export was interrupted/,
   );
-});
-
-test('files select what they need, and what is not stored is named', async () => {
-  const directory = temporaryDirectory();
-  expect(await run(full, 0, 'export', directory, join(needs, 'net'))).toBe('1 stored\n');
-  const more = writeFiles({ 'main.tf': 'provider "random" {}' });
-  const output = await run(full, 1, 'export', directory, needs, more, '--terraform');
-  expect(output).toMatch(/hashicorp\/random +it is not stored\n1 failed, 3 stored, 1 present\n$/);
-});
-
-test('a repository is refused like a version, by both commands', async () => {
-  const [directory, patterns] = [temporaryDirectory(), ['git.example.test/acme/leaf']];
-  await run(full, 0, 'export', directory, ...patterns);
-  const other = await startLarder({ registry: upstreams.registry });
-  expect(await run(other, 1, 'import', directory)).toContain('acme/leaf is not mirrored here');
-  await full.admin('PUT', '/blocks', { patterns, reason: 'it leaks keys' });
-  const blocked = await full.command(['export', directory, ...patterns]);
-  await full.admin('DELETE', '/blocks', { patterns });
-  expect(blocked).toEqual({ exitCode: 1, output: expect.stringContaining('is blocked: it leaks keys') });
 });

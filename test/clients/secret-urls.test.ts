@@ -12,7 +12,7 @@ import { zip } from '../support/zip.ts';
 const test = testWith('redis-server');
 
 const ca = join(inject('identity'), 'ca.pem');
-const [registry, redis] = await Promise.all([startRegistry(), startRedis()]);
+const registry = await startRegistry();
 /** As in the `host` block that Nexus shows. */
 const LOGIN = btoa('larder:hunter2hunter2!');
 const NEXUS = 'nexus.example.test';
@@ -53,7 +53,6 @@ const rules = [{ claims: { sub: 'job' } }];
 const audit = join(temporaryDirectory(), 'audit.log');
 const config = {
   publicUrl: 'https://me:hunter2@larder.example.test/?key=hunter2',
-  redis: { url: redis.url },
   log: { level: 'debug', audit },
   upstreams: { hosts: { 'registry.terraform.io': { services }, 'registry.opentofu.org': { url } } },
   clis: { 'releases.hashicorp.com': { ca, url: `https://me:hunter2@${NEXUS}/${LOGIN}` } },
@@ -66,7 +65,8 @@ const config = {
 };
 
 test('the secret parts of configured URLs are in no answer, log, command or stored file', async () => {
-  const larder = await startLarder({ registry, config });
+  const redis = await startRedis();
+  const larder = await startLarder({ registry, config: { ...config, redis: { url: redis.url } } });
   const modules = '/registry/registry.terraform.io/v1/modules';
   const statuses = {
     '/providers/registry.terraform.io/acme/widget/1.0.0.json': 200,

@@ -1,6 +1,5 @@
-import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { create } from 'tar';
@@ -11,6 +10,7 @@ import type { Gaps } from '../../src/needs/gaps.ts';
 import { DEFAULT_HOSTS } from '../../src/terraform/sources.ts';
 import { GitRepositories } from './git-host.ts';
 import type { Larder } from './larder.ts';
+import { startDeadEnd } from './proxy.ts';
 import { type Registry, startRegistry } from './registry.ts';
 import { atEnd, start, temporaryDirectory } from './resources.ts';
 
@@ -72,7 +72,7 @@ export async function warm(larder: Larder, needs: unknown): Promise<Job> {
   for (;;) {
     const job: Job = await larder.admin('GET', `/jobs/${id}`);
     if (job.state !== 'running') return job;
-    await delay(50);
+    await delay(20);
   }
 }
 
@@ -111,20 +111,12 @@ export async function initWith(
       TF_CLI_CONFIG_FILE: join(home, 'cli.tfrc'),
       TF_REGISTRY_DISCOVERY_RETRY: '0',
       TG_NON_INTERACTIVE: 'true',
-      HTTPS_PROXY: isMirror ? await startClosedProxy() : through.proxy,
+      HTTPS_PROXY: isMirror ? await startDeadEnd() : through.proxy,
       NO_PROXY: 'localhost',
       ...(isMirror && { TG_TF_DEFAULT_REGISTRY_HOST: through.host }),
     },
   });
   return { exitCode: await exited, output: output() };
-}
-
-/** Starts a proxy that refuses everything, and returns its URL. */
-async function startClosedProxy(): Promise<string> {
-  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
-  atEnd(() => server.close());
-  await once(server, 'listening');
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 function clientSettings(url: string): Texts {
@@ -154,4 +146,18 @@ export function shortNames(items: readonly { item: string }[]): string[] {
       .replace('git.example.test/', 'git:')
       .replace(/(?<=:)(?:hashicorp|acme)\/| [a-z]+_[a-z\d]+$/g, '');
   return items.map(shorten).sort();
+}
+
+export const call = (source: string, more = '', name = 'm'): string =>
+  `module "${name}" {\n source = "${source}"\n ${more}\n}\n`;
+export const lock = (type: string): string =>
+  `provider "registry.terraform.io/hashicorp/${type}" {\n version = "1.0.0"\n}\n`;
+export const versioned = `variable "v" { default = "2.0.0" }\n${call('acme/net/aws', 'version = var.v')}`;
+
+/** Returns a copy of a directory, in which its `make.sh` has made what git cannot hold. */
+export function copyInput(input: string): string {
+  const directory = temporaryDirectory();
+  cpSync(input, directory, { recursive: true });
+  if (existsSync(join(directory, 'make.sh'))) execFileSync('sh', ['make.sh'], { cwd: directory });
+  return directory;
 }

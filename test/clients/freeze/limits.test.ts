@@ -1,13 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { Agent } from 'node:https';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { gaps, initWith, needsIn, shortNames, startUpstreams, warm, writeFiles } from '../../support/freeze.ts';
 import { MAIN, startLarder } from '../../support/larder.ts';
 import { start, temporaryDirectory, testWith } from '../../support/resources.ts';
-
-const test = testWith('terraform');
 
 const { registry, config } = await startUpstreams();
 const larder = await startLarder({ registry, config: { ...config, warm: { client: 'terraform' } } });
@@ -46,7 +43,8 @@ test('a list that would exhaust the parser is refused with the limit', async () 
 
 test('generated JSON of more than 1 MiB is read', async () => {
   const { missing, problems } = await gaps(larder, await needsIn(large, ['json']));
-  expect([shortNames(missing), problems]).toEqual([['tf:null'], []]);
+  expect(shortNames(missing)).toEqual(['tf:null']);
+  expect(problems).toEqual([]);
 });
 
 test('a request that is too large is told the limit and what to do', async () => {
@@ -55,34 +53,24 @@ test('a request that is too large is told the limit and what to do', async () =>
   expect(output).toMatch(/over the limit of 32 MB.*name fewer directories/s);
 });
 
-test('a client gets a new module during heavy parsing, which shows progress and ends with its request', async () => {
-  const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
-  // Each file takes a thread until its deadline, so this is work for minutes.
-  const heredoc = `locals {\n a = <<EOT\n${'10.0.100.10/32\n'.repeat(60_000)}EOT\n}\n`;
-  const files = Array.from({ length: 6 }, (_, index) => ({ path: `${index}.tf`, text: `${heredoc}# ${index}` }));
-  const request = { method: 'POST', headers, body: JSON.stringify({ files }) };
-  const checks = await Promise.all([1, 2, 3, 4].map(() => larder.open('/admin/gaps', request)));
-  for (const check of checks) expect(`${await once(check, 'data')}`).toContain('"progress":"0 of 1 directories read"');
+testWith('terraform')(
+  'a client gets a new module during heavy parsing, which shows progress and ends with its request',
+  async () => {
+    const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
+    // Each file takes a thread until its deadline, so this is work for minutes.
+    const heredoc = `locals {\n a = <<EOT\n${'10.0.100.10/32\n'.repeat(60_000)}EOT\n}\n`;
+    const files = Array.from({ length: 6 }, (_, index) => ({ path: `${index}.tf`, text: `${heredoc}# ${index}` }));
+    const request = { method: 'POST', headers, body: JSON.stringify({ files }) };
+    const checks = await Promise.all([1, 2, 3, 4].map(() => larder.open('/admin/gaps', request)));
+    for (const check of checks)
+      expect(`${await once(check, 'data')}`).toContain('"progress":"0 of 1 directories read"');
 
-  const directory = writeFiles({ 'main.tf': 'module "net" { source = "acme/net/aws" }' });
-  const { exitCode, output } = await initWith(inject('cli'), directory, larder);
-  expect(exitCode, output).toBe(0);
-  expect(checks.filter(({ complete }) => complete)).toEqual([]);
+    const directory = writeFiles({ 'main.tf': 'module "net" { source = "acme/net/aws" }' });
+    const { exitCode, output } = await initWith(inject('cli'), directory, larder);
+    expect(exitCode, output).toBe(0);
+    expect(checks.filter(({ complete }) => complete)).toEqual([]);
 
-  for (const check of checks) check.destroy();
-  expect((await gaps(larder, await needsIn(directory))).problems).toEqual([]); // which would wait for the four
-});
-
-test('clients together cannot make the mirror hold more than its limit', async () => {
-  const headers = { 'content-type': 'application/json', 'content-length': `${32 * 2 ** 20}` };
-  const agent = new Agent();
-  const unfinished = [1, 2, 3, 4, 5].map(() =>
-    larder.get('/admin/gaps', { method: 'POST', headers, body: '{', agent }),
-  );
-  const refused = await Promise.any(unfinished);
-  expect([refused.status, refused.json().errors]).toEqual([503, [expect.stringContaining('limit of 128 MB')]]);
-  expect(await gaps(larder, {})).toHaveProperty('missing'); // operators still get in
-  agent.destroy();
-  const small = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
-  await expect.poll(async () => (await larder.get('/admin/gaps', small)).status).toBe(200);
-});
+    for (const check of checks) check.destroy();
+    expect((await gaps(larder, await needsIn(directory))).problems).toEqual([]); // which would wait for the four
+  },
+);

@@ -2,16 +2,15 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readKey } from 'openpgp';
-import { beforeAll, expect, inject } from 'vitest';
+import { beforeAll, expect, inject, test } from 'vitest';
 import type { Versions } from '../../src/inventory/browse.ts';
 import type { Found } from '../../src/inventory/search.ts';
-import { startLarder } from '../support/larder.ts';
+import { installModule, installProvider } from '../support/as-client.ts';
+import { startInProcess } from '../support/in-process.ts';
 import { startRegistry, status } from '../support/registry.ts';
-import { atEnd, testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
+import { atEnd } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-const test = testWith('terraform');
 const HOST = 'registry.terraform.io';
 const [NET, SECRET, HIDDEN] = [`${HOST}/acme/net/aws`, `${HOST}/vault/widget`, `${HOST}/vault/net/aws`];
 const FORWARDED = 'registry.example.test/acme/inner';
@@ -28,7 +27,7 @@ const config = {
   freshness: { versions: '1s' },
   upstreams: { hosts: { 'registry.example.test': { credentials: { forward: true } } } },
 };
-const larder = await startLarder({ registry, config });
+const larder = await startInProcess({ registry, config });
 const WIDGET = `${HOST}/acme/widget`;
 
 const get = (path: string, name = 'team') =>
@@ -40,7 +39,6 @@ const archiveOf = (address: string, version: string): string =>
   `/providers/${address}/terraform-provider-${address.split('/')[2]}_${version}_linux_amd64.zip`;
 
 beforeAll(async () => {
-  if (inject('missing').includes('terraform')) return;
   registry.provider(WIDGET, { versions: VERSIONS });
   registry.provider(SECRET, { size: 10_000 });
   registry.provider(FORWARDED);
@@ -59,9 +57,9 @@ beforeAll(async () => {
   registry.on('registry.example.test/v1/', (req, res, next) =>
     req.headers.authorization === 'Bearer token-of-registry' ? next() : res.writeHead(401).end(),
   );
-  const needs = { providers: [`${WIDGET} 5.100.0`, SECRET], modules: [`${NET} 1.0.0`, HIDDEN] };
-  const { exitCode, output } = await init({ door: 'host', larder, token: 'token-of-ci', ...needs });
-  expect(exitCode, output).toBe(0);
+  await installProvider(larder, WIDGET, '5.100.0', 'token-of-ci');
+  await installProvider(larder, SECRET, '1.0.0', 'token-of-ci');
+  for (const module of [NET, HIDDEN]) await installModule(larder, module, '1.0.0', 'token-of-ci');
   await get(archiveOf(WIDGET, '5.31.0'));
   await get(archiveOf(FORWARDED, '1.0.0'), 'registry');
   await larder.stored(6);
@@ -150,7 +148,7 @@ test('a sealed mirror shows hashes, signer and README', async () => {
 });
 
 test('downloads and failures of all replicas add up, and outlast a replica', async () => {
-  const other = await startLarder({ registry, config: { ...config, data: larder.data } });
+  const other = await startInProcess({ registry, config: { ...config, data: larder.data } });
   const headers = { authorization: 'Bearer token-of-ci' };
   for (const method of ['GET', 'GET', 'GET', 'HEAD'])
     await other.get(archiveOf(WIDGET, '5.100.0'), { method, headers });

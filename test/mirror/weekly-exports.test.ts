@@ -1,14 +1,13 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { expect, inject, test } from 'vitest';
+import { installModule, installProvider } from '../support/as-client.ts';
 import { publishModule, warm, writeFiles } from '../support/freeze.ts';
 import { GitRepositories } from '../support/git-host.ts';
-import { type Larder, startLarder } from '../support/larder.ts';
+import { startInProcess } from '../support/in-process.ts';
+import type { Larder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
-import { init } from '../support/terraform.ts';
-
-const test = testWith('terraform');
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 const BLOCK = { patterns: ['*/acme/widget 1.1.0'], reason: 'deletes volumes' };
 const MANIFEST = 'larder-export.json';
@@ -20,9 +19,9 @@ registry.on(' github.com/', repositories.serve);
 const config = { git: { 'github.com': { ca: join(inject('identity'), 'ca.pem') } }, freshness: { versions: '0s' } };
 const audit = join(temporaryDirectory(), 'audit.log');
 const [outer, inner, forgetful] = await Promise.all([
-  startLarder({ registry, config: { ...config, log: { audit } } }),
-  startLarder({ registry, config: { ...config, log: { audit }, sealed: true } }),
-  startLarder({ registry, config: { ...config, limits: { disk: '1MB' } } }),
+  startInProcess({ registry, config: { ...config, log: { audit } } }),
+  startInProcess({ registry, config: { ...config, log: { audit }, sealed: true } }),
+  startInProcess({ registry, config: { ...config, limits: { disk: '1MB' } } }),
 ]);
 
 async function run(larder: Larder, exitCode: number, ...args: string[]): Promise<string> {
@@ -41,16 +40,20 @@ function listArchives(directory: string): string[] {
   return paths.flatMap((path) => /[^/]*\.(?:zip|tar\.gz|bundle)$/.exec(path) ?? []).sort();
 }
 
-/** Expects `init` to choose this version at both mirrors, and to write the same lock file. */
-async function expectBothChoose(version: string): Promise<void> {
-  const needs = { providers: ['acme/widget', 'acme/gadget'], modules: ['acme/net/aws'] };
-  const runs = await Promise.all([outer, inner].map((larder) => init({ door: 'host', larder, ...needs })));
-  for (const { exitCode, output } of runs) expect(exitCode, output).toBe(0);
-  expect(runs[0].lock).toMatch(new RegExp(`acme/widget" {\\s+version += "${version}"`));
-  expect(runs[1].lock).toBe(runs[0].lock);
+/** Expects both mirrors to offer this as the newest widget, and to serve the same for each newest version. */
+async function expectBothChoose(widget: string, gadget: string): Promise<void> {
+  const install = async (larder: Larder) => ({
+    widget: await installProvider(larder, 'registry.terraform.io/acme/widget', widget),
+    gadget: await installProvider(larder, 'registry.terraform.io/acme/gadget', gadget),
+    net: await installModule(larder, 'registry.terraform.io/acme/net/aws', '1.0.0'),
+  });
+  const fromOuter = await install(outer);
+  expect(fromOuter.widget.versions.at(-1)).toBe(widget);
+  expect(fromOuter.gadget.versions.at(-1)).toBe(gadget);
+  expect(await install(inner)).toEqual(fromOuter);
 }
 
-test('three weekly exports carry a new release, a block and its end', { timeout: 180_000 }, async () => {
+test('three weekly exports carry a new release, a block and its end', async () => {
   const [first, second, third] = [temporaryDirectory(), temporaryDirectory(), temporaryDirectory()];
   registry.provider('acme/widget', { versions: ['1.0.0', '1.1.0'] });
   registry.provider('acme/gadget');
@@ -62,7 +65,7 @@ test('three weekly exports carry a new release, a block and its end', { timeout:
   });
   await run(outer, 0, 'export', first);
   expect(await run(inner, 0, 'import', first)).toBe('5 stored\n');
-  await expectBothChoose('1.1.0');
+  await expectBothChoose('1.1.0', '1.0.0');
 
   registry.provider('acme/gadget', { versions: ['1.0.0', '2.0.0'] });
   repositories.commit('acme/leaf.git', { 'b.tf': '' }, 'v2');
@@ -75,13 +78,13 @@ test('three weekly exports carry a new release, a block and its end', { timeout:
   expect(await run(inner, 0, 'import', second)).toBe(
     `*/acme/widget 1.1.0  is blocked, as at ${outer.host}: deletes volumes\n2 stored, 4 present\n`,
   );
-  await expectBothChoose('1.0.0');
+  await expectBothChoose('1.0.0', '2.0.0');
 
   await outer.admin('DELETE', '/blocks', { patterns: BLOCK.patterns });
   await run(outer, 0, 'export', third, '--since', second);
   expect(listArchives(third)).toEqual([]);
   expect(await run(inner, 0, 'import', third)).toMatch(/1\.1\.0 +is no longer blocked.*\n6 present\n$/);
-  await expectBothChoose('1.1.0');
+  await expectBothChoose('1.1.0', '2.0.0');
 
   await run(forgetful, 0, 'import', first);
   expect(await run(forgetful, 1, 'import', third, '--dry-run')).toContain('4 present, 2 failed');
@@ -104,7 +107,7 @@ test('three weekly exports carry a new release, a block and its end', { timeout:
   expect(lines).toMatch(new RegExp(`"event":"job ended","job":"${job}".*acme/widget 1.1.0 linux_amd64`));
 });
 
-test('an import names what had to make room again, and what it cannot take', { timeout: 60_000 }, async () => {
+test('an import names what had to make room again, and what it cannot take', async () => {
   const providers = ['one', 'two', 'three'].map((type) => `${registry.provider(`large/${type}`, { size: 400_000 })}`);
   await store({ providers });
   const unpacked = 'registry.terraform.io/acme/unpacked/1.0.0/linux_amd64';
@@ -120,7 +123,7 @@ test('an import names what had to make room again, and what it cannot take', { t
   );
 });
 
-test('a dry run judges by the blocks that it would leave, and the hints help', { timeout: 90_000 }, async () => {
+test('a dry run judges by the blocks that it would leave, and the hints help', async () => {
   const [first, skipped, third, again] = Array.from({ length: 4 }, () => temporaryDirectory());
   const address = 'registry.terraform.io/late/widget';
   const patterns = ['*/late/widget 1.1.0'];
@@ -167,7 +170,7 @@ test('the record of an import destroys no package that lacks its hash', async ()
   expect(readFileSync(join(inner.data, `damaged/${path.replace('net', 'dns')}.tar.gz`), 'utf8')).toBe('other bytes');
 });
 
-test('the hints for a damaged bundle without a clone lead to its repair', { timeout: 90_000 }, async () => {
+test('the hints for a damaged bundle without a clone lead to its repair', async () => {
   const [first, second] = [temporaryDirectory(), temporaryDirectory()];
   const address = 'github.com/acme/worn';
   repositories.commit('acme/worn.git', { 'main.tf': '' }, 'v1');
