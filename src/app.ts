@@ -45,6 +45,7 @@ import { RegistryHosts } from './mirror/registry-hosts.ts';
 import { UsedLists } from './mirror/used-lists.ts';
 import { Views } from './mirror/view.ts';
 import { Follower } from './needs/follow.ts';
+import { recordNeeds } from './needs/record-needs.ts';
 import { warm } from './needs/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
@@ -259,11 +260,16 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const { downloads } = config.limits;
   const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
   const jobLimit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
-  const jobs = new Jobs(files, logger, {
-    warm: (needs, progress, signal) =>
-      warm(needs, progress, { workers, config, mirror, limit: jobLimit, metrics, timing, signal }),
-    verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
-  });
+  const jobs = new Jobs(
+    files,
+    logger,
+    {
+      warm: (needs, progress, signal) =>
+        warm(needs, progress, { workers, config, mirror, limit: jobLimit, metrics, timing, signal }),
+      verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
+    },
+    (request, signal) => recordNeeds(request, { workers, config }, signal),
+  );
   const schedules = new Schedules(files, jobs, isSealed, logger);
 
   const refresher = new Refresher({

@@ -23,6 +23,12 @@ export const lockCommand = withPlatforms(
       const rows: string[][] = [];
       for (const path of paths.length > 0 ? paths : ['.terraform.lock.hcl']) {
         const text = await readLockFile(path);
+        if (!isLockFile(text)) {
+          const found = [{ file: path, message: 'it is no lock file, so it was not sent' }];
+          problems.push(...found);
+          rows.push(...describeProblems(found));
+          continue;
+        }
         const request = { files: [{ path, text }], platforms, fetch };
         const answer = await server.json<CompletedLockFile>('/admin/lock', 'POST', request);
         const isChanged = answer.text !== text;
@@ -53,6 +59,11 @@ async function readLockFile(path: string): Promise<string> {
   return readFile(path, 'utf8').catch(({ code }) => {
     throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${code}`, { hint: 'name a lock file' });
   });
+}
+
+/** Any other file may hold secrets. A lock file without providers has only comments. */
+function isLockFile(text: string): boolean {
+  return /\bprovider\s+"[^"\n]+\/[^"\n]*"\s*\{/.test(text) || text.replace(/(?:#|\/\/).*/g, '').trim() === '';
 }
 
 function findLacks(file: string, { address, version, added, missing }: LockedProvider): Problem[] {

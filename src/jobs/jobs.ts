@@ -1,15 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { explain, ignoreNotFound, LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 import { withoutToolSecrets } from '../terraform/request.ts';
+import { isRequest, KeptNeeds, pathOf, type RecordNeeds } from './kept-needs.ts';
 
 /** An operation replaces the fields of its job while it runs. */
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -48,9 +49,8 @@ export type JobSummary = Infer<typeof jobSummarySchema>;
 /** Updates the progress until everything is done or the signal aborts. */
 type Operation = (needs: Needs, progress: Job, signal: AbortSignal) => Promise<void>;
 
-/** Holds a file for each job. The request is kept apart, because it may be large and is removed once nothing is left to retry. */
+/** Holds a file for each job. */
 const JOBS = 'state/jobs';
-const NEEDS = `${JOBS}/needs`;
 /** Holds an empty file for each job that has to run. Removing it cancels the job. */
 const RUNNING = `${JOBS}/running`;
 
@@ -59,6 +59,9 @@ const SAVE_EVERY_MS = 1_000;
 const LOOK_EVERY_MS = 5_000;
 /** A running job that has not been saved for this long is taken over. A slow disk must not cause that. */
 const ABANDONED_AFTER_MS = 10_000;
+/** How long the start of a job waits until its needs are stored. Reading a large repository goes on as part of the job. */
+const KEEP_WAIT_MS = 10_000;
+const REMOVE_FILES_EVERY_MS = 600_000;
 /** Older jobs are removed. */
 const KEPT_JOBS = 50;
 
@@ -70,8 +73,6 @@ const storedJobSchema = z.looseObject({
   items: z.array(z.looseObject({ item: z.string(), state: z.string() })),
   problems: z.array(z.looseObject({ message: z.string() })),
 });
-/** The request was validated before it was stored. */
-const storedNeedsSchema = z.looseObject({});
 
 /**
  * Runs long operations. Jobs are files in the store. The process that starts a job runs it; if that process ends, another
@@ -80,6 +81,9 @@ const storedNeedsSchema = z.looseObject({});
 export class Jobs {
   /** The jobs that this process runs, by ID. The value is undefined until the job's file has been read. */
   private readonly own = new Map<string, Job | undefined>();
+  /** The whole requests of the jobs that this process has started and not finished, each once its needs are stored. */
+  private readonly requests = new Map<string, Promise<Needs>>();
+  private readonly needs: KeptNeeds;
   /** Is called when a job has run to its end in this process. */
   onEnd = (_job: Job): void => {};
   /** Aborts when this process is about to end. */
@@ -89,21 +93,31 @@ export class Jobs {
     private readonly files: Files,
     private readonly logger: Logger,
     private readonly operations: Readonly<Record<Job['operation'], Operation>>,
-  ) {}
+    recordNeeds: RecordNeeds,
+  ) {
+    this.needs = new KeptNeeds(files, recordNeeds);
+  }
 
   /** Starts to look for jobs whose process has ended, and continues them. */
   takeOver(background: Background): void {
-    background.every('looking for abandoned jobs', LOOK_EVERY_MS, () => this.runAbandoned());
+    background.every('looking for abandoned jobs', LOOK_EVERY_MS, () => this.runAbandoned(), 0);
+    const removeFiles = (signal: AbortSignal) => this.needs.removeFiles((id) => this.isWanted(id), signal);
+    background.every('removing the files that earlier jobs have kept', REMOVE_FILES_EVERY_MS, removeFiles, 0);
   }
 
   /** Starts a job and returns its ID. */
   async start(operation: Job['operation'], needs: Needs, heal?: boolean): Promise<string> {
     const startedAt = new Date().toISOString();
     const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // IDs sort by time
-    // Schedules and scripts pass files as they are, and their secrets must not get into the store.
-    const files = needs.files?.map(withoutToolSecrets);
-    await this.files.writeText(`${NEEDS}/${id}.json`, JSON.stringify({ ...needs, files }));
-    await this.run({ id, operation, heal, state: 'running', startedAt, updatedAt: startedAt, items: [], problems: [] });
+    // Schedules and scripts pass files as they are, and the job's problems must not quote their secrets.
+    const request = this.keep(id, { ...needs, files: needs.files?.map(withoutToolSecrets) });
+    await unlessLate(KEEP_WAIT_MS, request);
+    this.requests.set(id, request);
+    const times = { startedAt, updatedAt: startedAt };
+    await this.run({ id, operation, heal, state: 'running', ...times, items: [], problems: [] }).catch((error) => {
+      this.requests.delete(id);
+      throw error;
+    });
     await this.removeOld().catch((error) => this.logger.warn('old jobs cannot be removed', { error }));
     return id;
   }
@@ -127,8 +141,7 @@ export class Jobs {
   /** Runs a job again, unless it has succeeded completely. Stored items are not fetched again. @throws NOT_FOUND */
   async retry(id: string): Promise<void> {
     const job = await this.get(id);
-    const isOpen = (await this.files.size(`${NEEDS}/${id}.json`)) !== undefined;
-    if (job.state !== 'running' && isOpen) await this.run({ ...job, state: 'running' });
+    if (job.state !== 'running' && (await this.needs.has(id))) await this.run({ ...job, state: 'running' });
   }
 
   /** Ends a job within a second. Downloads under way are still stored. @throws NOT_FOUND */
@@ -140,6 +153,12 @@ export class Jobs {
   /** Stops working on jobs. Another replica, or the next start of this one, continues them. */
   close(): void {
     this.stopping.abort();
+  }
+
+  /** Stores what a request needs, and returns the request. */
+  private async keep(id: string, request: Needs): Promise<Needs> {
+    await this.needs.write(id, request, this.stopping.signal);
+    return request;
   }
 
   private async run(job: Job): Promise<void> {
@@ -170,18 +189,21 @@ export class Jobs {
       );
     }
     this.own.delete(id);
+    this.requests.delete(id);
   }
 
   private async work(id: string): Promise<void> {
     const job = await this.get(id).catch(ignoreNotFound);
     if (job?.state !== 'running') return this.files.remove(`${RUNNING}/${id}`); // ended or removed
-    const needs = parseDisposable(storedNeedsSchema, await this.files.readText(`${NEEDS}/${id}.json`));
+    const stored = this.requests.has(id) ? undefined : await this.needs.read(id);
+    if (stored) this.requests.set(id, isRequest(stored) ? this.keep(id, stored) : Promise.resolve(stored));
+    const request = this.requests.get(id);
     this.own.set(id, job);
     const cancelling = new AbortController();
     const signal = AbortSignal.any([this.stopping.signal, cancelling.signal]);
-    const running = needs
-      ? this.operations[job.operation](needs, job, signal)
-      : Promise.reject(new Error(`${NEEDS}/${id}.json is missing or damaged; start the job again`));
+    const running = request
+      ? request.then((needs) => this.operations[job.operation](needs, job, signal))
+      : Promise.reject(new Error(`${pathOf(id)} is missing or damaged; start the job again`));
     const working = running
       .catch((error: Error) => {
         job.problems = [...job.problems, { file: id, message: error.message }];
@@ -199,7 +221,7 @@ export class Jobs {
     }
     this.onEnd({ ...job, name: nameOf({ ...job, state: 'done' }) });
     const isComplete = job.items.every(({ state }) => state === 'present' || state === 'stored');
-    if (isComplete && job.problems.length === 0) await this.files.remove(`${NEEDS}/${id}.json`);
+    if (isComplete && job.problems.length === 0) await this.needs.remove(id);
     await this.files.remove(`${RUNNING}/${id}`);
   }
 
@@ -226,7 +248,7 @@ export class Jobs {
     for (const id of (await this.listIds()).slice(KEPT_JOBS)) {
       if (await this.isWanted(id)) continue;
       await this.files.remove(`${JOBS}/${id}.json`);
-      await this.files.remove(`${NEEDS}/${id}.json`);
+      await this.needs.remove(id);
     }
   }
 }

@@ -11,11 +11,13 @@ import type { CliName, ConfigFile } from '../terraform/input.ts';
 import type { Parser } from '../terraform/parser.ts';
 import { RequiredProviders, rootInputs } from '../terraform/root-files.ts';
 import { filesOf } from '../terraform/roots.ts';
-import { isLocal, parseModuleSource } from '../terraform/sources.ts';
+import { isLocal, parseModuleSource, parseProviderAddress } from '../terraform/sources.ts';
 import { keptFromRegistry, parseRegistrySource, type Unit, workingDirectory } from '../terraform/terragrunt.ts';
 import { notAmongFiles } from '../terraform/terragrunt-file.ts';
 import type { Copied } from '../terraform/terragrunt-stack.ts';
+import { cannotEvaluate } from '../terraform/values.ts';
 import { type Findings, unavailable } from './findings.ts';
+import { type RecordedInit, type Recording, WITHOUT_FILES } from './recorded.ts';
 import type { Resolver } from './resolver.ts';
 
 /** What all simulated runs of `init` in one plan share. */
@@ -30,6 +32,7 @@ export interface InitContext {
   readonly comparesHashes: boolean;
   /** Collects the directories of the modules that any run has read. */
   readonly reached: Set<string>;
+  readonly recording: Recording | undefined;
 }
 
 const MAX_DEPTH = 50;
@@ -45,6 +48,7 @@ export class Init {
   private mayNeedMore = false;
   /** Where the backend `local` of the root module keeps the state. */
   private statePath: string | undefined;
+  private readonly recorded: RecordedInit | undefined;
 
   /** @param root the directory in which `init` runs; empty for what operators list themselves */
   constructor(
@@ -53,6 +57,8 @@ export class Init {
     private readonly root = '',
   ) {
     this.providers = new RequiredProviders(cli);
+    this.recorded = context.recording && { client: cli, directory: root, providers: [], modules: [] };
+    if (this.recorded) context.recording?.inits.push(this.recorded);
   }
 
   /** Adds all that the root module or Terragrunt unit needs. */
@@ -66,6 +72,21 @@ export class Init {
     findings.report(this.providers.addStates(files));
     if (!files.has(LOCK_FILE)) this.requireState(request);
     await this.addLocked(files.get(LOCK_FILE), this.mayNeedMore);
+    await this.addProviders();
+  }
+
+  /** Adds what an earlier run has recorded, and all that its modules need. */
+  async replay({ providers, modules }: RecordedInit): Promise<void> {
+    const unknown: Inputs = (name) => Promise.reject(cannotEvaluate(`var.${name}`, WITHOUT_FILES));
+    for (const { source, constraints } of providers) this.providers.add(parseProviderAddress(source), constraints);
+    for (const { source, constraints } of modules) {
+      try {
+        const place = await this.fetch(source, constraints);
+        if (place) await this.follow(place, this.root ? unknown : undefined, 1);
+      } catch (error) {
+        this.report(this.root || 'modules', explain(error));
+      }
+    }
     await this.addProviders();
   }
 
@@ -86,6 +107,8 @@ export class Init {
   async fetchForStack(address: string): Promise<Copied | undefined> {
     const { item, subdir, read } = await this.context.resolver.repository(address);
     this.context.findings.add(item, this.root);
+    const message = `the units of a stack with remote sources are not known: ${WITHOUT_FILES}`;
+    this.context.recording?.problems.push({ file: this.root, message });
     return read && { tree: await read(), directory: posix.normalize(subdir) };
   }
 
@@ -122,6 +145,7 @@ export class Init {
   private async addArchives(provider: Program, constraints: string[]): Promise<void> {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
+    this.recorded?.providers.push({ source: `${provider}`, constraints: constraints.join(', ') });
     const { version } = this.providers.locked.get(`${provider}`) ?? {};
     if (version && !newestOf([version], constraints)) {
       const hint = 'run init -upgrade, or change the constraints';
@@ -181,6 +205,8 @@ export class Init {
       ? await resolver.module(this.atRegistry(parsed.module), constraints)
       : await resolver.repository(source);
     findings.add(item, this.root);
+    const address = parsed ? [parsed.module, parsed.subdir].filter(Boolean).join('//') : withOnlyRef(source);
+    this.recorded?.modules.push({ source: address, constraints });
     if (read) {
       const place = { tree: await read(), directory: subdir };
       return enter(unit === undefined ? place : keptFromRegistry(place, unit), parsed?.subdir ?? '');
@@ -239,4 +265,11 @@ function enter({ tree, directory: from }: Place, path: string): Place {
   if (isTopOfPackage || filesOf(tree.filesIn(directory), 'module', 'unit').length > 0) return { tree, directory };
   if (tree.name === '') throw notAmongFiles(directory);
   throw new LarderError('NOT_FOUND', `${posix.join(tree.name, directory)} is not among the files`);
+}
+
+/** Removes all parameters of a git source but `ref`, because `sshkey` is a secret. */
+function withOnlyRef(source: string): string {
+  const [address = '', query = ''] = source.split('?');
+  const ref = query.split('&').find((parameter) => parameter.startsWith('ref='));
+  return ref ? `${address}?${ref}` : address;
 }

@@ -18,6 +18,7 @@ import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../te
 import { Findings, type OnItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
 import { Programs } from './programs.ts';
+import type { JobNeeds, Recording } from './recorded.ts';
 import { Resolver } from './resolver.ts';
 
 /** The parts of the server that every plan needs. */
@@ -33,6 +34,8 @@ export interface PlanOptions extends Planning {
   readonly comparesHashes?: boolean;
   /** Receives the progress as text, such as `12 of 200 directories read`. */
   readonly onProgress?: (text: string) => void;
+  /** Receives what the request needs, before any version is chosen. */
+  readonly recording?: Recording;
 }
 
 const CLI_OF_CLIENT = { terraform: Cli.TERRAFORM, opentofu: Cli.TOFU };
@@ -45,8 +48,9 @@ const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client
  * @param onItem is called for each item as soon as it is known
  * @throws the reason of the signal
  */
-export async function plan(needs: Needs, options: PlanOptions, onItem: OnItem): Promise<Coverage> {
+export async function plan(needs: JobNeeds, options: PlanOptions, onItem: OnItem): Promise<Coverage> {
   const findings = new Findings(onItem);
+  if (needs.recorded) return new Planner(needs, options, findings).replay(needs.recorded);
   const lists = await readLists(needs, options);
   const platforms = needs.platforms?.length ? needs.platforms : lists.flatMap((list) => list.platforms);
   const planner = new Planner({ ...needs, platforms }, options, findings);
@@ -105,6 +109,7 @@ class Planner {
       registriesByName: registriesByName(config),
       ownNamespaces: new OwnNamespaces(config),
       reached: new Set(),
+      recording: options.recording,
     };
     this.programs = new Programs(this.context, config);
   }
@@ -162,6 +167,24 @@ class Planner {
         this.findings.report([{ file, line, message: explain(error) }]);
       }
     }
+  }
+
+  /** Adds what a job has kept of its request, and finishes. */
+  async replay({ inits, programs, problems, notes }: Recording): Promise<Coverage> {
+    const { context, findings } = this;
+    findings.report(problems);
+    for (const note of notes) findings.notes.add(note);
+    for (const init of inits) {
+      this.clients.add(init.client);
+      await new Init(context, init.client, init.directory).replay(init);
+    }
+    for (const program of programs) {
+      await this.programs
+        .replay(program)
+        .catch((error) => findings.report([{ file: program.kind, message: explain(error) }]));
+    }
+    this.options.signal.throwIfAborted();
+    return this.finish();
   }
 
   finish(): Coverage {

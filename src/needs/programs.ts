@@ -15,6 +15,7 @@ import { readToolFile } from '../terraform/tools/read.ts';
 import { parseConstraints } from '../terraform/tools/version-files.ts';
 import { unavailable } from './findings.ts';
 import type { InitContext } from './init.ts';
+import type { RecordedProgram } from './recorded.ts';
 
 /** How many of the programs that are not mirrored the note names. */
 const LISTED_NAMES = 20;
@@ -43,7 +44,7 @@ export class Programs {
   private readonly byName = new Map<string, { program: Cli | Tool | undefined }>();
 
   constructor(
-    private readonly context: Pick<InitContext, 'parser' | 'resolver' | 'findings'>,
+    private readonly context: Pick<InitContext, 'parser' | 'resolver' | 'findings' | 'recording'>,
     private readonly config: Pick<Config, 'clis' | 'tools'>,
   ) {}
 
@@ -94,19 +95,26 @@ export class Programs {
     return this.add(Tool.parse(name), version === 'latest' ? '' : (parseConstraints(version) ?? version));
   }
 
+  /** Adds what an earlier plan has recorded. @throws INVALID_ADDRESS */
+  replay({ kind, name, constraints, only }: RecordedProgram): Promise<void> {
+    return this.add(kind === 'clis' ? parseCli(name, this.config) : Tool.parse(name), constraints, '', only);
+  }
+
   /**
    * Adds the newest version of a program that satisfies the constraints.
    * @param file that asks for the program; empty for what operators list themselves
    * @param only as in `ToolEntry`
    */
   private async add(program: Cli | Tool, constraints: string, file = '', only?: readonly string[]): Promise<void> {
-    const { parser, resolver, findings } = this.context;
+    const { parser, resolver, findings, recording } = this.context;
     await parser.pause();
     const isInstalledOn = (platform = ''): boolean =>
       only?.some((name) => `${platform}_`.startsWith(`${name}_`)) ?? true;
     if (!resolver.platforms.some(isInstalledOn)) return;
     const isCli = program instanceof Cli;
     if (isCli) this.clis.add(program.name);
+    const name = isCli ? program.name : `${program}`;
+    recording?.programs.push({ kind: isCli ? 'clis' : 'tools', name, constraints, only });
     const all = constraints ? [constraints] : [];
     try {
       const items = await (isCli ? resolver.archives(program, all) : resolver.releaseFiles(program, constraints));

@@ -13,6 +13,8 @@ import { providersInState } from './state.ts';
 import { withoutMiseSecrets } from './tools/mise.ts';
 import { withoutTflintSecrets } from './tools/tflint-secrets.ts';
 import { withoutVersionSecrets } from './tools/version-files.ts';
+import { isWarmList } from './warm-list.ts';
+import { withOnlyEntries } from './warm-list-secrets.ts';
 
 export interface ChosenFile extends ConfigFile {
   /** Whether the user has chosen this very file, and not its directory. */
@@ -40,15 +42,17 @@ export function withoutToolSecrets(file: ConfigFile): ConfigFile {
   return kind && TOOL_FILE_KINDS.includes(kind) ? withoutVersionSecrets(file) : file;
 }
 
-/** Leaves out what may be secret and is not needed: the resources of states, values, and the files of other tools. */
+/** Leaves out all that the server would not read, because it may be secret: other files, the resources of states, and values. */
 export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
   const hasUnits = chosen.some(({ path }) => kindOf(path) === 'unit' || kindOf(path) === 'stack');
   const variables = new Set(chosen.flatMap(({ text }) => text.match(/(?<=\bvar(?:\.|\[\\?"))[\p{L}\d_-]+/gu) ?? []));
+  const readers = chosen.filter(({ path, text }) => hasUnits && isForTerragrunt(path) && READS_FILE.test(text));
   return chosen.flatMap(({ isNamed, ...file }): ConfigFile[] => {
     if (file.link !== undefined || file.error !== undefined) return [file];
     if (isMisnamedTflintConfig(file)) return isNamed ? [{ ...file, text: '', error: MISNAMED_TFLINT_CONFIG }] : [];
     switch (kindOf(file.path)) {
       case 'repository':
+      case 'component':
         return [{ ...file, text: '' }];
       case 'ignored':
         return [{ ...file, text: '', error: 'init does not read a file of this name' }];
@@ -57,14 +61,32 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
       case 'variables':
         return [isNamed ? file : withoutValues(file, variables)];
       case 'shared':
-        return isNamed || hasUnits || hasTerragruntNeeds(file.text) ? [file] : [];
+        if (hasUnits) return [file];
+        return isNamed || hasTerragruntNeeds(file.text) ? [{ ...file, text: '' }] : [];
       case undefined:
-        // It may be a configuration of mise under another name. Only Terragrunt's `file()` could need its text.
-        return [file.path.endsWith('.toml') && !hasUnits ? { ...file, text: '' } : file];
+        if (readers.some(({ text }) => mentions(text, file.path))) return [file];
+        if (isWarmList(file)) return [withOnlyEntries(file)];
+        // With an error, a `file()` whose argument is computed does not take it for an empty file.
+        return [{ ...file, text: '', ...(hasUnits && { error: NOT_READ }) }];
       default:
         return [withoutToolSecrets(file)];
     }
   });
+}
+
+const READS_FILE = /\b(?:file|read_terragrunt_config)\s*\(/;
+const NOT_READ =
+  'it is no configuration, lock file, state, version file or Terragrunt file, and no file() has its name, so it was not sent';
+
+function isForTerragrunt(path: string): boolean {
+  const kind = kindOf(path);
+  return kind === 'unit' || kind === 'stack' || kind === 'shared';
+}
+
+/** Returns whether a string in a text ends with the name of a file, as the argument of Terragrunt's `file()` does. */
+function mentions(text: string, path: string): boolean {
+  const name = path.slice(path.lastIndexOf('/') + 1);
+  return ['"', '/'].some((before) => ['"', '\\"'].some((after) => text.includes(before + name + after)));
 }
 
 const MISNAMED_TFLINT_CONFIG =

@@ -22,12 +22,17 @@ export interface ListEntry {
   readonly line: number | undefined;
 }
 
-const SECTIONS = [...LIST_KINDS, 'platforms' as const];
-const MAX_LENGTH = 2 ** 20;
+export const SECTIONS = [...LIST_KINDS, 'platforms' as const];
+export const MAX_LENGTH = 2 ** 20;
 /** Recognizes a list in YAML or JSON. In a list with one address on each line, no colon is followed by a space. */
 const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
 
-const entry = z.union([
+/** Only a text with one of these blocks counts as a configuration, which is sent as it is. */
+const BLOCK_TYPES = 'terraform|provider|module|resource|data|ephemeral|variable|output|locals';
+const BLOCK = new RegExp(`^[ \\t\\uFEFF]*(?:${BLOCK_TYPES})\\b[\\w \\t"-]*\\{`, 'm');
+const BLOCK_IN_JSON = new RegExp(`^\\s*\\{\\s*"(?://"|(?:${BLOCK_TYPES})"\\s*:\\s*[[{])`);
+
+export const itemSchema = z.union([
   z.string(),
   z
     .strictObject({ source: z.string(), version: z.string().default('') })
@@ -38,22 +43,25 @@ export function isWarmList({ path, link, error }: ConfigFile): boolean {
   return /\.(?:ya?ml|txt|json)$/i.test(path) && !kindOf(path) && link === undefined && error === undefined;
 }
 
+export function isStructured(text: string): boolean {
+  return STRUCTURE.test(text);
+}
+
 /** Returns a file name for a text that has none, by what it holds. */
 export function guessName(text: string): string {
-  if (/^\s*\{/.test(text))
-    return new RegExp(`^\\s*\\{\\s*"(?:${SECTIONS.join('|')})"`).test(text) ? 'list.json' : 'main.tf.json';
+  if (/^\s*\{/.test(text)) return BLOCK_IN_JSON.test(text) ? 'main.tf.json' : 'list.json';
   // These two may hold secrets, which are removed only from files of their kinds.
   if (/^[ \t]*\[\[?(?:tools|env|vars|tasks|settings)[\].]/m.test(text)) return 'mise.toml';
   if (hasTflintBlock(text)) return '.tflint.hcl';
   if (/^provider +"[^"/\n]+\//m.test(text)) return '.terraform.lock.hcl';
-  return /^[ \t]*\w[\w \t"-]*\{/m.test(text) ? 'main.tf' : 'list.txt';
+  return BLOCK.test(text) ? 'main.tf' : 'list.txt';
 }
 
 /** Reads a list in YAML or JSON, or with one address on each line. What cannot be read is a problem; the rest counts. */
 export function readWarmList(file: ConfigFile): WarmList {
   const list: WarmList = { entries: [], platforms: [], problems: [] };
   if (file.text.length > MAX_LENGTH) list.problems.push({ file: file.path, message: 'the file is larger than 1 MiB' });
-  else if (STRUCTURE.test(file.text)) readSections(file, list);
+  else if (isStructured(file.text)) readSections(file, list);
   else readLines(file, list);
   if (list.entries.length + list.platforms.length + list.problems.length === 0) {
     list.problems.push({ file: file.path, message: 'the list is empty' });
@@ -80,7 +88,7 @@ function readSections({ path: file, text }: ConfigFile, { entries, platforms, pr
     }
     for (const [index, item] of [items].flat().entries()) {
       const line = yaml.findLine([kind, index]);
-      const { data } = entry.safeParse(item);
+      const { data } = itemSchema.safeParse(item);
       try {
         if (data === undefined) throw new Error('write an item as text, or with source and version');
         if (kind === 'platforms') platforms.push(parsePlatform(data));
@@ -108,7 +116,7 @@ function readLines({ path: file, text: lines }: ConfigFile, { entries, problems 
   }
 }
 
-function guessKind(text: string): ListKind | undefined {
+export function guessKind(text: string): ListKind | undefined {
   const [address = ''] = text.split(/\s|\/\//, 1);
   if (isToolAddress(address) || WELL_KNOWN_TOOLS.has(address)) return 'tools';
   const [first = '', ...rest] = address.split('/');

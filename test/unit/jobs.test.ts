@@ -10,7 +10,7 @@ useFakeClock();
 function open() {
   const files = new MemoryFiles();
   const warm = vi.fn(async () => {});
-  return { files, warm, jobs: new Jobs(files, console, { warm, verify: warm }) };
+  return { files, warm, jobs: new Jobs(files, console, { warm, verify: warm }, async () => ({})) };
 }
 
 test.for(['', 'null', '{"id":"1"}'])('a job whose file is %j says so, and harms no other', async (text) => {

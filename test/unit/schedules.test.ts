@@ -14,7 +14,12 @@ test('one of two replicas starts a scheduled job, and a sealed mirror starts non
   const file = join(temporaryDirectory(), 'list.txt');
   const logger = silentLogger();
   const warmed: unknown[] = [];
-  const jobs = new Jobs(files, logger, { warm: async (needs) => void warmed.push(needs), verify: async () => {} });
+  const jobs = new Jobs(
+    files,
+    logger,
+    { warm: async (needs) => void warmed.push(needs), verify: async () => {} },
+    async () => ({}),
+  );
   for (const isSealed of [true, false, false]) {
     const schedules = new Schedules(files, jobs, () => isSealed, logger);
     schedules.start([{ file, cron: '30 2 * * *', platforms: [isSealed ? 'darwin_arm64' : 'linux_arm64'] }]);
@@ -33,7 +38,12 @@ test("a schedule reads mise's config.toml, without its secrets", async () => {
   mkdirSync(dirname(file));
   writeFileSync(file, '[env]\nTOKEN = "hunter2"\n[tools]\ntflint = "0.61.0"');
   const warm = vi.fn(async () => {});
-  const schedules = new Schedules(files, new Jobs(files, console, { warm, verify: warm }), () => false, console);
+  const schedules = new Schedules(
+    files,
+    new Jobs(files, console, { warm, verify: warm }, async () => ({})),
+    () => false,
+    console,
+  );
   schedules.start([{ file, cron: '30 2 * * *' }]);
   atEnd(() => schedules.close());
   await vi.waitFor(() => expect(warm).toHaveBeenCalled(), 20_000);

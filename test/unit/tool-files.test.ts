@@ -188,5 +188,6 @@ test.for(['lint.hcl', '.tflint.HCL', 'tflint.conf'])('a configuration of tflint 
 
 test.for(['generate "lint" {', 'locals {', 'inputs = {'])('a file of Terragrunt may quote one in %s', (start) => {
   const file = { path: 'root.hcl', text: `${start}\n contents = <<EOT\n${plugin}}\nEOT\n}` };
-  expect(prepareFiles([{ ...file, isNamed: true }])).toEqual([file]);
+  const unit = { path: 'terragrunt.hcl', text: '' };
+  expect(prepareFiles([unit, { ...file, isNamed: true }])).toEqual([unit, file]);
 });

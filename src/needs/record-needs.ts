@@ -1,0 +1,54 @@
+import { LarderError } from '../errors.ts';
+import type { Mirror } from '../kinds/mirrors.ts';
+import type { Needs } from '../terraform/needs.ts';
+import { type Planning, plan } from './plan.ts';
+import type { JobNeeds, RecordedInit, Recording } from './recorded.ts';
+
+const refuse = (): never => {
+  throw new LarderError('UPSTREAM_UNREACHABLE', 'no upstream is asked while needs are recorded');
+};
+/** With it, a plan ends at each remote module, and so finds only what the request itself names. */
+const NO_MIRROR: Mirror = {
+  openProvider: refuse,
+  openModule: refuse,
+  openRepository: refuse,
+  openTool: refuse,
+  open: refuse,
+};
+
+const NOT_CHECKED = { path: 'request', text: '', error: 'a part of it was not checked; run larder warm again' };
+
+/** Returns what a job keeps of a request. Asks no upstream. @throws the reason of the signal */
+export async function recordNeeds(needs: Needs, planning: Planning, signal: AbortSignal): Promise<JobNeeds> {
+  const recording: Recording = { inits: [], programs: [], problems: [], notes: [] };
+  const coverage = await plan(needs, { ...planning, mirror: NO_MIRROR, signal, recording }, () => {});
+  const recorded: Recording = {
+    inits: withoutRepeats(recording.inits, (init) => ({ ...init, directory: init.directory === '' })),
+    programs: withoutRepeats(recording.programs, (program) => program),
+    problems: [...coverage.problems, ...recording.problems],
+    notes: [...coverage.notes],
+  };
+  return { platforms: coverage.platforms, client: needs.client, recorded, ...toLists(recorded) };
+}
+
+/** Returns the nearest request that 0.4 can run. */
+function toLists({ inits, programs, problems }: Recording): Needs {
+  const toEntry = (name: string, constraints: string): string => `${name} ${constraints}`.trim();
+  const ofInits = (list: 'providers' | 'modules'): string[] => {
+    const entries = (init: RecordedInit) => init[list].map(({ source, constraints }) => toEntry(source, constraints));
+    return [...new Set(inits.flatMap(entries))];
+  };
+  const ofPrograms = (list: 'clis' | 'tools'): string[] =>
+    programs.filter(({ kind }) => kind === list).map(({ name, constraints }) => toEntry(name, constraints));
+  return {
+    providers: ofInits('providers'),
+    modules: ofInits('modules'),
+    clis: ofPrograms('clis'),
+    tools: ofPrograms('tools'),
+    files: problems.length > 0 ? [NOT_CHECKED] : undefined,
+  };
+}
+
+function withoutRepeats<T>(all: readonly T[], identify: (each: T) => object): T[] {
+  return [...new Map(all.map((each) => [JSON.stringify(identify(each)), each])).values()];
+}
