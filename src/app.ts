@@ -54,6 +54,7 @@ import { addAdminToken, Clients } from './policy/clients.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from './policy/inherited-blocks.ts';
 import { IssuedTokens } from './policy/issued-tokens.ts';
 import { Issuers } from './policy/issuers.ts';
+import { NAMESPACE_HISTORY_FILE } from './policy/namespace-history.ts';
 import { Policy } from './policy/policy.ts';
 import { hasCooldowns, readRules } from './policy/rules.ts';
 import { Tickets } from './policy/tickets.ts';
@@ -128,13 +129,15 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const pins = store.follow(PINS_FILE);
   const blocks = store.follow(BLOCKS_FILE);
   const passedBlocks = store.follow(INHERITED_BLOCKS_FILE);
+  const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
   await store.start(background);
-  // Nothing can be served without these three. Without the others, only what needs them is refused.
-  for (const state of [sealState, blocks, passedBlocks]) if (!state.isKnown) await state.read();
-  const rules = readRules(config);
+  // Nothing can be served without these four. Without the others, only what needs them is refused.
+  for (const state of [sealState, blocks, passedBlocks, namespaceHistory]) if (!state.isKnown) await state.read();
+  const rules = readRules(config, namespaceHistory);
   const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
   const inherited = new InheritedBlocks(passedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
-  const policy = new Policy(rules, new Blocks(config, blocks, inherited), allowances);
+  const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
+  await policy.start(background);
   const outerBlocks = new OuterBlocks({
     config,
     upstreams,

@@ -15,6 +15,7 @@ import { INHERITED_BLOCKS_FILE } from './policy/inherited-blocks.ts';
 import { TOKENS_FILE } from './policy/issued-tokens.ts';
 import { keysFileOf } from './policy/issuer-keys.ts';
 import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
+import { NAMESPACE_HISTORY_FILE } from './policy/namespace-history.ts';
 import { SEAL_FILE, Seal } from './policy/seal.ts';
 import { SignIn } from './policy/sign-in.ts';
 import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from './policy/tickets.ts';
@@ -139,7 +140,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
 /** Lists the files that `doctor` checks, also without a server. */
 function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
-    ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
+    ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, NAMESPACE_HISTORY_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
     ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
     ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),

@@ -27,6 +27,8 @@ export const passedBlockSchema = z.object({
   via: z.array(mirrorId),
   /** The only host that it applies to, because it came from the upstream of that host. */
   host: line(300).optional(),
+  /** Set when its pattern names something private, so that no mirror shows it to anonymous clients. */
+  isPrivate: z.literal(true).optional(),
 });
 export type PassedBlock = z.infer<typeof passedBlockSchema>;
 
@@ -48,7 +50,7 @@ export function spell(pattern: string): string {
 }
 
 /** Returns whether an address may fit both patterns. Two parts with stars count as overlapping. */
-export function overlap(one: Pattern, other: Pattern): boolean {
+export function overlap(one: Pick<Pattern, 'parts'>, other: Pattern): boolean {
   return one.parts.every((part, index) => {
     const otherPart = other.parts[index] ?? '*';
     if (!part.includes('*')) return fits(otherPart, part);

@@ -5,9 +5,11 @@ import type { Infer } from '../schemas.ts';
 import type { Config } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import { type BlockList, overlap, type PassedBlock, spell } from './block-list.ts';
+import type { Client } from './client.ts';
 import type { InheritedBlocks } from './inherited-blocks.ts';
+import { revealsPrivate } from './kind-rules.ts';
 import { type Proposal, proposeAllRegistries } from './other-registries.ts';
-import { checkBlock } from './rules.ts';
+import { checkBlock, isOnMirroredHost, type Rules } from './rules.ts';
 
 export const blockSchema = z.object({
   pattern: z.string(),
@@ -33,48 +35,76 @@ export const BLOCKS_FILE: StateFile<readonly Block[]> = {
   initial: [],
 };
 
+/** A pattern by which a block applies. A block has several if own modules that it covers have got another name. */
+interface InForce {
+  readonly pattern: Pattern;
+  /** The only host that the pattern applies to. */
+  readonly host: string | undefined;
+  readonly block: Block;
+}
+
 /** What no client may have: the blocks of the settings, those that operators have added, and those of other mirrors. */
 export class Blocks {
-  private stored: readonly Block[] | undefined;
-  private passed: readonly PassedBlock[] | undefined;
-  private parsed: readonly (readonly [Pattern, Block, host?: string | undefined])[] = [];
+  private parsed: { readonly all: readonly InForce[]; readonly isCurrent: () => boolean } | undefined;
 
   constructor(
     private readonly config: Config,
+    private readonly rules: Rules,
     private readonly state: State<readonly Block[]>,
     readonly inherited: InheritedBlocks,
   ) {}
 
   /** Lists a block once, even if it has come by several ways. */
   list(): Block[] {
-    const blocks = this.read().map(([, block]) => block);
+    const blocks = this.read().map(({ block }) => block);
     const keyOf = ({ pattern, reason, source, origin }: Block) => JSON.stringify([pattern, reason, source, origin]);
     return [...new Map(blocks.map((block) => [keyOf(block), block])).values()];
   }
 
   find(subject: Subject): Block | undefined {
     const isAt = (host: string | undefined): boolean => !host || `${subject.address}/`.startsWith(`${host}/`);
-    return this.read().find(([pattern, , host]) => isAt(host) && pattern.covers(subject))?.[1];
+    return this.read().find(({ pattern, host }) => isAt(host) && pattern.covers(subject))?.block;
   }
 
-  /** Lists the blocks in force for an export. @param origin the name of this mirror */
+  /** Lists the patterns of the blocks that operators have added here for hosts that are no longer mirrored. */
+  listStrays(): Pattern[] {
+    const patterns = this.state.value.map(({ pattern }) => new Pattern(pattern));
+    return patterns.filter((pattern) => !isOnMirroredHost(pattern, this.config));
+  }
+
+  /**
+   * Lists the blocks in force for an export. A block on own modules is listed under their present name too, because the
+   * other mirror does not know the earlier ones.
+   * @param origin the name of this mirror
+   */
   pass(origin: string): BlockList {
     const { mirror } = this.inherited;
     const own = this.listOwn().map(
       ({ pattern, reason, by, at }): PassedBlock => ({ pattern, reason: toLine(reason), by, at, origin, via: [] }),
     );
-    const blocks = [...own, ...this.inherited.list()].map((block) => ({ ...block, via: [...block.via, mirror] }));
+    const blocks = [...own, ...this.inherited.list()].flatMap((block) =>
+      this.listNames(block).map(({ pattern, host }): PassedBlock => {
+        const [named = ''] = pattern.parts;
+        const isPrivate = block.isPrivate || (!named.includes('*') && revealsPrivate(this.rules, pattern, named));
+        const via = [...block.via, mirror];
+        return { ...block, pattern: pattern.text, via, ...(host && { host }), ...(isPrivate && { isPrivate }) };
+      }),
+    );
     return { mirror, at: new Date().toISOString(), blocks };
   }
 
-  /** Lists the blocks of one host for a client that may read these addresses, without the names of operators. */
-  passTo(addresses: readonly Pattern[], host: string, origin: string): BlockList {
+  /** Lists the blocks of one host that concern a client, without the names of operators. */
+  passTo(
+    { addresses, isAnonymous }: Pick<Client, 'addresses' | 'isAnonymous'>,
+    host: string,
+    origin: string,
+  ): BlockList {
     const list = this.pass(origin);
     const concerns = (block: PassedBlock): boolean => {
       const pattern = new Pattern(block.pattern);
-      return (
-        (block.host ?? host) === host && pattern.matchesHost(host) && addresses.some((one) => overlap(one, pattern))
-      );
+      if ((block.host ?? host) !== host || !pattern.matchesHost(host)) return false;
+      if (isAnonymous && (block.isPrivate || revealsPrivate(this.rules, pattern, host))) return false;
+      return addresses.some((one) => overlap(one, pattern));
     };
     const blocks = list.blocks.filter(concerns).map(({ by: _by, ...block }) => block);
     return { ...list, blocks, addresses: addresses.map(({ text }) => text) };
@@ -88,8 +118,8 @@ export class Blocks {
 
   /** Returns a function that tells whether the blocks are still the same. */
   watch(): () => boolean {
-    const [hasSameOwn, hasSameInherited] = [this.state.watch(), this.inherited.watch()];
-    return () => hasSameOwn() && hasSameInherited();
+    const watches = [this.state.watch(), this.inherited.watch(), this.rules.ownNamespaces.watch()];
+    return () => watches.every((isSame) => isSame());
   }
 
   /** Reads the blocks that are stored now. @throws STORAGE */
@@ -132,18 +162,25 @@ export class Blocks {
     return [...configured, ...this.state.value];
   }
 
-  private read(): Blocks['parsed'] {
-    const passed = this.inherited.list();
-    if (this.stored === this.state.value && this.passed === passed) return this.parsed;
-    this.parsed = [
-      ...this.listOwn().map((block) => [new Pattern(block.pattern), block] as const),
-      ...passed.map(
-        ({ host, via: _via, ...block }) => [new Pattern(block.pattern), { ...block, source: 'api' }, host] as const,
-      ),
+  /** Returns the pattern of a block, and what that pattern is for own modules that have another name now. */
+  private listNames({ pattern: text, host }: Pick<PassedBlock, 'pattern' | 'host'>): Omit<InForce, 'block'>[] {
+    const pattern = new Pattern(text);
+    const translated = this.rules.ownNamespaces.translate(pattern, host);
+    return [{ pattern, host }, ...translated.map((other) => ({ pattern: other, host: host && other.parts[0] }))];
+  }
+
+  private read(): readonly InForce[] {
+    if (this.parsed?.isCurrent()) return this.parsed.all;
+    const parse = (block: Block, host?: string): InForce[] =>
+      this.listNames({ pattern: block.pattern, host }).map((name) => ({ ...name, block }));
+    const all = [
+      ...this.listOwn().flatMap((block) => parse(block)),
+      ...this.inherited
+        .list()
+        .flatMap(({ host, via: _via, isPrivate: _isPrivate, ...block }) => parse({ ...block, source: 'api' }, host)),
     ];
-    this.stored = this.state.value;
-    this.passed = passed;
-    return this.parsed;
+    this.parsed = { all, isCurrent: this.watch() };
+    return all;
   }
 }
 

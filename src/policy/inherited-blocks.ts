@@ -154,7 +154,8 @@ function keyOf({ pattern, reason, at, host }: PassedBlock): string {
 }
 
 function isSame(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): boolean {
-  return before.map(keyOf).sort().join() === after.map(keyOf).sort().join();
+  const describe = (block: InheritedBlock): string => `${keyOf(block)} ${block.isPrivate}`;
+  return before.map(describe).sort().join() === after.map(describe).sort().join();
 }
 
 function compare(before: readonly InheritedBlock[], after: readonly InheritedBlock[]): BlockChanges {

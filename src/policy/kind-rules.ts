@@ -1,8 +1,9 @@
 import { parseAddress } from '../address/address.ts';
 import { Cli } from '../address/cli.ts';
-import type { KindName, Pattern, Subject } from '../address/pattern.ts';
+import { type KindName, Pattern, type Subject } from '../address/pattern.ts';
 import { isToolAddress, TOOL_HOST, Tool } from '../address/tool.ts';
 import type { LarderError } from '../errors.ts';
+import { overlap } from './block-list.ts';
 import type { Filter, Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';
 
@@ -12,6 +13,10 @@ interface KindRules {
   notMirrored(rules: Rules, subject: Subject): LarderError | undefined;
   /** Whether an address needs a token even where anonymous clients may read. */
   isPrivate(rules: Rules, address: string): boolean;
+  /** Whether a host may have addresses of this kind that anonymous clients must not hear of. */
+  hasPrivate(rules: Rules, host: string): boolean;
+  /** Lists patterns for what is mirrored of a host, private or not. */
+  listMirrored(rules: Rules, host: string): readonly Pattern[];
   /** Whether the upstream of an address gets each client's own token. */
   forwardsToken(rules: Rules, address: string): boolean;
   /**
@@ -25,6 +30,8 @@ export const KIND_RULES: Record<KindName, KindRules> = {
   provider: {
     notMirrored: notIncluded,
     isPrivate: () => false,
+    hasPrivate: () => false,
+    listMirrored: listIncluded,
     forwardsToken: registryForwardsToken,
     listAddresses: (rules, pattern, path) => (path.split('/').length === 2 ? atRegistries(rules, pattern, path) : []),
   },
@@ -32,18 +39,25 @@ export const KIND_RULES: Record<KindName, KindRules> = {
     notMirrored: (rules, subject) =>
       rules.ownNamespaces.refusalAtPublicRegistry(subject.address) ?? notIncluded(rules, subject),
     isPrivate: ({ ownNamespaces }, address) => ownNamespaces.isPrivate(address),
+    hasPrivate: ({ ownNamespaces }, host) => ownNamespaces.hasPrivate(host),
+    listMirrored: listIncluded,
     forwardsToken: registryForwardsToken,
     listAddresses: (rules, pattern, path) => (path.split('/').length === 3 ? atRegistries(rules, pattern, path) : []),
   },
   repository: {
     notMirrored: notServed,
-    isPrivate: () => false,
+    isPrivate: (rules, address) => !isServed(rules, address) && rules.ownNamespaces.isPrivateRepository(address),
+    hasPrivate: (rules, host) => rules.served.has(host) && !isServed(rules, host),
+    listMirrored: ({ served }, host) => served.get(host) ?? [],
     forwardsToken: () => false,
     listAddresses: () => [], // a repository has no versions, and so no cooldown
   },
   tool: {
     notMirrored: notListed,
     isPrivate: ({ tools }, address) => tools.isPrivate(address),
+    hasPrivate: ({ tools }, host) =>
+      host === TOOL_HOST && tools.patterns.some(({ parts }) => tools.isPrivate(parts.join('/'))),
+    listMirrored: ({ tools }, host) => (host === TOOL_HOST ? tools.patterns : []),
     forwardsToken: () => false,
     listAddresses: ({ tools }, pattern, path) => {
       const address = `${TOOL_HOST}/${path}`;
@@ -55,6 +69,27 @@ export const KIND_RULES: Record<KindName, KindRules> = {
 
 export function nameOf({ address, version }: Subject): string {
   return version ? `${address} ${version}` : address;
+}
+
+/**
+ * Whether a pattern would tell anonymous clients a private name at a host. That is so if it names something private, or
+ * if the host has private addresses and the pattern fits none of its public ones.
+ */
+export function revealsPrivate(rules: Rules, pattern: Pattern, host: string): boolean {
+  if (pattern.parts.slice(1).every((part) => part === '*')) return false;
+  const kinds = Object.values(KIND_RULES);
+  const isPrivate = ({ parts }: Pattern): boolean =>
+    kinds.some((kind) => kind.isPrivate(rules, [host, ...parts.slice(1)].join('/')));
+  if (isPrivate(pattern)) return true;
+  if (!kinds.some((kind) => kind.hasPrivate(rules, host))) return false;
+  return !kinds
+    .flatMap((kind) => kind.listMirrored(rules, host))
+    .some((one) => !isPrivate(one) && overlap(one, pattern));
+}
+
+function listIncluded({ registries }: Rules, host: string): Pattern[] {
+  const { filters = [] } = registries.get(host) ?? {};
+  return filters.flatMap(({ include }) => (include.length > 0 ? include : new Pattern(host)));
 }
 
 function notIncluded({ registries, clis }: Rules, subject: Subject): LarderError | undefined {
@@ -73,11 +108,14 @@ function notIncluded({ registries, clis }: Rules, subject: Subject): LarderError
   return refuse(nameOf(subject), 'see include and exclude of the registry');
 }
 
+function isServed({ served }: Rules, address: string): boolean {
+  return served.get(hostOf(address))?.some((pattern) => pattern.matches(address)) ?? false;
+}
+
 function notServed(rules: Rules, { address }: Subject): LarderError | undefined {
+  if (isServed(rules, address)) return undefined;
   const host = hostOf(address);
-  const served = rules.served.get(host);
-  if (served?.some((pattern) => pattern.matches(address))) return undefined;
-  const remedy = served ? `add it to git.${host}.serve` : `add ${host} to git`;
+  const remedy = rules.served.has(host) ? `add it to git.${host}.serve` : `add ${host} to git`;
   return refuse(address, `an operator can ${remedy}`);
 }
 

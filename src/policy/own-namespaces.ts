@@ -1,9 +1,26 @@
 import { Module } from '../address/address.ts';
+import { Pattern } from '../address/pattern.ts';
+import { wildcardSource } from '../address/wildcards.ts';
 import { LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
+import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
+import { overlap } from './block-list.ts';
+import {
+  extendHistory,
+  NAMESPACE_HISTORY_FILE,
+  type NamespaceHistory,
+  type NamespaceName,
+} from './namespace-history.ts';
 
 type Settings = Pick<Config, 'modules' | 'upstreams' | 'publicUrl' | 'warm'>;
+
+/** A namespace of the settings. `hostname` is the one in the addresses of its modules. */
+interface Namespace extends NamespaceName {
+  readonly isPrivate: boolean;
+  /** Fits its repositories. Undefined for a namespace that comes from another Larder. */
+  readonly repositories: RegExp | undefined;
+}
 
 /**
  * Tells what an address under one of the mirror's own hostnames stands for. A namespace of `modules.namespaces` has the
@@ -12,18 +29,30 @@ type Settings = Pick<Config, 'modules' | 'upstreams' | 'publicUrl' | 'warm'>;
 export class OwnNamespaces {
   /** The hostname of the modules that this mirror makes from git tags; undefined when it has no own namespace. */
   readonly hostname: string | undefined;
-  /** By the namespace in lower case. `hostname` is the one in the addresses of its modules. */
-  private readonly namespaces = new Map<string, { hostname: string; isPrivate: boolean }>();
+  /** By the namespace in lower case. */
+  private readonly namespaces = new Map<string, Namespace>();
   private readonly ownNames = new Set<string>();
   private readonly defaultRegistry: string;
 
-  constructor({ modules, upstreams, publicUrl, warm }: Settings) {
+  /** @param state left out by callers that only ask about the settings */
+  constructor(
+    { modules, upstreams, publicUrl, warm }: Settings,
+    private readonly state?: State<NamespaceHistory>,
+  ) {
     this.defaultRegistry = upstreams.default;
     const entries = Object.entries(modules.namespaces);
     if (entries.length === 0 || !modules.hostname) return;
     this.hostname = modules.hostname;
-    for (const [name, { registry = modules.hostname, anonymous }] of entries)
-      this.namespaces.set(name, { hostname: registry, isPrivate: anonymous === 'none' });
+    for (const [namespace, { registry = modules.hostname, anonymous, repository, tag, directory }] of entries) {
+      const address = repository?.replace(/^https:\/\//i, '');
+      this.namespaces.set(namespace, {
+        hostname: registry,
+        namespace,
+        source: address && `${address} ${tag} ${directory}`.trim(),
+        isPrivate: anonymous === 'none',
+        repositories: address ? compileRepository(address) : undefined,
+      });
+    }
     for (const name of [modules.hostname, ...warm.mirrorNames, ...(publicUrl ? [new URL(publicUrl).host] : [])])
       if (!Object.hasOwn(upstreams.hosts, name)) this.ownNames.add(name);
   }
@@ -54,17 +83,73 @@ export class OwnNamespaces {
     return this.namespaces.get(namespace)?.hostname === hostname;
   }
 
-  /** Whether an address is in an own namespace that anonymous clients may not read. */
+  /**
+   * Whether an address is in an own namespace that anonymous clients may not read. A namespace that the settings leave
+   * out is private if it ever was, here or at the Larder that it comes from.
+   */
   isPrivate(address: string): boolean {
-    if (this.namespaces.size === 0) return false;
     const [hostname = '', namespace = ''] = address.toLowerCase().split('/', 2);
     const own = this.namespaces.get(namespace);
-    return own?.isPrivate === true && own.hostname === hostname;
+    if (own?.hostname === hostname) return own.isPrivate;
+    return this.history.private.includes(`${hostname}/${namespace}`);
   }
 
   /** Whether a hostname has such a namespace. */
   hasPrivate(hostname: string): boolean {
-    return [...this.namespaces.values()].some((own) => own.isPrivate && own.hostname === hostname);
+    const all = [...this.listPrivate(), ...this.history.private];
+    return all.some((address) => address.startsWith(`${hostname}/`) && this.isPrivate(address));
+  }
+
+  /** Whether the modules of a private namespace are made from a repository. */
+  isPrivateRepository(address: string): boolean {
+    return [...this.namespaces.values()].some((own) => own.isPrivate && own.repositories?.test(address));
+  }
+
+  /**
+   * Lists the patterns that cover own modules under their present addresses, for a pattern that covers them under another
+   * name: an earlier or a second hostname, or an earlier name of the namespace.
+   * @param host the only hostname that the pattern applies to, if there is one
+   */
+  translate(pattern: Pattern, host?: string): Pattern[] {
+    if (this.namespaces.size === 0) return [];
+    const fits = ({ hostname, namespace }: NamespaceName): boolean =>
+      (host ?? hostname) === hostname && overlap({ parts: [hostname, namespace] }, pattern);
+    const fitting = [...this.listNames(), ...this.history.names].filter(fits);
+    const isMeant = (own: Namespace): boolean =>
+      fitting.some(({ namespace, source }) => namespace === own.namespace || (source && source === own.source));
+    return [...this.namespaces.values()]
+      .filter((own) => isMeant(own) && !fits(own))
+      .map((own) => [own.hostname, own.namespace, ...pattern.parts.slice(2)].join('/'))
+      .map((address) => new Pattern(`${address} ${pattern.constraints}`.trim()));
+  }
+
+  /** Whether own namespaces have or ever had this hostname. */
+  hasHadName(hostname: string): boolean {
+    return [...this.listNames(), ...this.history.names].some((name) => name.hostname === hostname);
+  }
+
+  /**
+   * Adds what the settings say to the history.
+   * @param strays the patterns of blocks whose hosts are not mirrored. In a store of 0.4, which has no history, only they
+   *   tell an earlier hostname.
+   * @throws STORAGE
+   */
+  noteSettings(strays: readonly Pattern[]): Promise<void> {
+    const earlier = strays
+      .map(({ parts: [hostname = '', namespace = ''] }) => ({ hostname, namespace }))
+      .filter(({ namespace }) => this.history.names.length === 0 && this.namespaces.has(namespace));
+    return this.note({ names: [...earlier, ...this.listNames()], private: this.listPrivate() });
+  }
+
+  /** Notes that the Larder from which a module comes calls it private. @throws STORAGE */
+  async notePrivate(module: Module): Promise<void> {
+    if (this.includes(module) || isPublicRegistry(module.hostname)) return;
+    await this.note({ names: [], private: [`${module.hostname}/${module.namespace.toLowerCase()}`] });
+  }
+
+  /** Returns a function that tells whether the history is still the same. */
+  watch(): () => boolean {
+    return this.state?.watch() ?? (() => true);
   }
 
   /**
@@ -81,4 +166,31 @@ export class OwnNamespaces {
       `${namespace} is an own namespace, so ${hostname} is not asked; write ${own}`,
     );
   }
+
+  private get history(): NamespaceHistory {
+    return this.state?.value ?? NAMESPACE_HISTORY_FILE.initial;
+  }
+
+  private async note(more: NamespaceHistory): Promise<void> {
+    if (extendHistory(this.history, more) === this.history) return;
+    await this.state?.update((history) => extendHistory(history, more));
+  }
+
+  /** Lists each namespace of the settings under each hostname at which clients can have it. */
+  private listNames(): NamespaceName[] {
+    return [...this.namespaces.values()].flatMap(({ hostname: own, namespace, source }) =>
+      Array.from(new Set([own, ...this.ownNames]), (hostname) => ({ hostname, namespace, source })),
+    );
+  }
+
+  private listPrivate(): string[] {
+    const privateOnes = [...this.namespaces.values()].filter(({ isPrivate }) => isPrivate);
+    return privateOnes.map(({ hostname, namespace }) => `${hostname}/${namespace}`);
+  }
+}
+
+/** Returns an expression for the addresses that the template of a repository can have. */
+function compileRepository(template: string): RegExp {
+  const wildcards = template.replace(/(?:\.git)?\/?$/, '').replace(/\{\w+\}/g, '*');
+  return new RegExp(`^${wildcardSource(wildcards, '[^/]')}$`, 'iu');
 }

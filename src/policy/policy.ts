@@ -1,4 +1,5 @@
 import type { Subject } from '../address/pattern.ts';
+import type { Background } from '../background.ts';
 import { LarderError } from '../errors.ts';
 import type { Allowances } from './allowances.ts';
 import type { Blocks } from './blocks.ts';
@@ -6,6 +7,8 @@ import type { Client } from './client.ts';
 import { KIND_RULES, nameOf } from './kind-rules.ts';
 import type { Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';
+
+const NOTE_AGAIN_MS = 60_000;
 
 /** Decides what clients may have, for every protocol and every operation. */
 export class Policy {
@@ -15,10 +18,32 @@ export class Policy {
     private readonly allowances: Allowances,
   ) {}
 
-  /** Returns a function that tells whether what operators have blocked and let in is still the same. */
+  /** Notes the names of own namespaces in the store, so that their blocks and their privacy outlast a change of the settings. */
+  async start(background: Background): Promise<void> {
+    const { ownNamespaces } = this.rules;
+    if (!ownNamespaces.hostname) return;
+    const note = (): Promise<void> => ownNamespaces.noteSettings(this.blocks.listStrays());
+    await note().catch(() => {}); // a full store can still serve; the task below tries again, and reports a failure
+    background.every('noting the names of own namespaces', NOTE_AGAIN_MS, note, 0);
+  }
+
+  /** Names the blocks that may be meant for own modules and do not apply to them, because their hostname is unknown. */
+  listWarnings(): string[] {
+    const { ownNamespaces } = this.rules;
+    if (!ownNamespaces.hostname) return [];
+    return this.blocks
+      .listStrays()
+      .filter(({ parts: [hostname = ''] }) => !ownNamespaces.hasHadName(hostname))
+      .map(
+        ({ text, parts }) =>
+          `the block ${text} has no effect, because ${parts[0]} is not mirrored here; if it is meant for own modules, block them under their present name, and remove it`,
+      );
+  }
+
+  /** Returns a function that tells whether what is blocked, let in and private is still the same. */
   watch(): () => boolean {
-    const [hasSameBlocks, hasSameAllowances] = [this.blocks.watch(), this.allowances.watch()];
-    return () => hasSameBlocks() && hasSameAllowances();
+    const watches = [this.blocks.watch(), this.allowances.watch(), this.rules.ownNamespaces.watch()];
+    return () => watches.every((isSame) => isSame());
   }
 
   /**

@@ -5,9 +5,11 @@ import { isPossible } from '../address/version.ts';
 import { explain, LarderError } from '../errors.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
+import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
+import type { NamespaceHistory } from './namespace-history.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
 
 /** What one entry of `upstreams.hosts` or `clis` lets through. An empty `include` stands for everything. */
@@ -38,7 +40,7 @@ export interface Rules {
 }
 
 /** Reads settings in which `checkRules` finds no problem. */
-export function readRules(config: Config): Rules {
+export function readRules(config: Config, history?: State<NamespaceHistory>): Rules {
   const parse = (texts: readonly string[], host: string) => texts.map((text) => new Pattern(text, host));
   const { clis, upstreams } = config;
   const entries = [...Object.entries(clis), ...Object.entries(upstreams.hosts)];
@@ -57,7 +59,7 @@ export function readRules(config: Config): Rules {
   const ages = [...allow.map((address) => ({ address, age: null })), ...patterns, { address: '*', age }];
   return {
     registries,
-    ownNamespaces: new OwnNamespaces(config),
+    ownNamespaces: new OwnNamespaces(config, history),
     clis: listClis(clis),
     served: new Map(Object.entries(config.git).map(([host, { serve }]) => [host, parse(serve, host)])),
     tools: new ToolList(config.tools),
@@ -149,6 +151,11 @@ export function isOnRegistry(pattern: Pattern, config: Config): boolean {
   return registriesOf(config).some((host) => pattern.matchesHost(host));
 }
 
+/** Returns whether a pattern can fit an address of any kind. */
+export function isOnMirroredHost(pattern: Pattern, config: Config): boolean {
+  return isOnRegistry(pattern, config) || isOnGitHost(pattern, config);
+}
+
 /** Whether the settings hold back any new version. */
 export function hasCooldowns({ cooldown }: Config): boolean {
   return Boolean(cooldown.default) || cooldown.patterns.some(({ age }) => age);
@@ -157,13 +164,16 @@ export function hasCooldowns({ cooldown }: Config): boolean {
 /** Refuses a block that could never apply. @throws INVALID_ADDRESS */
 export function checkBlock(text: string, config: Config): void {
   const pattern = new Pattern(text);
-  const isOnGitHost = Object.keys(config.git).some((host) => pattern.matchesHost(host));
-  if (!isOnRegistry(pattern, config) && !isOnGitHost)
+  if (!isOnMirroredHost(pattern, config))
     throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, {
       hint: hostnameHint(pattern),
     });
-  if (!isOnGitHost) checkRegistryPath(pattern);
+  if (!isOnGitHost(pattern, config)) checkRegistryPath(pattern);
   if (!isOnRegistry(pattern, config)) checkNoVersions(pattern);
+}
+
+function isOnGitHost(pattern: Pattern, config: Config): boolean {
+  return Object.keys(config.git).some((host) => pattern.matchesHost(host));
 }
 
 function withHost(text: string, config: Config): Pattern {

@@ -1,5 +1,7 @@
 import { vi } from 'vitest';
+import { loadConfig } from '../../src/cli/load-config.ts';
 import { Metrics } from '../../src/metrics.ts';
+import { type Rules, readRules } from '../../src/policy/rules.ts';
 import type { Files } from '../../src/storage/files.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import type { Witness } from '../../src/storage/witness.ts';
@@ -7,4 +9,9 @@ import type { Witness } from '../../src/storage/witness.ts';
 /** Opens the state in some files, with a logger whose calls can be checked. */
 export function openStore(files: Files, witness?: Witness, metrics = new Metrics()): StateStore {
   return new StateStore(files, witness, { info: vi.fn(), warn: vi.fn(), error: vi.fn() } as never, metrics);
+}
+
+/** The rules of a mirror without settings. */
+export function defaultRules(): Rules {
+  return readRules(loadConfig(undefined, {}));
 }

@@ -6,10 +6,10 @@ import { Upstreams } from '../../src/mirror/upstreams.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
-import { openStore } from '../support/state.ts';
+import { defaultRules, openStore } from '../support/state.ts';
 
 const BAD = '*/acme/bad 1.0.0';
-const ALL = [new Pattern('*')];
+const ALL = { addresses: [new Pattern('*')] };
 
 afterEach(() => void vi.useRealTimers());
 
@@ -24,7 +24,7 @@ async function open(name: string, place = 'here') {
     tools: { releases: [] },
   };
   const inherited = new InheritedBlocks(store.follow(INHERITED_BLOCKS_FILE), `${name}-${place}`);
-  const blocks = new Blocks(config as never, store.follow(BLOCKS_FILE), inherited);
+  const blocks = new Blocks(config as never, defaultRules(), store.follow(BLOCKS_FILE), inherited);
   await blocks.refresh();
   return Object.assign(blocks, {
     files,
@@ -103,7 +103,7 @@ test('a block does not come back to its origin, but reaches a copy of its store'
 test('an upstream blocks only its own host, and tells only what the token may read', async () => {
   const [outer, inner] = await Promise.all([open('outer'), open('inner')]);
   await outer.add([BAD, 'a.test/secret/*', 'b.test/acme/other'], 'malware', 'ops');
-  const passTo = (text: string) => outer.passTo([new Pattern(text)], 'a.test', 'outer');
+  const passTo = (text: string) => outer.passTo({ addresses: [new Pattern(text)] }, 'a.test', 'outer');
   expect(passTo('a.test/ac*').blocks.map(({ pattern, by }) => [pattern, by])).toEqual([[BAD, undefined]]);
   await inner.inherited.takeFromUpstream('a.test', passTo('a.test/ac*'));
   expect([inner.covers('a.test'), inner.covers('b.test')]).toEqual([true, false]);

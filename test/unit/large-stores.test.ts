@@ -15,6 +15,7 @@ import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { StoredFiles } from '../../src/storage/stored-files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
+import { defaultRules } from '../support/state.ts';
 
 test('a pattern may have many stars', () => {
   const pattern = new Pattern(`example.test/${'*a'.repeat(30)}*b/c`);
@@ -35,11 +36,15 @@ test('thousands of blocks are proposed and lifted at once', async () => {
   const state = {
     value: patterns.map((pattern) => ({ pattern, reason: 'a', source: 'api' })),
     read: async () => state.value,
+    watch: () => {
+      const { value } = state;
+      return () => state.value === value;
+    },
     update: async (change) => (state.value = change(state.value)),
   };
   const config = { policy: { block: [] }, upstreams: { hosts: { 'example.test': {}, 'other.test': {} } } };
-  const inherited = new InheritedBlocks({ value: {}, read: async () => ({}) } as never, 'a-b');
-  const blocks = new Blocks(config as never, state as never, inherited);
+  const inherited = new InheritedBlocks({ value: {}, read: async () => ({}), watch: () => () => true } as never, 'a-b');
+  const blocks = new Blocks(config as never, defaultRules(), state as never, inherited);
   expect(blocks.propose(patterns)).toHaveLength(patterns.length);
   await blocks.lift(patterns.slice(1).map((pattern) => pattern.toUpperCase().replace('>= ', '>=')));
   expect(blocks.list()).toMatchObject([{ pattern: patterns[0] }]);

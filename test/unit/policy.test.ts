@@ -53,9 +53,10 @@ async function open(files = new MemoryFiles()) {
   const [blocks, allowed] = [store.follow(BLOCKS_FILE), store.follow(ALLOWANCES_FILE)];
   const passed = store.follow(INHERITED_BLOCKS_FILE);
   await Promise.allSettled([blocks.read(), allowed.read(), passed.read()]);
-  const allowances = new Allowances(readRules(config), allowed);
+  const rules = readRules(config);
+  const allowances = new Allowances(rules, allowed);
   return {
-    policy: new Policy(readRules(config), new Blocks(config, blocks, new InheritedBlocks(passed, 'a-b')), allowances),
+    policy: new Policy(rules, new Blocks(config, rules, blocks, new InheritedBlocks(passed, 'a-b')), allowances),
     blocks,
     allowances,
   };

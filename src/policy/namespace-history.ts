@@ -1,0 +1,35 @@
+import * as z from 'zod';
+import type { StateFile } from '../storage/state.ts';
+
+const namespaceNameSchema = z.object({
+  hostname: z.string(),
+  namespace: z.string(),
+  /** The templates that its modules are made with. Missing for a namespace that comes from another Larder. */
+  source: z.string().optional(),
+});
+/** One name under which an own namespace is or was served. */
+export type NamespaceName = z.infer<typeof namespaceNameSchema>;
+
+const historySchema = z.strictObject({
+  /** From the settings of each start. */
+  names: z.array(namespaceNameSchema),
+  /** As `HOSTNAME/NAMESPACE` in lower case. From the settings, and from the Larders that this one asks. */
+  private: z.array(z.string()),
+});
+/** What has ever been true of own namespaces. It only grows, so that no change of the settings lifts a block or opens a module. */
+export type NamespaceHistory = z.infer<typeof historySchema>;
+
+export const NAMESPACE_HISTORY_FILE: StateFile<NamespaceHistory> = {
+  path: 'state/own-namespaces.json',
+  schema: historySchema,
+  initial: { names: [], private: [] },
+};
+
+/** Returns the history with more entries; the same object if it has them all. */
+export function extendHistory(history: NamespaceHistory, more: NamespaceHistory): NamespaceHistory {
+  const keyOf = ({ hostname, namespace, source }: NamespaceName): string => `${hostname}/${namespace} ${source}`;
+  const names = [...new Map([...history.names, ...more.names].map((name) => [keyOf(name), name])).values()];
+  const privateOnes = [...new Set([...history.private, ...more.private])];
+  const isSame = names.length === history.names.length && privateOnes.length === history.private.length;
+  return isSame ? history : { names, private: privateOnes };
+}
