@@ -2,6 +2,7 @@
 import { kindOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import type { ConfigFile } from '../terraform/input.ts';
 import type { ItemSubject } from '../terraform/needs.ts';
+import { isBefore04 } from '../transfer/admin-api.ts';
 import type { Server } from './admin-client.ts';
 import type { NeedsRequest } from './needs.ts';
 
@@ -24,9 +25,7 @@ export async function fitToServer(
 ): Promise<{ needs: NeedsRequest; notes: string[] }> {
   const { files = [] } = request;
   const unknown = files.filter(isReadSince04);
-  if (unknown.length === 0) return { needs: request, notes: [] };
-  const { info } = await server.json<{ info: { version: string } }>('/admin/openapi.json');
-  if (!/^0\.[0-3]\./.test(info.version)) return { needs: request, notes: [] };
+  if (unknown.length === 0 || !(await isBefore04(server))) return { needs: request, notes: [] };
   const names = unknown.slice(0, 3).map(({ path }) => path);
   const others = unknown.length > names.length ? ' and others' : '';
   return {

@@ -14,3 +14,9 @@ export interface AdminApi {
 
 /** `present` when the destination had the item already; `stored` when it was copied now. */
 export type TransferState = 'present' | 'stored';
+
+/** Whether a mirror is of release 0.3 or earlier. @throws a refusal of the server */
+export async function isBefore04(server: AdminApi): Promise<boolean> {
+  const { info } = await server.json<{ info: { version: string } }>('/admin/openapi.json');
+  return /^0\.[0-3]\./.test(info.version);
+}

@@ -19,6 +19,8 @@ export interface VersionList {
   readonly asOf?: number | undefined;
   /** Of an own module: the number of the last refresh request before that fetch. */
   readonly refresh?: number | undefined;
+  /** Set when the registry is another Larder, at which this is a private own module. */
+  readonly isPrivate?: boolean | undefined;
 }
 
 interface Validator {
@@ -52,7 +54,7 @@ export function conditionsFor(url: URL, earlier: VersionList | undefined): Recor
 
 /** Asks for a version in canonical form, as the CLIs do. If the registry does not know that, asks in its own spelling. */
 export async function inEitherSpelling<T>(
-  { version, published }: ListedVersion,
+  { version, published }: Pick<ListedVersion, 'version' | 'published'>,
   ask: (spelling: string) => Promise<T>,
 ): Promise<T> {
   try {

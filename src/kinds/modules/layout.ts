@@ -32,6 +32,10 @@ export function recordName(version: Version): string {
   return version + RECORD;
 }
 
+export function recordPath(address: string, version: Version): string {
+  return `${ROOT}/${address}/${recordName(version)}`;
+}
+
 export function parseRecordName(name: string): Version | undefined {
   const version = name.slice(0, -RECORD.length);
   return name.endsWith(RECORD) && isVersion(version) ? version : undefined;
@@ -45,6 +49,11 @@ export function packagePath(hostname: string, name: string): string {
 /** Returns the path of the record beside a package: that of its version, or the location of a shared package. */
 export function recordBeside(packagePath: string): string {
   return packagePath.slice(0, -PACKAGE.length) + RECORD;
+}
+
+/** The inverse of `recordBeside`. */
+export function packageBeside(record: string): string {
+  return record.slice(0, -RECORD.length) + PACKAGE;
 }
 
 /** Returns the hostname of the registry in any path below the root. */

@@ -4,28 +4,35 @@ import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
 import type { SingleFlight } from '../../async.ts';
 import type { Incoming } from '../../cache/artifact.ts';
+import type { Answer } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
 import { Mirrored } from '../../mirror/mirrored.ts';
 import type { View } from '../../mirror/view.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
+import { OPERATOR } from '../../policy/client.ts';
+import type { OwnNamespaces } from '../../policy/own-namespaces.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { OpenFile } from '../../storage/files.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
-import type { ModuleLocation, ModuleSource } from '../../upstream/module-source.ts';
+import type { ModuleSource } from '../../upstream/module-source.ts';
 import type { SecretPaths } from '../../upstream/secret-paths.ts';
-import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
 import { nameOf, rightsOf } from './fetch-source.ts';
 import { moduleLayout, packagePath, recordBeside } from './layout.ts';
 import type { ModuleOrigin } from './origin.ts';
-import type { ExportedVersion, ModuleRelease } from './record.ts';
-import { moduleReleaseSchema } from './record.ts';
+import type { Bound } from './own/bindings.ts';
+import type { CarriedBindings } from './own/carried-bindings.ts';
+import { type BoundLocation, type ExportedVersion, type ModuleRelease, moduleReleaseSchema } from './record.ts';
+import { requireAgreement } from './record-checks.ts';
 import { StoredModule, type StoredModuleParts, type StoredRelease } from './stored-module.ts';
 
 export interface ModuleParts extends VersionParts, StoredModuleParts {
+  readonly ownNamespaces: OwnNamespaces;
+  readonly bindings: CarriedBindings;
   readonly packer: Packer;
   readonly secrets: SecretPaths;
   readonly gitHosts: Config['git'];
@@ -49,14 +56,19 @@ export interface ModuleParts extends VersionParts, StoredModuleParts {
  */
 export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> {
   protected readonly listsBlocked = true;
-  private readonly stored = new StoredModule(this.parts, this.store, this.address);
+  private readonly stored = new StoredModule(this.parts, this.address);
+
+  /** Whether it is an own module, of this mirror or another one, that anonymous clients may not read. */
+  get isPrivate(): boolean {
+    return this.parts.ownNamespaces.isPrivate(`${this.address}`);
+  }
 
   async describe(version: Version): Promise<ModuleDetails> {
     const location = await this.locate(version);
     if ('elsewhere' in location)
       return { kind: 'module', isElsewhere: true, note: 'Clients fetch this version from its source themselves.' };
-    const { sha256, subdir } = location;
-    const facts = await this.origin.describe?.(version);
+    const { sha256, subdir, binding } = location;
+    const facts = { commit: binding?.commit, ...(await this.origin.describe?.(version)) };
     if (!sha256) return { kind: 'module', ...facts, note: 'The README is shown once this version is stored.' };
     const open = async (): Promise<OpenFile> => (await this.findVersion(version)).open();
     return { kind: 'module', ...facts, sha256, ...(await this.parts.readmes.read(sha256, subdir, open)) };
@@ -65,7 +77,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   /**
    * Returns the name of a version's package, with its SHA-256 once it is stored. Does not make the package. For a source
    * that cannot be mirrored, such as S3, returns `elsewhere`: the address at which clients fetch it themselves.
-   * @throws NOT_FOUND, SEALED
+   * @throws NOT_FOUND, SEALED, INTEGRITY
    */
   async locate(version: Version) {
     this.rules.select(version);
@@ -79,14 +91,15 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       const hint = 'with modules.unsupported: pass, clients fetch it themselves';
       throw new LarderError('NOT_MIRRORED', message, { hint });
     }
-    return { package: name, subdir: location.subdir, sha256: stored?.sha256, anyCase: stored?.anyCase };
+    const { subdir, binding } = location;
+    return { package: name, subdir, sha256: stored?.sha256, anyCase: stored?.anyCase, binding };
   }
 
   /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */
   async findVersion(version: Version): Promise<Download> {
     this.rules.select(version);
     const recorded = async (): Promise<ModuleRelease | undefined> =>
-      (await this.stored.find(version)) ?? this.stored.readRecord(this.stored.recordOf(version));
+      (await this.findStored(version)) ?? this.parts.packages.readRecord(this.stored.recordOf(version));
     const release = (await this.store.withoutOutage(recorded())) ?? (await this.release(version));
     const own = `${this.address.path}/${version}`;
     const path = release.twinSha256 && !(await this.findStoredIfKnown(version)) ? own : release.package;
@@ -155,15 +168,17 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   async findPackage(name: string, upload?: Incoming): Promise<Download> {
     if (!isVersion(name) && !/^[\w-]{43}$/.test(name)) throw this.noPackage(name);
     const path = `${this.address.path}/${name}`;
-    if (isVersion(name)) this.rules.select(name);
-    else await this.checkShared(path, upload !== undefined);
+    if (isVersion(name)) {
+      this.rules.select(name);
+      await this.findStoredIfKnown(name); // refuses a package whose record is not good
+    } else await this.checkShared(path, upload !== undefined);
     return this.openPackage(path, name, upload);
   }
 
-  /** Refuses a shared package if the policy refuses any version of this module that uses it. */
+  /** Refuses a shared package if the policy refuses any version of this module that uses it, or that may do so. */
   private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.stored.listRecords()) {
-      if (record.path !== this.stored.placeOf(path).path) continue;
+      if (!record.isDamaged && record.path !== this.stored.placeOf(path).path) continue;
       if (isImport) this.rules.select(record.version);
       else await this.checkWithCooldown(record.version);
     }
@@ -181,9 +196,31 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     });
   }
 
-  /** Calls `StoredModule.importVersion`, for an address that the policy has let through. */
-  importVersion(version: Version, exported: ExportedVersion): Promise<void> {
-    return this.stored.importVersion(version, exported);
+  /** Tells whether `importVersion` would take a version, and changes nothing. @throws NOT_ALLOWED, INTEGRITY, STORAGE */
+  async checkImport(version: Version, exported: ExportedVersion): Promise<void> {
+    await this.parts.bindings.checkImport(this.address, version, exported, await this.findStored(version));
+  }
+
+  /** Binds and records a version of an export. Its package is uploaded afterwards. @throws as `checkImport` */
+  async importVersion(version: Version, exported: ExportedVersion): Promise<void> {
+    const { binding, subdir: directory } = exported;
+    await this.checkImport(version, exported);
+    if (await this.stored.find(version)) return;
+    if (binding) await this.parts.bindings.keep(this.address, version, { ...binding, directory }, 'in the export');
+    await this.stored.importVersion(version, exported);
+  }
+
+  /** Also learns from another Larder that the module is private, and then asks the policy about the client again. */
+  protected override async readList(
+    suffices?: (versions: Version[]) => boolean,
+    fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
+  ): Promise<Answer<VersionList>> {
+    const answer = await super.readList(suffices, fetchList);
+    if (answer.value.isPrivate) {
+      await this.parts.ownNamespaces.notePrivate(this.address);
+      this.rules.select(this.subject.version);
+    }
+    return answer;
   }
 
   protected async listStored(): Promise<ListedVersion[]> {
@@ -197,7 +234,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       .map(({ version }) => version)
       .sort(compareVersions)
       .at(-1);
-    const release = newest && (await this.findStoredIfKnown(newest));
+    // One record that is not good must not fail the list of all versions.
+    const release = newest && (await this.store.withoutOutage(this.stored.find(newest).catch(ignoreDamage)));
     return release && 'source' in release.location ? this.findFileHost(release.location.source) : undefined;
   }
 
@@ -214,7 +252,25 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
 
   /** Returns undefined when the package of the version is not stored, and during an outage of the store. */
   private findStoredIfKnown(version: Version): Promise<StoredRelease | undefined> {
-    return this.store.withoutOutage(this.stored.find(version));
+    return this.store.withoutOutage(this.findStored(version));
+  }
+
+  /**
+   * Returns the record of a version whose package is stored, with the binding of an own module.
+   * @throws INTEGRITY when the record is damaged, or disagrees with the binding; STORAGE
+   */
+  private async findStored(version: Version): Promise<StoredRelease | undefined> {
+    const stored = await this.stored.find(version);
+    if (!stored) return undefined;
+    // Clients go on getting the stored bytes while the bindings cannot be read. Operators get the error.
+    const isForClient = this.view.client !== undefined && this.view.client !== OPERATOR;
+    const bound = await this.parts.bindings
+      .read(this.address)
+      .catch((error): Bound | Promise<never> => (isForClient ? {} : Promise.reject(error)));
+    requireAgreement(this.address, version, stored, bound);
+    if (stored.location.binding || !bound[version]) return stored;
+    const { tag, commit, date } = bound[version]; // a record of 0.4 has no binding
+    return { ...stored, location: { ...stored.location, binding: { tag, commit, date } } };
   }
 
   /** Returns where the files of a version are and which package it has, from the cache or else from the origin. */
@@ -235,7 +291,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return (await this.readRelease(version, question)).value;
   }
 
-  private async askLocation(version: Version): Promise<ModuleLocation> {
+  private async askLocation(version: Version): Promise<BoundLocation> {
     const listed = await this.find(version);
     return this.ask((origin) => origin.location(listed));
   }
@@ -245,7 +301,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
    * repository once. That package is in the directory of the module that was asked for first. It has a record of its own,
    * because the registry may name another source for that module by the time the package is made.
    */
-  private async packageOf(version: Version, location: ModuleLocation): Promise<string> {
+  private async packageOf(version: Version, location: BoundLocation): Promise<string> {
     const source = 'source' in location && 'git' in location.source ? location.source : undefined;
     const isFixed = source?.ref?.includes(version) || /^[0-9a-f]{40}$/.test(source?.ref ?? ''); // else it may be a branch
     if (!isFixed || !this.origin.sharesPackages) return `${this.address.path}/${version}`;
@@ -278,7 +334,9 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));
     const sharedRecord = recordBeside(packagePath(this.address.hostname, path));
-    let release = isShared && (await this.store.withoutOutage(this.stored.readRecord(sharedRecord)));
+    // The name of a shared package is the hash of its source, so its own record can be made again if it is damaged.
+    let release =
+      isShared && (await this.store.withoutOutage(this.store.readRecord(sharedRecord, moduleReleaseSchema)));
     if (!release && isVersion(name)) release = await this.release(name, freshMs);
     if (!release || (isShared && release.package !== path)) throw this.noPackage(name);
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
@@ -289,8 +347,12 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 }
 
+function ignoreDamage(error: unknown): undefined {
+  if (!hasCode(error, 'INTEGRITY')) throw error;
+}
+
 /** Removes the secret paths of configured URLs from a location, before it is stored. Returns undefined when it has none. */
-function hideLocation(location: ModuleLocation, secrets: SecretPaths): ModuleLocation | undefined {
+function hideLocation(location: BoundLocation, secrets: SecretPaths): BoundLocation | undefined {
   if ('elsewhere' in location) return undefined;
   const { source } = location;
   const url = 'git' in source ? source.git : source.archive;

@@ -15,19 +15,28 @@ import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
 import { storing } from '../../storage/files.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
-import { type Damage, type Kind, readExpectedFromHashFile, type SharedParts, type Versioned } from '../kind.ts';
+import {
+  type Damage,
+  type Expected,
+  type Kind,
+  readExpectedFromHashFile,
+  type SharedParts,
+  type Versioned,
+} from '../kind.ts';
 import type { Repositories } from '../repositories/repositories.ts';
 import { Readmes } from './details.ts';
 import { moduleLayout, parseModulePath } from './layout.ts';
 import type { ModuleParts } from './mirrored-module.ts';
 import { MirroredModule } from './mirrored-module.ts';
-import { ModuleAtRegistry } from './origin.ts';
+import { ModuleAtRegistry, type ModuleOrigin } from './origin.ts';
 import { Bindings } from './own/bindings.ts';
 import { CarriedBindings } from './own/carried-bindings.ts';
+import { ModuleAtLarder } from './own/chained-origin.ts';
 import { examineNamespaces } from './own/doctor.ts';
 import { OwnModules } from './own/own-modules.ts';
 import { refreshRoute } from './own/refresh-route.ts';
 import type { OpenModule } from './params.ts';
+import { RecordChecks } from './record-checks.ts';
 import { moduleRegistry } from './registry-protocol.ts';
 import { StoredPackages } from './stored-packages.ts';
 import { moduleTransferRoutes } from './transfer-routes.ts';
@@ -40,7 +49,6 @@ export class Modules implements Kind {
   static readonly examinations = examineNamespaces;
 
   readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];
-  readonly readExpected = readExpectedFromHashFile;
   readonly stored: StoredPackages;
   readonly versioned: Versioned<MirroredModule> = {
     identify: (text) =>
@@ -52,15 +60,20 @@ export class Modules implements Kind {
   private readonly parts: SharedParts & ModuleParts;
   /** Undefined unless the settings have a namespace with a repository. */
   private readonly own: OwnModules | undefined;
+  private readonly records: RecordChecks;
 
   /** @param repositories has the clones that own modules are made from */
   constructor(parts: SharedParts, repositories: Repositories) {
     const { hostname, namespaces } = parts.config.modules;
     const hasOwn = hostname !== null && Object.values(namespaces).some(({ repository }) => repository !== undefined);
-    this.own = hasOwn ? new OwnModules(parts, repositories, hostname) : undefined;
-    this.stored = new StoredPackages(parts.catalog, parts.files, this.own);
+    const bindings = new Bindings(parts.stateStore);
+    const carried = new CarriedBindings(bindings, parts.ownNamespaces);
+    this.own = hasOwn ? new OwnModules(parts, repositories, bindings, hostname) : undefined;
+    this.stored = new StoredPackages(parts.catalog, parts.files, this.own ? [this.own, carried] : [carried]);
+    this.records = new RecordChecks(this.stored, carried);
     this.parts = {
       ...parts,
+      bindings: carried,
       packages: this.stored,
       gitHosts: parts.config.git,
       unsupported: parts.config.modules.unsupported,
@@ -77,13 +90,8 @@ export class Modules implements Kind {
    * @throws NOT_ALLOWED when its registry is not mirrored, or another refusal of the policy
    */
   open(asked: Module, view: View, token: string | undefined = view.client?.token): MirroredModule {
-    const { parts, own } = this;
-    const module = parts.ownNamespaces.resolve(asked);
-    const origin =
-      module.hostname === own?.hostname
-        ? own.originOf(module)
-        : new ModuleAtRegistry(parts, parts.upstreams.get(module.hostname, token), module);
-    return new MirroredModule(parts, view, moduleLayout, origin, module);
+    const module = this.parts.ownNamespaces.resolve(asked);
+    return new MirroredModule(this.parts, view, moduleLayout, this.originOf(module, token), module);
   }
 
   protocols(access: Access): Record<string, Router> {
@@ -102,8 +110,12 @@ export class Modules implements Kind {
       list: (module) => this.open(module, view).versions(),
       timing: this.parts.timing,
     });
-    const bindings = new CarriedBindings(new Bindings(this.parts.stateStore), this.parts.ownNamespaces);
-    return [refresh, ...moduleTransferRoutes(parts, bindings), ...moduleUploadRoutes(parts)];
+    return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
+  }
+
+  async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {
+    for (const content of file.contents) await this.records.check(content);
+    return readExpectedFromHashFile(file, hashFile);
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
@@ -114,7 +126,8 @@ export class Modules implements Kind {
   }
 
   async listWarnings(): Promise<string[]> {
-    return this.own?.listWarnings() ?? [];
+    const ofOwn = (await this.own?.listWarnings()) ?? [];
+    return [...ofOwn, ...(await this.records.listWarnings()), ...this.parts.policy.listWarnings()];
   }
 
   start(background: Background): void {
@@ -123,6 +136,14 @@ export class Modules implements Kind {
 
   close(): Promise<void> {
     return this.stored.close();
+  }
+
+  private originOf(module: Module, token: string | undefined): ModuleOrigin {
+    const { parts, own } = this;
+    if (module.hostname === own?.hostname) return own.originOf(module);
+    const upstream = parts.upstreams.get(module.hostname, token);
+    if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module);
+    return new ModuleAtRegistry(parts, upstream, module);
   }
 
   /**

@@ -4,12 +4,13 @@ import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { Workspace } from '../../upstream/module-packer.ts';
-import type { ModuleLocation, ModulePackage } from '../../upstream/module-source.ts';
+import type { ModulePackage } from '../../upstream/module-source.ts';
 import type { Layout } from '../../upstream/repack.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import type { ModuleDetails } from './details.ts';
 import { fetchModule } from './fetch-source.ts';
+import type { BoundLocation } from './record.ts';
 import { ModuleRegistry } from './registry.ts';
 
 export type VersionFacts = Pick<ModuleDetails, 'commit' | 'warnings'>;
@@ -19,13 +20,13 @@ export interface ModuleOrigin extends Origin {
   /** Whether modules at the same git revision can have one package, because it holds their whole repository. */
   readonly sharesPackages: boolean;
   /** Returns where the files of a version are. @throws NOT_FOUND */
-  location(listed: ListedVersion): Promise<ModuleLocation>;
+  location(listed: ListedVersion): Promise<BoundLocation>;
   /**
    * Puts the files at a location into the workspace of `Packer.pack`.
    * @param name the version or the shared package that they are for
    * @throws NOT_FOUND when the location no longer holds
    */
-  fetchFiles(location: ModulePackage, workspace: Workspace, name: string): Promise<Layout>;
+  fetchFiles(location: ModulePackage & BoundLocation, workspace: Workspace, name: string): Promise<Layout>;
   /** Returns what the page of a version shows about its origin. Asks no upstream. @throws STORAGE */
   describe?(version: Version): Promise<VersionFacts>;
 }
@@ -44,13 +45,19 @@ export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOr
     return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
   }
 
-  location(listed: ListedVersion): Promise<ModuleLocation> {
-    return this.ask((base) => this.registry(base).location(this.address, listed));
+  /** Leaves out a binding, which counts only in an own namespace. */
+  async location(listed: ListedVersion): Promise<BoundLocation> {
+    const { binding: _binding, ...location } = await this.askLocation(listed);
+    return location;
   }
 
-  fetchFiles(location: ModulePackage, workspace: Workspace): Promise<Layout> {
+  fetchFiles(location: ModulePackage, workspace: Workspace, _name: string): Promise<Layout> {
     const { parts, upstream, gitHosts: hosts } = this;
     return fetchModule(location, { client: parts.upstreamClient, upstream, hosts, ...workspace });
+  }
+
+  protected askLocation(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
+    return this.ask((base) => this.registry(base).location(this.address, listed));
   }
 
   private registry(base: string, upstream: Upstream = this.upstream): ModuleRegistry {

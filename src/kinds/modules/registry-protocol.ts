@@ -4,6 +4,7 @@ import { LarderError } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
+import { BINDING_HEADER, PRIVATE_MARK, writeBindingHeader } from './chain.ts';
 import type { MirroredModule } from './mirrored-module.ts';
 import type { ModuleParams, OpenModule } from './params.ts';
 import { moduleIn } from './params.ts';
@@ -18,7 +19,8 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
   router.get<ModuleParams>('/versions', async (req, res) => {
     const module = await open(res, moduleIn(req.params));
     const { value, stale } = await module.offer();
-    sendJson(req, res, { modules: [{ versions: value.versions.map(({ version }) => ({ version })) }] }, stale);
+    const modules = [{ versions: value.versions.map(({ version }) => ({ version })) }];
+    sendJson(req, res, { modules, ...(module.isPrivate && PRIVATE_MARK) }, stale);
   });
 
   // Trivy asks without a version, for the newest one.
@@ -32,6 +34,7 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     const url = access.origin(req) + (await access.link(res, path));
     const subdir = found.subdir && `//${toHeader(found.subdir)}`;
     const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
+    if (found.binding) res.set(BINDING_HEADER, writeBindingHeader(found.binding));
     // As a header, because not all clients read a location from a JSON body.
     res.status(204).set('X-Terraform-Get', `${url}${subdir}${checksum}`).end();
     if (!found.sha256) beginEarly(req, () => module.findVersion(version));

@@ -4,9 +4,12 @@ import { canonicalModuleVersion } from '../../address/version.ts';
 import type { LarderError } from '../../errors.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
-import { type ModuleLocation, parseLocation, readLocationHeader } from '../../upstream/module-source.ts';
+import { parseLocation, readLocationHeader } from '../../upstream/module-source.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
 import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
+
+import { readBindingHeader, saysPrivate } from './chain.ts';
+import type { BoundLocation } from './record.ts';
 
 /**
  * The module registry protocol, as a client of one registry.
@@ -29,7 +32,7 @@ export class ModuleRegistry {
         const version = canonicalModuleVersion(published);
         return version === undefined ? [] : [{ version, published, protocols: [], platforms: [] }];
       });
-      return { versions, warnings: [] };
+      return { versions, warnings: [], ...(saysPrivate(json) && { isPrivate: true }) };
     });
   }
 
@@ -37,17 +40,19 @@ export class ModuleRegistry {
    * Returns the location of a version, from JSON or else from a header. Resolves a relative one against the requested
    * URL, as clients do, even after a redirect.
    */
-  location(module: Module, listed: ListedVersion): Promise<ModuleLocation> {
+  location(module: Module, listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
     return inEitherSpelling(listed, (version) => this.locate(module, version));
   }
 
-  private async locate(module: Module, version: string): Promise<ModuleLocation> {
+  private async locate(module: Module, version: string): Promise<BoundLocation> {
     const document = new URL(`${module.path}/${version}/download`, this.base);
     const { headers, json } = await this.client.call(this.upstream, document);
     const { location, use_registry_credentials: credentials } = json ?? {};
     const text = location || readLocationHeader(headers);
     if (typeof text !== 'string') throw this.invalid(`a location for ${module.path} ${version}`);
-    if (!location || typeof credentials !== 'boolean') return parseLocation(text, document);
+    const binding = readBindingHeader(headers, document);
+    if (!location || typeof credentials !== 'boolean')
+      return { ...parseLocation(text, document), ...(binding && { binding }) };
     // With this property, the location is a plain URL of an archive.
     const url = this.client.resolveUrl(text, document);
     return { ...parseLocation(url.href, document), needsToken: credentials && isOwnFile(this.upstream, document, url) };

@@ -2,10 +2,10 @@ import { posix } from 'node:path';
 import type { Module } from '../../address/address.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
-import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
+import type { StoreParts } from '../../mirror/request-store.ts';
 import { computeSha256, type Files } from '../../storage/files.ts';
 import { moduleLayout, packagePath, recordName } from './layout.ts';
-import { type ExportedVersion, type ModuleRelease, moduleReleaseSchema, SHA256 } from './record.ts';
+import { type ExportedVersion, type ModuleRelease, SHA256 } from './record.ts';
 import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
 
 export interface StoredModuleParts extends StoreParts {
@@ -22,16 +22,15 @@ export class StoredModule {
 
   constructor(
     private readonly parts: StoredModuleParts,
-    private readonly store: RequestStore,
     private readonly address: Module,
   ) {
     this.directory = moduleLayout.directoryOf(`${address}`);
   }
 
-  /** Returns undefined unless the package of the version is stored. */
+  /** Returns undefined unless the package of the version is stored. @throws INTEGRITY for a damaged record */
   async find(version: Version): Promise<StoredRelease | undefined> {
     for (const directory of this.recordDirectories()) {
-      const release = await this.readRecord(this.recordOf(version, directory));
+      const release = await this.parts.packages.readRecord(this.recordOf(version, directory));
       if (!release || (directory !== this.directory && !release.anyCase)) continue;
       const stored = await this.parts.artifacts.stored.find(this.placeOf(release.package));
       if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
@@ -44,7 +43,6 @@ export class StoredModule {
     const { artifacts, catalog } = this.parts;
     const versions = new Set<Version>();
     for (const { version, path } of await this.listRecords()) {
-      if (path === undefined) continue;
       catalog.relate(this.directory, posix.dirname(path));
       const [file, digest] = await Promise.all([catalog.find(path), catalog.find(moduleLayout.hashPathOf(path))]);
       if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
@@ -66,10 +64,6 @@ export class StoredModule {
     return `${directory}/${recordName(version)}`;
   }
 
-  readRecord(path: string): Promise<ModuleRelease | undefined> {
-    return this.store.readRecord(path, moduleReleaseSchema);
-  }
-
   /** Returns where a package and its hash are stored. */
   placeOf(name: string): Place {
     const { catalog } = this.parts;
@@ -80,7 +74,8 @@ export class StoredModule {
   }
 
   /** Writes the record and the hash of an imported version, unless the version is stored. Its package is uploaded afterwards. */
-  async importVersion(version: Version, { package: name, subdir, sha256, anyCase }: ExportedVersion): Promise<void> {
+  async importVersion(version: Version, exported: ExportedVersion): Promise<void> {
+    const { package: name, subdir, sha256, anyCase, binding } = exported;
     if (await this.find(version)) return;
     const { artifacts, catalog, files } = this.parts;
     const place = this.placeOf(name);
@@ -94,7 +89,7 @@ export class StoredModule {
       await catalog.writeText(place.hashPath, sha256);
     }
     const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
-    const record = { location: { subdir }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
+    const record = { location: { subdir, binding }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
     await catalog.writeText(this.recordOf(version), JSON.stringify(record));
   }
 

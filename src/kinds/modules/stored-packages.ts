@@ -1,17 +1,31 @@
+import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
+import { parseDisposable } from '../../json.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 import { type Content, isInLayout } from '../../storage/layout.ts';
 import { type Entry, type Listing, splitPath } from '../../storage/listing.ts';
 import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
-import { hostnameIn, moduleLayout, packagePath, parseRecordName, recordName } from './layout.ts';
+import { packageRecordSchema } from './format-1.ts';
+import {
+  hostnameIn,
+  moduleLayout,
+  packageBeside,
+  packagePath,
+  parseModulePath,
+  parseRecordName,
+  recordName,
+} from './layout.ts';
 import { PackageIndex } from './package-index.ts';
+import { type ModuleRelease, moduleReleaseSchema } from './record.ts';
 
 /** What the record of a module's version says about its package. */
 export interface ModuleRecord {
   readonly version: Version;
-  /** The path of its package, stored or not; undefined when the record is damaged. */
-  readonly path: string | undefined;
+  /** The path of its package, stored or not. For a damaged record it is the package beside it, which a purge then removes. */
+  readonly path: string;
+  readonly isDamaged: boolean;
   /** Whether it also counts for addresses that differ in the case of letters. */
   readonly anyCase: boolean;
 }
@@ -21,11 +35,11 @@ export class StoredPackages extends StoredFiles {
   override readonly isSelfContained = false;
   private readonly index: PackageIndex;
 
-  /** @param own has the bindings of own modules, if there are any */
+  /** @param binders have the bindings of own modules */
   constructor(
     catalog: Catalog,
     files: Files,
-    private readonly own?: Pick<StoredFiles, 'listBound' | 'unbind'>,
+    private readonly binders: readonly Pick<StoredFiles, 'listBound' | 'unbind'>[] = [],
   ) {
     super(moduleLayout, catalog);
     this.index = new PackageIndex(files, (path) => catalog.readText(path));
@@ -36,11 +50,24 @@ export class StoredPackages extends StoredFiles {
     };
   }
 
+  /** Returns undefined when a version has no record. @throws INTEGRITY when it is damaged; STORAGE */
+  async readRecord(path: string): Promise<ModuleRelease | undefined> {
+    const text = await this.catalog.readText(path);
+    const release = parseDisposable(moduleReleaseSchema, text);
+    // The upgrade leaves a record of 0.1 as it is when it cannot verify the package.
+    if (release || text === undefined || parseDisposable(packageRecordSchema, text)) return release;
+    const { module, last: version } = parseModulePath(path);
+    const hint = `restore it, or run larder purge '${module} ${version}' to fetch or import the version again`;
+    throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+  }
+
   /** Returns the records in the listing of a module's directory. */
   readRecords(directory: string, listing: Listing): Promise<ModuleRecord[]> {
     const read = async (version: Version, entry: Entry): Promise<ModuleRecord> => {
-      const { package: name, anyCase = false } = await this.index.get(`${directory}/${recordName(version)}`, entry);
-      return { version, path: name && packagePath(hostnameIn(directory), name), anyCase };
+      const record = `${directory}/${recordName(version)}`;
+      const { package: name, anyCase = false } = await this.index.get(record, entry);
+      const path = name ? packagePath(hostnameIn(directory), name) : packageBeside(record);
+      return { version, path, isDamaged: !name, anyCase };
     };
     const reading = [...listing].flatMap(([name, entry]) => {
       const version = parseRecordName(name);
@@ -52,7 +79,7 @@ export class StoredPackages extends StoredFiles {
   override async list(): Promise<StoredFile[]> {
     const byPackage = new Map<string, Content[]>();
     const reading = (await this.listDirectories()).map(async ([directory]) => {
-      for (const { version, path = '' } of await this.readRecords(directory, await this.catalog.recall(directory))) {
+      for (const { version, path } of await this.readRecords(directory, await this.catalog.recall(directory))) {
         const contents = byPackage.get(path) ?? [];
         contents.push(contentOf(directory, version));
         byPackage.set(path, contents);
@@ -66,7 +93,6 @@ export class StoredPackages extends StoredFiles {
   override async listIn(directory: string, listing: Listing): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
     for (const { version, path } of await this.readRecords(directory, listing)) {
-      if (path === undefined) continue;
       const [owner, name] = splitPath(path);
       const file = this.describe(owner, name, owner === directory ? listing : await this.catalog.recall(owner));
       if (file?.size) files.push({ ...file, contents: [contentOf(directory, version)] });
@@ -74,16 +100,31 @@ export class StoredPackages extends StoredFiles {
     return files;
   }
 
+  /** Lists the versions of a module whose packages are stored. */
+  async listVersionsOf(module: Module): Promise<Content[]> {
+    const directory = moduleLayout.directoryOf(`${module}`);
+    return (await this.listIn(directory, await this.catalog.recall(directory))).flatMap(({ contents }) => contents);
+  }
+
+  /** Lists the versions whose records name no package. */
+  async listDamaged(): Promise<Content[]> {
+    const reading = (await this.listDirectories()).map(async ([directory]) => {
+      const records = await this.readRecords(directory, await this.catalog.recall(directory));
+      return records.filter(({ isDamaged }) => isDamaged).map(({ version }) => contentOf(directory, version));
+    });
+    return (await Promise.all(reading)).flat();
+  }
+
   override async countIn(directory: string): Promise<number> {
     return Math.min((await this.listIn(directory, await this.catalog.recall(directory))).length, 1);
   }
 
   override async listBound(): Promise<Content[]> {
-    return this.own?.listBound() ?? [];
+    return (await Promise.all(this.binders.map((binder) => binder.listBound()))).flat();
   }
 
   override async unbind(versions: readonly Content[]): Promise<void> {
-    await this.own?.unbind(versions);
+    for (const binder of this.binders) await binder.unbind(versions);
   }
 
   /** Saves the index, so that the next process need not read every record. */

@@ -1,11 +1,10 @@
 import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
-import type { Route } from '../../http/route.ts';
+import { type Route, route } from '../../http/route.ts';
 import { fileRoutes, recordRoutes, sendStored, type TransferParts } from '../../http/transfer.ts';
 import { packagePath } from './layout.ts';
 import type { MirroredModule } from './mirrored-module.ts';
-import type { CarriedBindings } from './own/carried-bindings.ts';
 import { moduleIn } from './params.ts';
 import { exportedVersionSchema } from './record.ts';
 
@@ -15,7 +14,7 @@ const PACKAGE_TYPE = 'application/gzip';
 export type ModuleTransferParts = TransferParts<Module, MirroredModule>;
 
 /** Carries versions and packages from one mirror to another. */
-export function moduleTransferRoutes(parts: ModuleTransferParts, bindings: CarriedBindings): Route[] {
+export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
   const { open, openSealed } = parts;
   return [
     ...recordRoutes({
@@ -25,14 +24,22 @@ export function moduleTransferRoutes(parts: ModuleTransferParts, bindings: Carri
       answer: z.union([exportedVersionSchema.partial({ sha256: true }), z.object({ elsewhere: z.string() })]),
       export: async (params) => {
         const module = open(moduleIn(params));
-        const version = parseVersion(params.version);
-        return { ...(await module.locate(version)), binding: await bindings.export(module.address, version) };
+        const location = await module.locate(parseVersion(params.version));
+        // The record of any other module stays as it was, so that `--since` does not carry it again.
+        return module.isPrivate || location.binding ? { ...location, isPrivate: module.isPrivate } : location;
       },
-      import: async (params, record) => {
-        const module = open(moduleIn(params));
-        const version = parseVersion(params.version);
-        await bindings.import(module.address, version, record);
-        await module.importVersion(version, record);
+      import: (params, record) => open(moduleIn(params)).importVersion(parseVersion(params.version), record),
+    }),
+    route({
+      method: 'post',
+      path: `${MODULE}/:version.json/check`,
+      summary: 'Ask whether the version of a module can be imported',
+      role: 'admin',
+      body: exportedVersionSchema,
+      answer: z.object({}),
+      handle: async ({ params, body }) => {
+        await open(moduleIn(params)).checkImport(parseVersion(params.version), body);
+        return {};
       },
     }),
     ...fileRoutes({

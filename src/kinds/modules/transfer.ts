@@ -1,11 +1,12 @@
+import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
 import { parseVersion } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
+import { ignoreNotFound, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
 import type { ParsedPath } from '../../storage/layout.ts';
 import { isInLayout } from '../../storage/layout.ts';
-import type { TransferState } from '../../transfer/admin-api.ts';
+import { type AdminApi, isBefore04, type TransferState } from '../../transfer/admin-api.ts';
 import { refuseRecord } from '../../transfer/export-reader.ts';
 import type { ExportWriter } from '../../transfer/export-writer.ts';
 import { upgradeExportedPath } from '../../transfer/format-1.ts';
@@ -13,10 +14,16 @@ import type { Importer } from '../../transfer/importer.ts';
 import { hashBytes } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { upgradeModuleRecord } from './format-1.ts';
-import { hostnameIn, moduleLayout, packagePath, parseModulePath, recordBeside, recordName } from './layout.ts';
-import { importConflict, shortCommit } from './own/bindings.ts';
+import { hostnameIn, moduleLayout, packagePath, parseModulePath, recordBeside, recordPath } from './layout.ts';
+import { rebindCommand } from './own/bindings.ts';
 import type { ExportedVersion } from './record.ts';
-import { exportedVersionSchema } from './record.ts';
+import { exportedVersionSchema, isPrivateVersion } from './record.ts';
+
+/**
+ * The file that an export has for a private version. The commands of 0.3 and 0.4 would drop the fields that they do not
+ * know, and hand the module to a mirror that serves it to everybody. They refuse this form, and go on with the rest.
+ */
+const privateRecordSchema = z.object({ private: exportedVersionSchema });
 
 /** Returns the role of a file in an export; undefined unless it is in the directory of a module. */
 function roleOf(path: string): ParsedPath['role'] | undefined {
@@ -49,13 +56,17 @@ export const moduleTransfer: Transfer = {
 };
 
 function recordOf({ address, version }: StoredVersion): string {
-  return `${moduleLayout.directoryOf(address)}/${recordName(version)}`;
+  return recordPath(address, version);
 }
 
 /** Reads the path of a version's record or package. @throws INVALID_ADDRESS */
 function versionAt(path: string): { module: Module; version: Version } {
   const { module, last } = parseModulePath(path);
   return { module, version: parseVersion(last) };
+}
+
+function routeOfRecord(module: Module, version: Version): string {
+  return `/admin/files/${recordPath(`${module}`, version)}`;
 }
 
 /** Returns the route that has the package of a version, in whichever directory the mirror keeps it. */
@@ -70,10 +81,11 @@ async function exportVersion(stored: StoredVersion, writer: ExportWriter): Promi
   if (!found.sha256) throw new LarderError('NOT_FOUND', 'its package is not intact', { hint: 'run larder verify' });
   const file = packagePath(hostnameIn(path), found.package);
   const state = await writer.download(file);
-  if (state === 'present' && writer.isCarried(path, hashBytes(JSON.stringify(found)))) return state;
+  const record = isPrivateVersion(found) ? { private: found } : found;
+  if (state === 'present' && writer.isCarried(path, hashBytes(JSON.stringify(record)))) return state;
   // A version may be new although an earlier export has carried its package for another module.
   const isNew = !writer.has(path) && writer.carried.earlier[file] !== undefined;
-  await writer.writeRecord(path, found);
+  await writer.writeRecord(path, record);
   return isNew ? 'stored' : state;
 }
 
@@ -83,31 +95,51 @@ async function importVersion(path: string, importer: Importer, named: Set<string
   const { module, version } = versionAt(path);
   const text = `${await reader.read(path)}`;
   const record =
-    parseDisposable(exportedVersionSchema, text) ?? upgradeModuleRecord(text, module, version) ?? refuseRecord(path);
+    parseDisposable(privateRecordSchema, text)?.private ??
+    parseDisposable(exportedVersionSchema, text) ??
+    upgradeModuleRecord(text, module, version) ??
+    refuseRecord(path);
   const file = packagePath(hostnameIn(path), record.package);
   named.add(file);
   const isLeftOut = reader.findEarlier(file) !== undefined;
   if (!isLeftOut) await reader.verify(file);
   const target = routeOfPackage(path);
   importer.targets.set(path, target);
-  const routeOfRecord = `/admin/files/modules/${module}/${version}.json`;
-  if (await importer.findTag(target)) {
-    if (record.binding) checkSameCommit(module, version, await server.json<ExportedVersion>(routeOfRecord), record);
-    return 'present';
-  }
+  if (record.binding || record.isPrivate || importer.isDryRun) await checkVersion(server, module, version, record);
+  if (await importer.findTag(target)) return 'present';
   if (importer.isDryRun) return 'stored';
-  await server.json(routeOfRecord, 'PUT', record);
+  await server.json(routeOfRecord(module, version), 'PUT', record);
   if (await importer.findTag(target)) return 'stored'; // the mirror has the package for another module
   if (isLeftOut) throw importer.explainSkippedExport(file, `${module}`);
   await importer.upload(file, `/admin/files/${upgradeExportedPath(file)}`);
   return 'stored';
 }
 
-/** @throws INTEGRITY when the mirror and the export have a version of an own module from different commits */
-function checkSameCommit(module: Module, version: Version, stored: ExportedVersion, exported: ExportedVersion): void {
-  const [here, there] = [stored.binding?.commit, exported.binding?.commit];
-  if (!here || !there || here === there) return;
-  throw importConflict(`${module}`, version, shortCommit(here), shortCommit(there));
+/**
+ * Asks the mirror whether it takes a version. An earlier release cannot be asked: 0.3 serves every module to anonymous
+ * clients, and 0.4 knows an own module only by its binding.
+ * @throws NOT_ALLOWED when the mirror would not keep the module private; INTEGRITY when it has the version from another commit
+ */
+async function checkVersion(
+  server: AdminApi,
+  module: Module,
+  version: Version,
+  record: ExportedVersion,
+): Promise<void> {
+  const route = routeOfRecord(module, version);
+  if (await server.json(`${route}/check`, 'POST', record).catch(ignoreNotFound)) return;
+  if (isPrivateVersion(record) && (!record.binding || (await isBefore04(server)))) {
+    const message = `${module} is private, and the mirror is of a release that would not keep it so`;
+    throw new LarderError('NOT_ALLOWED', message, { hint: 'upgrade the mirror, and import it again' });
+  }
+  // Without a stored version this fails, and there is nothing to compare. The import itself reports any other trouble.
+  const stored = record.binding && (await server.json<ExportedVersion>(route).catch(() => undefined));
+  const [here, there] = [stored?.binding?.commit, record.binding?.commit];
+  if (!here || here === there) return;
+  const message = `${module} ${version} is bound to commit ${here}, and in the export to ${there}`;
+  throw new LarderError('INTEGRITY', message, {
+    hint: `run ${rebindCommand(`${module}`, version)} to accept the export`,
+  });
 }
 
 /** Imports a package that no record names. */

@@ -18,8 +18,11 @@ export function toolTransferRoutes({ open, openSealed, files }: TransferParts<To
       path: `${TOOL}/:version.release.json`,
       noun: 'the release of a tool',
       schema: releaseSchema,
-      export: async (params) =>
-        (await ifStored(openSealed(toolIn(params)).release(parseVersion(params.version)))).value,
+      export: async (params) => {
+        const tool = openSealed(toolIn(params));
+        const { value: release } = await ifStored(tool.release(parseVersion(params.version)));
+        return { ...release, isPrivate: tool.isPrivate }; // the record may be older than the setting
+      },
       import: (params, release) => open(toolIn(params)).importRelease(parseVersion(params.version), release),
     }),
     route({

@@ -1,7 +1,6 @@
 import { bulkhead } from 'cockatiel';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
-import { LarderError } from '../../../errors.ts';
 import { remember } from '../../../remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
@@ -28,6 +27,8 @@ const boundSchema = z.record(z.string(), bindingSchema);
 type Binding = z.infer<typeof bindingSchema>;
 /** The bindings of one module. */
 export type Bound = Readonly<Record<Version, Binding>>;
+/** A directory at a commit. */
+export type FilesInGit = Pick<Binding, 'commit' | 'directory'>;
 export type Candidate = Omit<Binding, 'conflicts'> & { readonly version: Version };
 
 /**
@@ -61,11 +62,13 @@ export function rebindCommand(address: string, version: Version): string {
   return `larder purge --rebind '${address} ${version}'`;
 }
 
-/** Returns the error for an import of a version that this mirror has from other files. Both sides are named by their commit. */
-export function importConflict(address: string, version: Version, here: string, inExport: string): LarderError {
-  const message = `${address} ${version} is bound to commit ${here}, and in the export to ${inExport}`;
-  const hint = `to accept the export, run ${rebindCommand(address, version)} and import it again`;
-  return new LarderError('INTEGRITY', message, { hint });
+export function isSameFiles(one: FilesInGit, other: FilesInGit): boolean {
+  return one.commit === other.commit && one.directory === other.directory;
+}
+
+/** Names a directory at a commit for messages. */
+export function describeFiles({ commit, directory }: FilesInGit): string {
+  return `${shortCommit(commit)} ${directory}`.trim();
 }
 
 /** Returns one sentence for each tag that disagrees with the binding of a version. */
@@ -91,17 +94,25 @@ export class Bindings {
   constructor(private readonly store: StateStore) {}
 
   async read(module: string): Promise<Bound> {
-    const file = fileOf(module);
+    const file = bindingsPath(module);
     return parse(file, await this.store.readText(file));
   }
 
   /** Changes the bindings that are stored now, while no other replica does. Returns the new ones. */
   async update(module: string, change: (bound: Bound) => Bound): Promise<Bound> {
-    const file = fileOf(module);
+    const file = bindingsPath(module);
     const changeText = (text: string | undefined): string => JSON.stringify(change(parse(file, text)));
     const text = await this.store.write((files) => updateText(files, file, changeText));
     this.known.delete(file);
     return parse(file, text);
+  }
+
+  /** Ends the bindings of some versions. */
+  async remove(module: string, versions: readonly Version[]): Promise<void> {
+    const ending = new Set(versions);
+    await this.update(module, (bound) =>
+      Object.fromEntries(Object.entries(bound).filter(([each]) => !ending.has(each))),
+    );
   }
 
   /** Returns the bindings of all modules, and why the others cannot be read. Reads only the files that have changed. */
@@ -131,6 +142,6 @@ function parse(file: string, text: string | undefined): Bound {
   return text === undefined ? {} : parseStored(file, boundSchema, text, DAMAGED_HINT);
 }
 
-function fileOf(module: string): string {
+export function bindingsPath(module: string): string {
   return `${ROOT}/${module}${SUFFIX}`;
 }

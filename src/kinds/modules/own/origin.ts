@@ -11,13 +11,14 @@ import { fetchRevision } from '../../../upstream/git/fetch.ts';
 import { ALL_RIGHTS, gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../../upstream/http-client.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';
-import type { ModuleLocation, ModulePackage } from '../../../upstream/module-source.ts';
+import type { ModulePackage } from '../../../upstream/module-source.ts';
 import type { Layout } from '../../../upstream/repack.ts';
 import type { Upstream } from '../../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../../upstream/version-list.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import { rightsOf } from '../fetch-source.ts';
 import type { ModuleOrigin, VersionFacts } from '../origin.ts';
+import type { BoundLocation } from '../record.ts';
 import { type Bindings, type Bound, bind, type Candidate, describeConflicts, shortCommit } from './bindings.ts';
 import { checkOutModule } from './check-out.ts';
 import type { Refreshes } from './refreshes.ts';
@@ -93,13 +94,14 @@ export class ModuleInGit implements ModuleOrigin {
     return refresh >= this.parts.refreshes.lastFor(this.repository.address);
   }
 
-  async location({ version }: ListedVersion): Promise<ModuleLocation> {
+  async location({ version }: ListedVersion): Promise<BoundLocation> {
     // A listed version has no binding only if it has just been purged.
     const binding =
       (await this.parts.bindings.read(this.module.path))[version] ?? (await this.bindVersions(0)).bound[version];
     if (!binding) throw new LarderError('NOT_FOUND', `${this.repository.address} has no tag for ${version}`);
     const git = this.templates.repositoryOf(this.module).href;
-    return { source: { git, ref: binding.commit }, subdir: binding.directory };
+    const { tag, commit, date, directory } = binding;
+    return { source: { git, ref: commit }, subdir: directory, binding: { tag, commit, date } };
   }
 
   async describe(version: Version): Promise<VersionFacts> {

@@ -6,7 +6,7 @@ import type { Content } from '../../../storage/layout.ts';
 import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { Repositories } from '../../repositories/repositories.ts';
-import { Bindings, type Bound, describeConflicts } from './bindings.ts';
+import { type Bindings, type Bound, describeConflicts } from './bindings.ts';
 import { type GitOriginParts, ModuleInGit } from './origin.ts';
 import { Refreshes } from './refreshes.ts';
 import { TagLists } from './tag-lists.ts';
@@ -26,13 +26,14 @@ export class OwnModules {
   constructor(
     private readonly parts: SharedParts,
     private readonly repositories: Repositories,
+    bindings: Bindings,
     readonly hostname: string,
   ) {
     const { config, stateStore, upstreamClient, parsers, timing } = parts;
     this.templates = readTemplates(config.modules);
     const refreshes = new Refreshes(stateStore);
     this.originParts = {
-      bindings: new Bindings(stateStore),
+      bindings,
       refreshes,
       tagLists: new TagLists(refreshes, config.freshness.versions, timing.incompleteMs),
       gitHosts: config.git,
@@ -105,18 +106,15 @@ export class OwnModules {
 
   /** Lets versions be bound again, to the commits that their tags have now. @param versions from `listBound` @throws STORAGE */
   async unbind(versions: readonly Content[]): Promise<void> {
-    const byAddress = new Map<string, Set<string>>();
-    for (const { address, version } of versions) remember(byAddress, address, () => new Set<string>()).add(version);
+    const byAddress = new Map<string, string[]>();
+    for (const { address, version } of versions) remember(byAddress, address, () => []).push(version);
+    if (byAddress.size === 0) return;
     const known = (await this.listKnown()).filter(({ module }) => byAddress.has(`${module}`));
     if (known.length === 0) return;
     const repositories = known.map(({ repository }) => repository.address);
     await this.expire(repositories); // so that no replica binds from tags that it has fetched earlier
-    for (const { module } of known) {
-      const isKept = ([version]: [string, unknown]): boolean => !byAddress.get(`${module}`)?.has(version);
-      await this.originParts.bindings.update(module.path, (bound) =>
-        Object.fromEntries(Object.entries(bound).filter(isKept)),
-      );
-    }
+    for (const { module } of known)
+      await this.originParts.bindings.remove(module.path, byAddress.get(`${module}`) ?? []);
     await this.expire(repositories); // for lists that were made meanwhile, which report the old conflicts
   }
 

@@ -1,0 +1,31 @@
+/** What one Larder tells another about an own module, in the answers of the module registry protocol. Clients ignore it. */
+import type { IncomingHttpHeaders } from 'node:http';
+import * as z from 'zod';
+import { LarderError } from '../../errors.ts';
+import { type CarriedBinding, carriedBindingSchema } from './record.ts';
+
+/** Is added to the list of versions of a private module. */
+export const PRIVATE_MARK = { larder: { private: true } } as const;
+
+/** Comes with the location of a version, in the form of a URL's query. */
+export const BINDING_HEADER = 'larder-binding';
+
+const markedSchema = z.object({ larder: z.object({ private: z.literal(true) }) });
+
+export function saysPrivate(list: unknown): boolean {
+  return markedSchema.safeParse(list).success;
+}
+
+export function writeBindingHeader({ tag, commit, date }: CarriedBinding): string {
+  return `${new URLSearchParams({ tag, commit, date: `${date}` })}`;
+}
+
+/** @param url of the answer @throws UPSTREAM_INVALID */
+export function readBindingHeader(headers: IncomingHttpHeaders, url: URL): CarriedBinding | undefined {
+  const text = headers[BINDING_HEADER];
+  if (text === undefined) return undefined;
+  const { tag, commit, date } = Object.fromEntries(new URLSearchParams(`${text}`));
+  const { data } = carriedBindingSchema.safeParse({ tag, commit, date: Number(date) });
+  if (data) return data;
+  throw new LarderError('UPSTREAM_INVALID', `${url.host} sends a header ${BINDING_HEADER} that names no commit`);
+}
