@@ -2,6 +2,10 @@ import type { Place } from './stored-artifacts.ts';
 
 /** A file that never changes, stored or not: a provider's archive or a module's package. */
 export interface Artifact extends Place {
+  /** Replaces the limit of 4 GiB for what has limits of its own. */
+  readonly maxBytes?: number;
+  /** The record with the expected SHA-256, and what an operator can do when the upstream sends other bytes. */
+  readonly expectedBy?: { readonly record: string; readonly hint: string } | undefined;
   /** Returns the SHA-256 that it must have, in hexadecimal; undefined for what the mirror makes itself. */
   expectedSha256(): Promise<string | undefined>;
   /** Fetches the bytes from `offset` on. An upstream that cannot resume answers from offset 0. */

@@ -80,5 +80,5 @@ export class Audit {
 
 /** Returns the path of a request for logs: without its query, and without a ticket, which is a secret. */
 export function pathOf({ url = '', originalUrl = url }: Request): string {
-  return originalUrl.replace(/^\/get\/[^/]*/i, '').replace(/\?.*$/, '');
+  return originalUrl.replace(/^\/get\/[^/]*/i, '').replace(/\?.*/s, '');
 }

@@ -98,7 +98,7 @@ export class OuterBlocks {
   private listOuters(host: string): Outer[] {
     const { upstreams, standIns } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
-    const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|\/+$/, '');
+    const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|(?<!\/)\/+$/, '');
     // With credentials.forward the mirror has no token of its own to ask with.
     if (upstream && root && !upstream.forwardsToken) return [{ root, upstream }];
     return standIns.flatMap(({ hostname, outer }) => (hostname === host && outer ? [outer] : []));

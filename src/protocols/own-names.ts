@@ -36,7 +36,7 @@ export function refuseOwnNames(namespaces: OwnNamespaces, client: Client, hostna
   const [, service, namespace = ''] = readSegments(path);
   const query = new URLSearchParams(path.replace(/^[^?]*/, ''));
   const inQuery = [...query].flatMap(([key, value]) =>
-    key.includes('namespace') ? value.split(',') : (value.match(/[\w-]+(?=\/)/g) ?? []),
+    key.includes('namespace') ? value.split(',') : (value.match(/(?<![\w-])[\w-]+(?=\/)/g) ?? []),
   );
   for (const name of service?.toLowerCase() === 'modules' ? [namespace, ...inQuery] : []) {
     const refusal = namespaces.refusalAtPublicRegistry(`${hostname}/${name}`);

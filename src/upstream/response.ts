@@ -42,21 +42,39 @@ export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGe
 }
 
 /** Counts only the time spent waiting for the host, so that a slow disk is not held against it. */
-async function* atMinimumRate({ body, onBytes }: Response, stallMs: number): AsyncGenerator<Buffer> {
-  let period = { waitedMs: 0, bytes: 0 };
-  let askedAt = performance.now();
-  for await (const chunk of body) {
-    period.waitedMs += performance.now() - askedAt;
-    onBytes(chunk.length);
-    period.bytes += chunk.length;
-    if (period.waitedMs >= stallMs) {
-      if (period.bytes < (MIN_BYTES_PER_SECOND * period.waitedMs) / 1_000)
-        throw new Error(`it sends less than ${MIN_BYTES_PER_SECOND} bytes a second`);
-      period = { waitedMs: 0, bytes: 0 };
+async function* atMinimumRate({ body, onBytes, url }: Response, stallMs: number): AsyncGenerator<Buffer> {
+  const portionBytes = (MIN_BYTES_PER_SECOND * stallMs) / 1_000;
+  let portion = { waitedMs: 0, bytes: 0 };
+  let askedAt: number | undefined = performance.now();
+  const check = (): void => {
+    if (askedAt === undefined || portion.waitedMs + performance.now() - askedAt < stallMs) return;
+    const reason = `sends less than ${MIN_BYTES_PER_SECOND} bytes a second for ${stallMs / 1_000} s`;
+    const details = { connection: { reason, isTimeout: true, isAtProxy: false }, isHostDown: true };
+    body.destroy(new LarderError('UPSTREAM_UNREACHABLE', `${url.host} ${reason}`, details));
+  };
+  // Bytes that arrived while the process was busy are read after the timer and before the immediate.
+  const timer = setInterval(() => setImmediate(check), stallMs / 30).unref();
+  try {
+    for await (const chunk of body) {
+      portion = { waitedMs: portion.waitedMs + performance.now() - askedAt, bytes: portion.bytes + chunk.length };
+      if (portion.bytes >= portionBytes) portion = { waitedMs: 0, bytes: 0 };
+      onBytes(chunk.length);
+      askedAt = undefined;
+      yield chunk;
+      askedAt = performance.now();
     }
-    yield chunk;
-    askedAt = performance.now();
+  } finally {
+    clearInterval(timer);
   }
+}
+
+/** Frees the connection of an answer whose body is not needed, and its download slot, however slowly the body comes. */
+export function discard({ body }: Pick<Response, 'body'>): void {
+  const timer = setTimeout(() => body.destroy(), EXCERPT_MS).unref();
+  body
+    .dump()
+    .catch(() => {})
+    .finally(() => clearTimeout(timer));
 }
 
 /** Some hosts send a file compressed, whatever the request accepts. */

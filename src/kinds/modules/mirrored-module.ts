@@ -190,6 +190,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
     return this.downloadOf({
       ...place,
+      maxBytes: Number.POSITIVE_INFINITY, // `modules.limits` apply
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
       hash: (sha256) => sha256,

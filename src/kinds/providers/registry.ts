@@ -46,10 +46,13 @@ export class ProviderRegistry {
    */
   async release(provider: Provider, listed: ListedVersion): Promise<Release> {
     const name = `${provider} ${listed.version}`;
+    checkPlatforms(name, listed.platforms);
     const document = await this.anyPackage(provider, listed);
     this.noteFileHost(provider, document);
     const checksums = await this.checksums(name, document);
-    const packages = packagesOf(document, checksums.shasums);
+    const digests = listedIn(checksums.shasums);
+    const packages = packagesOf(document, digests);
+    checkPlatforms(name, Object.keys(packages));
     const release: Release = {
       packages,
       ...checksums,
@@ -58,7 +61,8 @@ export class ProviderRegistry {
     };
     const findPackages = async (platform: Platform): Promise<Release['packages']> => {
       const other = await this.package(provider, listed, platform);
-      const found = packagesOf(other, checksums.shasums);
+      const found = packagesOf(other, digests);
+      checkPlatforms(name, Object.keys(found));
       if (found[platform]) return found;
       const own = await this.checksums(name, other);
       return { [platform]: { filename: other.filename, sha256: other.shasum, checksums: own } };
@@ -83,7 +87,7 @@ export class ProviderRegistry {
       ]);
       await verifyShasums(this.upstream, name, keys, shasums, signature);
       const text = shasums?.toString() ?? '';
-      if (packagesOf(document, text)[document.platform])
+      if (packagesOf(document, listedIn(text))[document.platform])
         return { shasums: text, signature: signature?.toString('base64'), signingKeys: { gpg_public_keys: keys } };
       const said = `SHA256SUMS of ${name} does not list ${document.filename} with the SHA-256 that its registry gives`;
       throw new LarderError('INTEGRITY', said);
@@ -234,6 +238,20 @@ export function digestsIn(shasums: string): Map<string, string> {
   return digests;
 }
 
+/** Like `digestsIn`, but returns undefined for a release without SHA256SUMS. */
+function listedIn(shasums: string): ReadonlyMap<string, string> | undefined {
+  return shasums === '' ? undefined : digestsIn(shasums);
+}
+
+/** Each platform may cost a request. Go builds for fewer than 50. */
+const MAX_PLATFORMS = 100;
+
+/** @throws UPSTREAM_INVALID */
+function checkPlatforms(name: string, platforms: readonly string[]): void {
+  if (platforms.length > MAX_PLATFORMS)
+    throw new LarderError('UPSTREAM_INVALID', `${name} has more than ${MAX_PLATFORMS} platforms`);
+}
+
 /** After so many package documents have failed with 5xx, the registry counts as down and no more are requested. */
 const MAX_FAILED_PLATFORMS = 3;
 
@@ -280,13 +298,12 @@ type PackageDocument = z.infer<typeof packageDocument> & { readonly platform: Pl
  * Returns the packages of all platforms whose archives are named like that of the document. Returns none when
  * SHA256SUMS and the document do not agree.
  */
-function packagesOf(document: PackageDocument, shasums: string): Release['packages'] {
+function packagesOf(document: PackageDocument, digests: ReadonlyMap<string, string> | undefined): Release['packages'] {
   const { platform, filename, shasum, packages } = document;
-  const digests = digestsIn(shasums);
-  if (shasums !== '' && digests.get(filename) !== shasum) return {};
+  if (digests && digests.get(filename) !== shasum) return {};
   const found: Release['packages'] = { [platform]: { filename, sha256: shasum } };
   const [prefix = ''] = filename.split(`${platform}.zip`);
-  for (const [name, sha256] of digests) {
+  for (const [name, sha256] of digests ?? []) {
     const [, other] = name.startsWith(prefix)
       ? (/^([a-z0-9]+_[a-z0-9]+)\.zip$/.exec(name.slice(prefix.length)) ?? [])
       : [];
