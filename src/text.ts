@@ -32,3 +32,12 @@ export function shellWord(text: string): string {
 export function quoteForSh(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
+
+/** Decodes `%C3%BC` to `ü`. Returns a text with an invalid escape as it is. */
+export function percentDecode(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

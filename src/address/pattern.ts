@@ -1,4 +1,5 @@
 import { LarderError } from '../errors.ts';
+import { percentDecode } from '../text.ts';
 import { parseHostname } from './address.ts';
 import { parseRange, satisfies, type Version } from './version.ts';
 import { wildcardSource } from './wildcards.ts';
@@ -55,7 +56,8 @@ export class Pattern {
     if (address.includes('://')) throw this.invalid('leave out the scheme');
     if (parts.includes('')) throw this.invalid('one of its parts is empty');
     if (parts.some((part) => part.includes('**'))) throw this.invalid('** can only be its last part');
-    if (path.some((part) => /[^\p{L}\p{N}_.:~+@%*-]/u.test(part))) throw this.invalid('its only wildcard is *');
+    if (path.some((part) => /[^\p{L}\p{N}_.:~+@%*-]/u.test(part)))
+      throw this.invalid('its only wildcard is *; write other signs as in a URL, such as %28 for (');
     this.parts = [hostname.includes('*') ? hostname : parseHostname(hostname), ...path];
     this.expression = compile(this.parts);
     this.constraints = constraints;
@@ -64,7 +66,7 @@ export class Pattern {
 
   /** Returns whether the address fits, whatever the constraints are. */
   matches(address: string): boolean {
-    return this.expression.test(address);
+    return this.expression.test(comparable(address));
   }
 
   /** Returns whether any address of the host can fit. */
@@ -122,6 +124,16 @@ function selects(pattern: Pattern, { kind, address, version }: Subject): boolean
   return constraints === '' || (version !== undefined && satisfies(version, constraints));
 }
 
+/** Gives all spellings of a repository's address the same text: `Z%C3%BCrich`, and `Zürich` in both forms of Unicode. */
+export function comparable(address: string): string {
+  if (!/[%\P{ASCII}]/u.test(address)) return address;
+  // An encoded slash or star stays, so that it becomes no separator or wildcard.
+  return address
+    .replace(/(?:%(?!2[af])[\da-f]{2})+/gi, percentDecode)
+    .normalize()
+    .toLowerCase();
+}
+
 function compile(parts: readonly string[]): RegExp {
   // Stars at the end also stand for parts that are not there.
   const address = parts
@@ -134,5 +146,5 @@ function compile(parts: readonly string[]): RegExp {
         ),
     )
     .join('/');
-  return new RegExp(`^${wildcardSource(address, '[^/]')}(?:/|$)`, 'iu');
+  return new RegExp(`^${wildcardSource(comparable(address), '[^/]')}(?:/|$)`, 'iu');
 }

@@ -1,6 +1,6 @@
 /** The form in which blocks go from one mirror to another: in the manifest of an export, and along a chain. */
 import * as z from 'zod';
-import { Pattern } from '../address/pattern.ts';
+import { comparable, Pattern } from '../address/pattern.ts';
 import { wildcardSource } from '../address/wildcards.ts';
 import { textAcceptedBy } from '../storage/state.ts';
 
@@ -59,5 +59,5 @@ export function overlap(one: Pick<Pattern, 'parts'>, other: Pattern): boolean {
 }
 
 function fits(wildcards: string, text: string): boolean {
-  return new RegExp(`^${wildcardSource(wildcards)}$`).test(text);
+  return new RegExp(`^${wildcardSource(comparable(wildcards))}$`).test(comparable(text));
 }

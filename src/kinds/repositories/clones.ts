@@ -15,6 +15,7 @@ import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storag
 import type { Redis } from '../../storage/redis.ts';
 import { checkBundle, fingerprint, listRefs, readBundle, writeBundle } from '../../upstream/git/bundle.ts';
 import { GitError, runGit } from '../../upstream/git/process.ts';
+import { cloneNameOf, pathOfClone } from './address.ts';
 import { bundlePath, repositoryLayout } from './layout.ts';
 
 const NOTE = 'bundle.json';
@@ -60,7 +61,7 @@ export class Clones {
 
   directoryOf(address: string): string {
     const [host = '', ...path] = address.split('/');
-    return resolve(this.root, host, `${encodeURIComponent(path.join('/'))}.git`);
+    return resolve(this.root, host, `${cloneNameOf(path.join('/'))}.git`);
   }
 
   /** Lists the clones, and whether each has ever had a bundle. */
@@ -69,7 +70,7 @@ export class Clones {
     const clones = [];
     for (const host of await list(this.root)) {
       for (const name of (await list(join(this.root, host))).filter((name) => name.endsWith('.git'))) {
-        const address = `${host}/${decodeURIComponent(name.slice(0, -'.git'.length))}`;
+        const address = `${host}/${pathOfClone(name.slice(0, -'.git'.length))}`;
         clones.push({ address, wasStored: (await this.readNote(address)) !== undefined });
       }
     }

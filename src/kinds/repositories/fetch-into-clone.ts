@@ -6,7 +6,7 @@ import { noteMove } from '../../upstream/git/moves.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import { ALL_RIGHTS, Remote, type Rights } from '../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
-import { addressOf, REPOSITORY_PATH } from './address.ts';
+import { addressOf, isRepositoryPath } from './address.ts';
 import type { Clones } from './clones.ts';
 
 export interface FetchParts {
@@ -35,7 +35,7 @@ export function fetchIntoClone(
   const { upstreamClient: client, policy, gitHosts: hosts, clones, hasOwnModules } = parts;
   // A redirect must not open a repository that clients may not have by its own name.
   const rightsFor = (url: URL): Rights => {
-    if (!REPOSITORY_PATH.test(url.pathname))
+    if (!isRepositoryPath(url))
       throw new LarderError(
         'UPSTREAM_INVALID',
         `${repository.address} redirects to a path that no repository can have`,

@@ -97,10 +97,12 @@ export function git(openFor: (client: Client, url: URL) => MirroredRepository, a
     const { data: pointer } = pointerSchema.safeParse({ oid: req.params.oid, size: Number(req.params.size) });
     if (!pointer) throw new LarderError('INVALID_ADDRESS', 'no Git LFS file can have this name');
     await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
-    res.type('application/octet-stream').set('Cache-Control', 'private');
+    res.type('application/octet-stream').set({ 'Cache-Control': 'private', ETag: `"${pointer.oid}"` });
+    if (req.fresh) return void res.status(304).end();
+    if (req.method === 'HEAD') return void res.end();
     await limit.execute(() => pipeline(repository.readLargeFile(pointer), res.setTimeout(STALLED_MS)));
     const subject = { kind: 'repository', address: repository.address } as const;
-    if (req.method === 'GET') req.app.locals.audit.recordPart(req, clientOf(res), subject);
+    req.app.locals.audit.recordPart(req, clientOf(res), subject);
   });
 
   return router;

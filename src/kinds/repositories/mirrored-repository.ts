@@ -18,7 +18,7 @@ import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.t
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
 import type { Packer, Workspace } from '../../upstream/module-packer.ts';
 import { createCounter } from '../../upstream/unpack.ts';
-import { addressOf, REPOSITORY_PATH, repositoryUrl } from './address.ts';
+import { addressOf, isRepositoryPath, repositoryUrl } from './address.ts';
 import { type FetchParts, type FetchWork, fetchIntoClone } from './fetch-into-clone.ts';
 
 const COMMIT = /^[0-9a-f]{40}$/;
@@ -53,11 +53,13 @@ export class MirroredRepository {
     url: URL,
   ) {
     const { client } = view;
-    const { host, pathname } = url;
+    const { host } = url;
     this.address = addressOf(url);
     const path = this.address.slice(host.length + 1);
-    if (!REPOSITORY_PATH.test(pathname) || path.length > 200)
-      throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`);
+    if (!isRepositoryPath(url))
+      throw new LarderError('INVALID_ADDRESS', `${host} can have no repository ${JSON.stringify(path.slice(0, 100))}`, {
+        hint: 'a path has at most 200 characters, and none of \\ % ; ? # *',
+      });
     const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
     if (refusal) throw refusal;
     this.url = repositoryUrl(parts.gitHosts, url);

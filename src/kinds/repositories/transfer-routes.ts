@@ -2,6 +2,7 @@ import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import { hasCode } from '../../errors.ts';
 import { type Route, route } from '../../http/route.ts';
+import { percentDecode } from '../../text.ts';
 import type { Clones } from './clones.ts';
 import { repositoryIn } from './git-protocol.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
@@ -10,9 +11,9 @@ const BUNDLE = '/files/repositories/:hostname/*path.bundle';
 
 /** Carries git repositories from one mirror to another. @param openSealed asks no upstream */
 export function repositoryTransferRoutes(openSealed: (url: URL) => MirroredRepository, clones: Clones): Route[] {
-  // The inventory writes a space as `%20`, which clients encode once more.
+  // An address writes a space as `%20`, which clients encode once more.
   const open = ({ hostname, path }: { hostname: string; path: string[] }): MirroredRepository =>
-    openSealed(repositoryIn({ hostname, path: path.map((part) => part.replaceAll('%20', ' ')) }));
+    openSealed(repositoryIn({ hostname, path: path.map(percentDecode) }));
   return [
     route({
       method: 'get',
