@@ -22,6 +22,7 @@ import { AnswerCache } from './http/answer-cache.ts';
 import { application } from './http/application.ts';
 import { Audit } from './http/audit.ts';
 import { ClientAddresses } from './http/client-address.ts';
+import { answerConditionally } from './http/conditions.ts';
 import { errorHandler } from './http/errors.ts';
 import { health } from './http/health.ts';
 import { login } from './http/login.ts';
@@ -75,6 +76,7 @@ import { upgradePaths } from './upgrade/paths.ts';
 import { PrivatePackages } from './upgrade/private-packages.ts';
 import { readLastUses } from './upgrade/store/last-use.ts';
 import { upgradeStore } from './upgrade/store/upgrade.ts';
+import type { ServiceId } from './upstream/discovery.ts';
 import { Packer } from './upstream/module-packer.ts';
 import type { Upstream } from './upstream/upstream.ts';
 
@@ -189,8 +191,8 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
 
   upstreamClient.health.start(background, logger);
   const unstored = new MetadataCache(inMemory(), cacheTiming, metrics);
-  const discoverServices = async (upstream: Upstream) => {
-    const services = await discoverCached(upstreamClient, upstream, { metadata, unstored, freshMs: discovery });
+  const discoverServices = async (upstream: Upstream, needed?: ServiceId) => {
+    const services = await discoverCached(upstreamClient, upstream, { metadata, unstored, freshMs: discovery }, needed);
     outerBlocks.noteServices(upstream.hostname, services);
     return services;
   };
@@ -310,7 +312,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     browse.updateDescriptions({ readsPackages: false }).catch(() => {}); // the next update forgets them too
   };
 
-  const app = express().disable('x-powered-by').disable('etag');
+  const app = answerConditionally(express().disable('x-powered-by'));
   const addresses = new ClientAddresses(config.trustedProxies);
   app.locals.doors = allKinds.flatMap(({ doors }) => doors);
   app.locals.audit = new Audit(config.log.audit, logger, usage, addresses);
@@ -329,6 +331,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     traffic,
     usage,
     failures,
+    mismatches: artifacts.mismatches,
     issued,
     tickets,
     access,

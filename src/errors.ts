@@ -57,6 +57,8 @@ export interface ErrorDetails {
   readonly isPartMissing?: boolean | undefined;
   /** Git cannot fetch this ref alone, or not without its history. A fetch of all branches and tags may succeed. */
   readonly needsFullFetch?: boolean | undefined;
+  /** With NOT_FOUND: it follows from a cached answer, which is soon asked for again, so it is not cached itself. */
+  readonly isDerived?: boolean | undefined;
   /** Only for the log. */
   readonly cause?: unknown;
 }
@@ -70,6 +72,7 @@ export class LarderError extends Error {
   readonly isHostDown: boolean | undefined;
   readonly isPartMissing: boolean | undefined;
   readonly needsFullFetch: boolean | undefined;
+  readonly isDerived: boolean | undefined;
 
   constructor(
     readonly code: ErrorCode,
@@ -83,6 +86,7 @@ export class LarderError extends Error {
     this.connection = details.connection;
     this.isHostDown = details.isHostDown;
     this.isPartMissing = details.isPartMissing;
+    this.isDerived = details.isDerived;
     this.needsFullFetch = details.needsFullFetch;
   }
 }

@@ -2,6 +2,7 @@ import type { Failures } from '../activity/failures.ts';
 import type { Traffic } from '../activity/traffic.ts';
 import type { Usage } from '../activity/usage.ts';
 import type { Background } from '../background.ts';
+import type { Mismatches } from '../cache/mismatches.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
 import { readStatus } from '../doctor/status.ts';
 import type { Access } from '../http/access.ts';
@@ -46,6 +47,7 @@ interface AdminParts {
   readonly traffic: Traffic;
   readonly usage: Usage;
   readonly failures: Failures;
+  readonly mismatches: Mismatches;
   readonly issued: IssuedTokens;
   readonly tickets: Tickets;
   readonly access: Access;
@@ -60,6 +62,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
   const { config, files, background, seal, workers } = base;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
+    ...(await parts.mismatches.describe()),
     ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
   const getStatus = () => readStatus(inventory, traffic, base, listWarnings);

@@ -44,6 +44,7 @@ interface ReadOptions<T> {
   startedAt?: number;
   validity?: Validity;
   isComplete?: (value: T) => boolean;
+  isDoubtful?: (value: T) => boolean;
   isCurrent?: (value: T) => boolean;
   findStored?: () => Promise<T | undefined>;
   hosts?: HostState;
@@ -91,6 +92,7 @@ export class MetadataCache {
    * @param key what is asked and the address, such as `versions registry.example.com/acme/widget`; details may follow
    * @param freshMs how long an answer is served without asking again, in milliseconds
    * @param isComplete tells whether an answer has what the client wants; if not, it is soon asked for again
+   * @param isDoubtful tells whether an answer may be a passing fault; it is soon asked for again, too, but may stand in
    * @param isCurrent turns false when an answer is known to have changed; it then only stands in, however young it is
    * @param findStored finds what stands in when there is no old answer
    * @param hosts while they are in trouble, nobody waits for them who can have something else
@@ -102,7 +104,7 @@ export class MetadataCache {
     const { value, fetchedAt, stale } = answer;
     if (stale?.code === 'SEALED') return answer; // nothing replaces it until the seal is lifted
     this.latest.set(key, fetchedAt);
-    options.validity?.until(stale ? 0 : fetchedAt + freshMs);
+    options.validity?.until(stale ? 0 : fetchedAt + this.maxAgeOf(value, freshMs, options));
     options.validity?.while(() => this.latest.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
     return answer;
   }
@@ -132,7 +134,7 @@ export class MetadataCache {
     const { startedAt = performance.now(), isComplete = () => true, findStored, hosts } = options;
     const isFresh = ({ value, fetchedAt, isUnconfirmed }: Answer<T>): boolean => {
       if (options.isCurrent?.(value) === false) return false;
-      const maxAgeMs = isComplete(value) ? freshMs : Math.min(freshMs, this.options.incompleteMs);
+      const maxAgeMs = this.maxAgeOf(value, freshMs, options);
       return !isUnconfirmed && Math.abs(Date.now() - fetchedAt) < maxAgeMs; // the clock may have been ahead
     };
     const remembered = await this.documents.get<Answer<T>>(key);
@@ -170,6 +172,11 @@ export class MetadataCache {
       const standIn = await findStandIn(error as LarderError);
       return standIn ?? within(startedAt + this.options.deadlineMs - performance.now(), loading.answer, tooLate);
     }
+  }
+
+  private maxAgeOf<T>(value: T, freshMs: number, { isComplete, isDoubtful }: ReadOptions<T>): number {
+    const isSound = isComplete?.(value) !== false && !isDoubtful?.(value);
+    return isSound ? freshMs : Math.min(freshMs, this.options.incompleteMs);
   }
 
   /** Waits for an answer for as long as a client would that can have something else. */
@@ -217,7 +224,7 @@ export class MetadataCache {
       void this.documents.set(key, kept, this.options.keepMs); // clients need not wait for the disk
       return answer;
     } catch (error) {
-      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      if (!hasCode(error, 'NOT_FOUND') || error.isDerived) throw error;
       this.absent.set(key, error);
       if (known) this.withdrawn.set(key, known.fetchedAt);
       throw error;

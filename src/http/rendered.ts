@@ -1,5 +1,6 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { gzipSync } from 'node:zlib';
+import { isNotModified } from './conditions.ts';
 
 /** A smaller body fits into one packet as it is. */
 const COMPRESSED_FROM_BYTES = 1_024;
@@ -30,8 +31,7 @@ export class Rendered {
   /** Sends the answer, or 304 to a client that has it. Returns the size of what was sent in bytes. */
   send(req: IncomingMessage, res: ServerResponse): number {
     const { headers, body } = this.choose(req.headers['accept-encoding'] ?? '');
-    const { etag } = this.plain.headers;
-    if (etag && req.headers['if-none-match']?.includes(etag)) {
+    if (isNotModified(req, headers.etag)) {
       res.writeHead(304, headers).end();
       return 0;
     }

@@ -1,5 +1,5 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import { discover, discoveryKey, discoveryUrl, type Services } from '../upstream/discovery.ts';
+import { discover, discoveryKey, discoveryUrl, type ServiceId, type Services } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
@@ -13,14 +13,21 @@ interface DiscoveryCaches {
   readonly freshMs: number;
 }
 
-/** Returns the services of a registry from the cache, or from its discovery document. @throws as `discover` */
+/**
+ * Returns the services of a registry from the cache, or from its discovery document.
+ * @param needed a document without this service is soon asked for again
+ * @throws as `discover`
+ */
 export async function discoverCached(
   client: UpstreamClient,
   upstream: Upstream,
   { metadata, unstored, freshMs }: DiscoveryCaches,
+  needed?: ServiceId,
 ): Promise<Services> {
   const key = discoveryKey(upstream);
   const cache = client.network.secrets.hide(key) === key ? metadata : unstored;
   const load = (): Promise<Services> => discover(client, upstream);
-  return (await cache.read(key, freshMs, load, { hosts: client.health.of(() => [discoveryUrl(upstream)]) })).value;
+  const isDoubtful = (services: Services): boolean => needed !== undefined && !services[needed];
+  const hosts = client.health.of(() => [discoveryUrl(upstream)]);
+  return (await cache.read(key, freshMs, load, { isDoubtful, hosts })).value;
 }

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type * as z from 'zod';
 import type { Version } from '../address/version.ts';
+import type { Artifact } from '../cache/artifact.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
@@ -88,6 +89,12 @@ export class FirstReleases<R> {
     const { release } = await this.form.merge(version, first, imported);
     if (!first) await this.confirm(version, release, await this.readRemains(version));
     await this.parts.catalog.writeText(this.form.recordOf(version), JSON.stringify(release));
+  }
+
+  /** Says what to do about a download that differs from the record, which only an operator may replace. */
+  adviseOnMismatch(version: Version): Artifact['expectedBy'] {
+    const hint = `if it happens again, ask its publisher; to accept a corrected release, run ${this.purgeCommand(version)}`;
+    return { record: this.form.recordOf(version), hint };
   }
 
   /** Describes where an artifact is. @param record the file that has its SHA-256, if that is not the release's record */

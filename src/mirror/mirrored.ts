@@ -300,6 +300,7 @@ export abstract class Mirrored<
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: ({ versions }) => suffices?.(versions.map(({ version }) => version)) ?? true,
+      isDoubtful: ({ versions }) => versions.length === 0,
       isCurrent: (list) => this.origin.isCurrent?.(list) ?? true,
       findStored: async () =>
         (await this.listStoredIfKnown()).length > 0 ? { versions: [], warnings: [] } : undefined,

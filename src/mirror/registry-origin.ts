@@ -1,6 +1,6 @@
 import { Module, type Provider } from '../address/address.ts';
 import { hasCode } from '../errors.ts';
-import { discover, type Services, serviceUrl } from '../upstream/discovery.ts';
+import { discover, type ServiceId, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -12,8 +12,8 @@ import type { RegistryHosts, Service } from './registry-hosts.ts';
 export interface RegistryParts {
   readonly upstreamClient: UpstreamClient;
   readonly registryHosts: RegistryHosts;
-  /** Returns the services of a registry, from the cache if it can. */
-  readonly discover: (upstream: Upstream) => Promise<Services>;
+  /** Returns the services of a registry, from the cache if it can. @param needed as for `discoverCached` */
+  readonly discover: (upstream: Upstream, needed?: ServiceId) => Promise<Services>;
 }
 
 /** A provider or a module at a registry, whose API is found by service discovery. */
@@ -60,11 +60,14 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
   protected async ask<T>(question: (base: string) => Promise<T>): Promise<T> {
     const { upstream, service } = this;
     const { upstreamClient, registryHosts, discover: findServices } = this.parts;
-    const base = serviceUrl(await findServices(upstream), `${service}.v1`, upstream.hostname);
+    const id = `${service}.v1` as const;
+    const base = serviceUrl(await findServices(upstream, id), id, upstream.hostname);
     registryHosts.noteApi(upstream, service, new URL(base));
     return question(base).catch(async (error) => {
-      if (hasCode(error, 'NOT_FOUND')) await discover(upstreamClient, upstream);
-      throw error;
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+      const current = (await discover(upstreamClient, upstream))[id] ?? base;
+      if (current === base) throw error;
+      return question(current); // the API has moved since the document was cached
     });
   }
 }

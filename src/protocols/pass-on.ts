@@ -51,10 +51,11 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
 
 /** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */
 function bareRequest({ method, headers }: Request): IncomingMessage {
-  const { accept = '*/*', 'accept-encoding': encoding = 'identity' } = headers;
+  const { accept = '*/*', 'accept-encoding': encoding = 'identity', 'if-none-match': known } = headers;
+  const kept = { accept, 'accept-encoding': encoding, ...(known && { 'if-none-match': known }) };
   const bare = new IncomingMessage(new Socket());
   bare.push(null);
-  return Object.assign(bare, { method, headers: { accept, 'accept-encoding': encoding }, complete: true });
+  return Object.assign(bare, { method, headers: kept, complete: true });
 }
 
 async function relay(answer: IncomingMessage, res: Response): Promise<void> {

@@ -176,6 +176,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     const place = this.records.placeOfArchive(version, build);
     const artifact: Artifact = {
       ...place,
+      expectedBy: upload ? undefined : this.records.adviseOnMismatch(version),
       expectedSha256: async () => {
         const { value } = await (upload ? this.releaseAtAnyAge(version, build) : this.release(version, build));
         return value.packages[build]?.sha256;

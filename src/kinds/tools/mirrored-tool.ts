@@ -130,6 +130,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
     const artifact: Artifact = {
       ...this.records.placeOfFile(version, file),
+      expectedBy: upload ? undefined : this.records.adviseOnMismatch(version),
       expectedSha256: async () => sha256,
       fetch: async (offset, signal) => {
         if (upload) return upload;
