@@ -1,5 +1,5 @@
 import { Agent } from 'node:https';
-import { expect, vi } from 'vitest';
+import { beforeAll, expect, vi } from 'vitest';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { type PublishedProvider, startRegistry, wrongBit } from '../support/registry.ts';
 import { atEnd, testWith } from '../support/resources.ts';
@@ -19,12 +19,16 @@ const start = (redirect: boolean): Promise<Larder> => {
     config: { s3: { ...s3.settings, redirect }, access, listen: { keepAlive: '620s' } },
   });
 };
-const [larder, redirecting] = await Promise.all([start(false), start(true)]);
 const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': Buffer.from('') }));
 const [hot, cold] = [registry.provider('acme/hot'), registry.provider('acme/cold')];
 const modules = [registry.module('acme/net/aws', { '1.0.0': source })];
-const { job } = await redirecting.admin('POST', '/warm', { providers: [`${hot}`, `${cold}`], modules });
-await vi.waitUntil(async () => (await larder.admin('GET', `/jobs/${job}`)).state === 'done', 20_000);
+
+let larder: Larder, redirecting: Larder;
+beforeAll(async () => {
+  [larder, redirecting] = await Promise.all([start(false), start(true)]);
+  const { job } = await redirecting.admin('POST', '/warm', { providers: [`${hot}`, `${cold}`], modules });
+  await vi.waitUntil(async () => (await larder.admin('GET', `/jobs/${job}`)).state === 'done', 20_000);
+});
 
 const DOWNLOADS = /^GET .*\.(?:zip|gz)$/;
 const pathOf = (provider: PublishedProvider): string => `/providers/${provider}/${provider.archive().name}`;
@@ -39,12 +43,14 @@ test('a warm init moves no bytes from the bucket', async () => {
   await install(larder, 'mirror');
   const before = s3.count(DOWNLOADS);
   await install(larder, 'host');
-  expect([before, s3.count(DOWNLOADS), registry.count(hot.archive().name)]).toEqual([2, 2, 1]);
+  expect({ before, after: s3.count(DOWNLOADS) }).toEqual({ before: 2, after: 2 });
+  expect(registry.count(hot.archive().name)).toBe(1);
 });
 
 test('with redirect, clients download from the bucket', async () => {
   const { status, headers } = await redirecting.get(pathOf(hot));
-  expect([status, headers['cache-control']]).toEqual([307, 'no-store']);
+  expect(status).toBe(307);
+  expect(headers['cache-control']).toBe('no-store');
   expect(headers.location).toContain(s3.settings.endpoint);
   const before = s3.count(DOWNLOADS);
   await Promise.all([install(redirecting, 'mirror'), install(redirecting, 'host')]);
@@ -73,7 +79,8 @@ test('while the bucket is down, local copies are served and the rest comes verif
   const repair = s3.on('', unreachable);
   await expect.poll(readMetrics, { timeout: 10_000 }).toContain('\nlarder_store_up 0');
   const ready = await larder.get('/readyz');
-  expect([ready.status, ready.json().warnings]).toEqual([200, [expect.stringContaining('ECONNRESET')]]);
+  expect(ready.status).toBe(200);
+  expect(ready.json().warnings).toEqual([expect.stringContaining('ECONNRESET')]);
 
   const [fresh, tampered] = [registry.provider('acme/fresh'), registry.provider('acme/tampered')];
   const other = registry.serve('https://files.example.test/other.zip', zip({ 'other.tf': Buffer.from('') }));
@@ -87,7 +94,7 @@ test('while the bucket is down, local copies are served and the rest comes verif
       ({ status }) => status,
       () => 'cut off',
     ),
-  ).not.toBe(200);
+  ).toBeOneOf(['cut off', 502]);
   expect((await redirecting.get(pathOf(hot))).body.equals(hot.archive().bytes)).toBe(true);
   await expect(larder.admin('PUT', '/seal', { sealed: true })).rejects.toThrow('the bucket larder-tests failed');
   await expect(larder.admin('POST', '/gaps', { providers: [`${hot}`] })).rejects.toThrow(
@@ -108,7 +115,8 @@ test('a replica that has been idle gives out links and OCI manifests while the b
   await idle.admin('GET', '/status');
   const repair = s3.on('', unreachable);
   const { status, body } = await idle.get(`/providers/${hot}/1.0.0.json`, { headers });
-  expect.soft([status, `${body}`]).toEqual([200, expect.stringContaining('/get/')]);
+  expect.soft(status).toBe(200);
+  expect.soft(`${body}`).toContain('/get/');
   const index = await idle.get(`/v2/providers/${hot}/manifests/1.0.0`);
   expect.soft(index.status, `${index.body}`).toBe(200);
   const blob = await idle.get(`/v2/providers/${hot}/blobs/sha256:${hot.archive().sha256}`);
@@ -121,7 +129,8 @@ test('a bucket that falls silent leaves the registry time to answer', async () =
   const provider = registry.provider('acme/unanswered');
   s3.on('acme/unanswered', () => {});
   const { status, json } = await redirecting.get(`/providers/${provider}/1.0.0.json`);
-  expect([status, json().archives?.linux_amd64.hashes]).toEqual([200, [`zh:${provider.archive().sha256}`]]);
+  expect(status).toBe(200);
+  expect(json().archives?.linux_amd64.hashes).toEqual([`zh:${provider.archive().sha256}`]);
 });
 
 test('a download gives a slow registry its full time, however long the bucket was silent before', async () => {

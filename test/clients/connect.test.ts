@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject, test, vi } from 'vitest';
+import { expect, inject, vi } from 'vitest';
 import { type Connection, hostBlocks, terragrunt, terragruntCredentials, tfenv } from '../../src/connect/snippets.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
@@ -63,7 +63,7 @@ testWith('terraform', 'terragrunt')(
   },
 );
 
-test('curl finds the token in the file for tfenv', async () => {
+testWith('curl')('curl finds the token in the file for tfenv', async () => {
   const { output } = await run(
     `${tfenv(connection)}curl -sS --netrc-file $TFENV_NETRC_PATH $TFENV_REMOTE/admin/whoami`,
     {},

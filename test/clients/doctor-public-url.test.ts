@@ -55,22 +55,22 @@ test.for([
   ['a server with another publicUrl', '/alias', /^failed .* links +links begin with \S+\/larder, not with \S+\/alias/m],
 ])('%s is found', async ([, path, line]) => {
   const { exitCode, output } = await doctorWith({ publicUrl: `https://localhost:${front}${path}` });
-  expect([exitCode, output]).toEqual([1, expect.stringMatching(line)]);
+  expect(exitCode, output).toBe(1);
+  expect(output).toEqual(expect.stringMatching(line));
 });
 
 test('an address at which nothing answers fails only while a server runs', async () => {
   const publicUrl = `https://localhost:${await freePort()}`;
   expect((await doctorWith({ publicUrl })).output).toMatch(/^failed .* answer .*ECONNREFUSED; check publicUrl/m);
   const { exitCode, output } = await doctorWith({ publicUrl, listen: { port: await freePort() } });
-  expect([exitCode, output]).toEqual([0, expect.stringMatching(/^not checked .* answer +no server runs here/m)]);
+  expect(exitCode, output).toBe(0);
+  expect(output).toMatch(/^not checked .* answer +no server runs here/m);
 });
 
 test('a proxy in front without publicUrl is found', async () => {
   const { exitCode, output } = await unnamed.command(['doctor'], `https://localhost:${front}/other`);
-  expect([exitCode, output]).toEqual([
-    1,
-    expect.stringMatching(/^failed +publicUrl .*a proxy is in front.*set publicUrl/m),
-  ]);
+  expect(exitCode, output).toBe(1);
+  expect(output).toMatch(/^failed +publicUrl .*a proxy is in front.*set publicUrl/m);
   expect((await unnamed.admin('POST', '/doctor')).checks.at(-1)).toMatchObject({
     subject: 'publicUrl',
     verdict: 'not checked',
@@ -86,8 +86,6 @@ test('HTTP/2 is found to drop the reasons of failures', async () => {
     env,
   });
   const { exitCode, output } = await behind.command(['doctor']);
-  expect([exitCode, output]).toEqual([
-    0,
-    expect.stringMatching(/^warning .* reasons .*offers HTTP\/2, so the CLIs show no/m),
-  ]);
+  expect(exitCode, output).toBe(0);
+  expect(output).toMatch(/^warning .* reasons .*offers HTTP\/2, so the CLIs show no/m);
 });

@@ -85,7 +85,8 @@ test('the credentials of an SSO profile come through the proxy', async () => {
   registry.serve('https://sso.example.test/federation/credentials', { roleCredentials });
   await checkBucket(inBucket('sso'), { HOME: home, AWS_ENDPOINT_URL_SSO: 'https://sso.example.test' });
   // MinIO does not know the session, so only the way there can be checked.
-  expect([registry.count(' sso.example.test/') > 0, s3.count(' sso/') > 0]).toEqual([true, true]);
+  expect(registry.count(' sso.example.test/')).toBeGreaterThan(0);
+  expect(s3.count(' sso/')).toBeGreaterThan(0);
 });
 
 test('a bucket without TLS goes through HTTP_PROXY, and instance metadata does not', async () => {
@@ -117,22 +118,6 @@ test('a command ends although the proxy is silent', async () => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume());
   const line = await checkBucket(inBucket('silent'), { ...s3.env, HTTPS_PROXY: await listen(silent) });
   expect(line).toMatch(/^failed /);
-});
-
-test('a command reaches its server through the proxy, unless NO_PROXY names it', async () => {
-  const larder = await startLarder({ registry });
-  const HTTPS_PROXY = await startProxy(larder, { login: 'me:password' });
-  const through = await larder.command(['status'], 'https://larder.example.test', {
-    HTTPS_PROXY: `me:password@${HTTPS_PROXY}`,
-  });
-  expect(through.exitCode, through.output).toBe(0);
-  const refused = await larder.command(['status'], 'https://larder.example.test', { HTTPS_PROXY });
-  expect(refused.output).toMatch(/through the proxy .*407/);
-  const direct = await larder.command(['status'], larder.url.replace('localhost', '0.0.0.0'), {
-    HTTPS_PROXY,
-    NO_PROXY: '0.0.0.0',
-  });
-  expect(direct.output).toContain('does not answer: ERR_TLS_CERT_ALTNAME_INVALID');
 });
 
 /** Starts a firewall that resets a connection whose ClientHello does not fit into one packet. Returns its host. */

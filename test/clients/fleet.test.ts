@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { beforeAll, expect, inject } from 'vitest';
+import type { Larder } from '../support/larder.ts';
 import { startLarder } from '../support/larder.ts';
 import { startNginx } from '../support/nginx.ts';
 import { startRedis } from '../support/redis.ts';
@@ -28,7 +29,11 @@ const config = {
   access: { anonymous: 'none', tokens: [{ name: 'ci', token: 'secret-of-ci' }] }, // so that links have tickets
 };
 const start = () => startLarder({ registry, config, env: s3.env });
-const [first, second] = await Promise.all([start(), start()]);
+
+let first: Larder, second: Larder;
+beforeAll(async () => {
+  [first, second] = await Promise.all([start(), start()]);
+});
 
 test('a replica that stops finishes what clients download, and takes nothing new', async () => {
   const stopping = await start();

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
-import { expect } from 'vitest';
+import { beforeAll, expect } from 'vitest';
 import { type Larder, startLarder } from '../support/larder.ts';
+import { startDeadEnd } from '../support/proxy.ts';
 import { startRedis } from '../support/redis.ts';
 import { type Handler, startRegistry } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
@@ -11,8 +12,13 @@ const test = testWith('terraform', 'redis-server');
 const registry = await startRegistry();
 const redis = await startRedis();
 const config = { redis: { url: redis.url }, freshness: { versions: '0s' } };
-const larder = await startLarder({ registry, config });
 const known = registry.provider('hashicorp/known');
+const nobody = new URL(await startDeadEnd()).port;
+
+let larder: Larder;
+beforeAll(async () => {
+  larder = await startLarder({ registry, config });
+});
 
 const command = (...args: string[]) => execFileSync('redis-cli', ['-u', redis.url, ...args], { timeout: 5_000 });
 const setAll = (how: string) => () =>
@@ -22,7 +28,7 @@ const nothing = () => {};
 const FAULTS: Record<string, [fail: () => unknown, repair: () => unknown]> = {
   paused: [redis.pause, redis.resume],
   full: [() => command('config', 'set', 'maxmemory', '1'), () => command('config', 'set', 'maxmemory', '0')],
-  'a replica of nobody': [() => command('replicaof', '127.0.0.1', '9'), () => command('replicaof', 'no', 'one')],
+  'a replica of nobody': [() => command('replicaof', '127.0.0.1', nobody), () => command('replicaof', 'no', 'one')],
   'without its replicas': [
     () => command('config', 'set', 'min-replicas-to-write', '1'),
     () => command('config', 'set', 'min-replicas-to-write', '0'),

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { expect } from 'vitest';
+import { beforeAll, expect } from 'vitest';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
@@ -11,9 +11,14 @@ const test = testWith('redis-server');
 const registry = await startRegistry();
 const redis = await startRedis();
 const config = { redis: { url: redis.url }, tools: toolSettings(['acme/*']) };
-const first = await startLarder({ registry, config });
-const sharing = { registry, config: { ...config, data: first.data } };
-const second = await startLarder(sharing);
+
+let first: Larder, second: Larder;
+const startReplica = () => startLarder({ registry, config: { ...config, data: first.data } });
+beforeAll(async () => {
+  first = await startLarder({ registry, config });
+  second = await startReplica();
+});
+
 const size = 4_000_000;
 
 test('fifty clients of two replicas cost one download', async () => {
@@ -34,7 +39,7 @@ test('so does the file of a tool, even without a checksum', async () => {
 });
 
 test('a replica takes over the download of one that is killed', async () => {
-  const third = await startLarder(sharing);
+  const third = await startReplica();
   const provider = registry.provider('hashicorp/orphan', { size });
   const begun = new Promise<void>((resolve) => {
     const begin: Handler = (req, res, next) => {

@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { afterAll, expect } from 'vitest';
 import { verifySignature } from '../../src/upstream/signature.ts';
-import { atEnd, temporaryDirectory, testWith } from '../support/resources.ts';
+import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');
 const home = temporaryDirectory();
-atEnd(() => execFileSync('gpgconf', ['--homedir', home, '--kill', 'gpg-agent']));
+afterAll(() => void execFileSync('gpgconf', ['--homedir', home, '--kill', 'gpg-agent']));
 
 const shasums = Buffer.from(`${'ab'.repeat(32)}  terraform-provider-demo_1.0.0_linux_amd64.zip\n`);
 

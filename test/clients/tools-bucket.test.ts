@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { expect } from 'vitest';
+import { beforeAll, expect } from 'vitest';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
 import { startRedis } from '../support/redis.ts';
@@ -14,7 +14,11 @@ const github = new GitHub(registry);
 const tools = toolSettings(['acme/*']);
 const start = (config: object) => startLarder({ registry, env: s3.env, config: { tools, ...config } });
 const shared = { s3: s3.settings, redis: { url: redis.url }, limits: { disk: '5MB' } };
-const [first, second] = await Promise.all([start(shared), start(shared)]);
+
+let first: Larder, second: Larder;
+beforeAll(async () => {
+  [first, second] = await Promise.all([start(shared), start(shared)]);
+});
 
 /** Publishes 2 MB, of which the limit holds two. */
 async function publish(name: string, options = {}): Promise<Buffer> {

@@ -1,23 +1,13 @@
 import { hash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, inject, test } from 'vitest';
-import { GitRepositories } from '../support/git-host.ts';
+import { expect, test } from 'vitest';
 import { startInProcess } from '../support/in-process.ts';
 import type { Larder } from '../support/larder.ts';
-import { type Handler, over, startRegistry, status } from '../support/registry.ts';
-import { atEnd } from '../support/resources.ts';
+import { type Handler, over, startRegistry } from '../support/registry.ts';
 import { zip } from '../support/zip.ts';
 
 const registry = await startRegistry();
 const silent: Handler = () => {};
-
-const repositories = new GitRepositories();
-atEnd(() => repositories.remove());
-registry.on('.git/', repositories.serve);
-const ca = join(inject('identity'), 'ca.pem');
-const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
-const withGit = await startInProcess({ registry, config: { git, freshness: { versions: '0s' } } });
 
 /** Answers conditional requests for lists, as the public registries do. */
 registry.on(/\/versions$/, (req, res, next) =>
@@ -39,8 +29,6 @@ function publishModule(name: string, versions: string[], host = 'files.example.t
 const pathOf = (module: string, rest = 'versions') => `/registry/${module.replace('/', '/v1/modules/')}/${rest}`;
 const versionsOf = async (larder: Larder, module: string) =>
   (await larder.get(pathOf(module))).json().modules[0].versions.map(({ version }) => version);
-const isTroubled = async (larder: Larder) =>
-  /^larder_circuit_open\S+ [1-9]/m.test(`${(await larder.get('/metrics')).body}`);
 const listFiles = (larder: Larder, end: RegExp) =>
   readdirSync(larder.data, { recursive: true, encoding: 'utf8' }).filter((path) => end.test(path));
 
@@ -59,53 +47,6 @@ test('while the host of its files fails, a new version does not displace the sto
   repair();
   await expect.poll(() => versionsOf(larder, module)).toEqual(['1.0.0', '1.1.0']);
 });
-
-test('stored repositories are served while their host is silent, and a probe finds it again', async () => {
-  const larder = withGit;
-  const names = ['a', 'b', 'c', 'd', 'e'];
-  const readRefs = async (name: string) =>
-    `${(await larder.get(`/git/git.example.test/acme/${name}.git/info/refs?service=git-upload-pack`)).body}`;
-  const commits = names.map((name) => repositories.commit(`acme/${name}.git`, { 'main.tf': name }));
-  await Promise.all(names.map(readRefs));
-
-  const repair = registry.on('git.example.test', silent);
-  const asked = registry.requests.length;
-  for (const [index, name] of names.entries()) expect(await readRefs(name)).toContain(commits[index]);
-  expect(registry.requests.length - asked, 'not each repository is asked for').toBeLessThan(names.length);
-  await expect.poll(() => isTroubled(larder)).toBe(true);
-  repair();
-  await expect.poll(() => isTroubled(larder)).toBe(false);
-  const later = repositories.commit('acme/a.git', { 'main.tf': 'later' });
-  await expect.poll(() => readRefs('a')).toContain(later);
-});
-
-test.for<[string, Handler]>([
-  ['busy', status(503)],
-  ['silent', silent],
-])(
-  'a module at a %s git host keeps its stored version, and gets the new one when the host is back',
-  async ([name, fault]) => {
-    const host = `${name}.example.test`;
-    const locate = (version: string) => {
-      repositories.commit(`${name}/net.git`, { 'main.tf': version }, `v${version}`);
-      return { [version]: `git::https://${host}/${name}/net.git?ref=v${version}` };
-    };
-    const first = locate('1.0.0');
-    const module = registry.module(`${name}/net/aws`, first);
-    await versionsOf(withGit, module);
-    expect((await withGit.get(pathOf(module, '1.0.0/package.tar.gz'))).status).toBe(200);
-    registry.module(`${name}/net/aws`, { ...first, ...locate('1.1.0') });
-
-    const repair = registry.on(` ${host}`, fault);
-    const waiting = withGit.get(pathOf(module, '1.1.0/package.tar.gz'));
-    await expect.poll(() => versionsOf(withGit, module)).toEqual(['1.0.0']);
-    const hasFailed = async () => (await withGit.admin('GET', '/status')).warnings.join().includes(`of ${host}`);
-    await expect.poll(hasFailed).toBe(true);
-    repair();
-    await expect.poll(() => versionsOf(withGit, module)).toEqual(['1.0.0', '1.1.0']);
-    expect((await waiting).status).toBe(name === 'silent' ? 200 : 502);
-  },
-);
 
 test('warm.follow fetches new releases for the platforms in use, when their cooldown has ended', async () => {
   const config = {

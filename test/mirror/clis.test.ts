@@ -90,7 +90,8 @@ test('a wrong bit is refused, in a binary and in SHA256SUMS', async () => {
   await expect(larder.get(`${TERRAFORM}linux_amd64.zip`)).rejects.toThrow();
   registry.on('tofu_1.12.6_SHA256SUMS', wrongBit, 1);
   const { status, body } = await larder.get(`${TOFU}linux_amd64.zip`);
-  expect([status, `${body}`]).toEqual([502, expect.stringContaining('INTEGRITY')]);
+  expect(status).toBe(502);
+  expect(`${body}`).toContain('INTEGRITY');
   registry.on('packer_1.11.2_SHA256SUMS', wrongBit, 1);
   expect(`${(await larder.get(`${PACKER}linux_amd64.zip`)).body}`).toContain('INTEGRITY');
   await larder.stored(0);
@@ -118,7 +119,8 @@ test.for([403, 404])('a signature is not lost when its host answers %i once', as
   const larder = await startInProcess({ registry, config: { ...config, freshness: { packages: '0s' } } });
   const ask = async () => (await larder.get(`${TOFU}SHA256SUMS.pem`)).status;
   registry.on('.pem', status(code), 1);
-  expect([await ask(), await ask()]).toEqual([code === 404 ? 404 : 502, 200]);
+  expect(await ask()).toEqual(code === 404 ? 404 : 502);
+  expect(await ask()).toBe(200);
   registry.on('.pem', status(code), 1);
   expect(await ask()).toBe(200);
 });

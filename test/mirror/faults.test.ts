@@ -1,5 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import dns from 'node:dns/promises';
 import { cpSync, mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
@@ -7,7 +9,15 @@ import { beforeAll, expect, inject, test, vi } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { InProcessLarder, startInProcess } from '../support/in-process.ts';
 import type { Larder } from '../support/larder.ts';
-import { cutAfter, type Handler, type Match, startRegistry, status, wrongBit } from '../support/registry.ts';
+import {
+  cutAfter,
+  type Handler,
+  type Match,
+  type Registry,
+  startRegistry,
+  status,
+  wrongBit,
+} from '../support/registry.ts';
 import { atEnd, freePort } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
@@ -74,17 +84,34 @@ function partOf(fault: string): Match {
   return new RegExp(` ${HOST}/${fault === '404' ? '(?!.well-known)' : ''}`);
 }
 
-/** The environment of Larder for faults that keep it from connecting. */
-const ENVIRONMENTS: Record<string, Record<string, string>> = {
-  'no address': { NO_PROXY: HOST },
-  refused: { HTTPS_PROXY: 'http://127.0.0.1:9' },
-};
+/** Begins a fault that keeps Larder from connecting. Returns the environment variables for Larder. */
+async function preventConnections(fault: string): Promise<Record<string, string>> {
+  if (fault === 'refused') {
+    const stopped = await startRegistry();
+    await stopped.stop();
+    return { HTTPS_PROXY: stopped.proxy };
+  }
+  if (fault !== 'no address') return {};
+  const { lookup } = dns;
+  const notFound = Object.assign(new Error(`getaddrinfo ENOTFOUND ${HOST}`), { code: 'ENOTFOUND' });
+  const stub = vi.spyOn(dns, 'lookup');
+  stub.mockImplementation((name, options) => (name === HOST ? Promise.reject(notFound) : lookup(name, options)));
+  syncBuiltinESMExports();
+  atEnd(() => {
+    stub.mockRestore();
+    syncBuiltinESMExports();
+  });
+  return { NO_PROXY: HOST };
+}
 
-const registry = await startRegistry();
+// Both faults make clients wait for deadlines, so they happen at the same time, each at its own registry.
+const SLOW_FAULTS = ['silence', 'dribble'];
+const registries = await Promise.all(SLOW_FAULTS.map(() => startRegistry()));
+const [registry] = registries;
 const ca = join(inject('identity'), 'ca.pem');
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
-registry.on('.git/', repositories.serve);
+for (const each of registries) each.on('.git/', repositories.serve);
 const publisher = { url: `https://${HOST}`, ca, key: join(ca, '../key.asc') };
 const config = {
   tls: { mode: 'off', cert: undefined, key: undefined },
@@ -101,7 +128,7 @@ interface Door {
 }
 
 /** Publishes a provider and a module. Returns what clients ask for, in the order of the table. */
-function publish(namespace: string): Door[] {
+function publish(registry: Registry, namespace: string): Door[] {
   const { name, bytes, sha256 } = registry.provider(`${HOST}/${namespace}/demo`).archive();
   const text = `of ${HOST}`.repeat(20);
   const location = registry.serve(`https://files.example.test/${HOST}/${namespace}.zip`, zip({ 'main.tf': text }));
@@ -125,13 +152,14 @@ function publish(namespace: string): Door[] {
   ];
 }
 
-/** Also publishes a CLI and a repository. */
+/** Also publishes a CLI and a repository, and all of it at each registry. */
 async function publishAll(namespace: string, cli: 'terraform' | 'tofu', version: string): Promise<Door[]> {
-  const files = await registry.cli(cli, ['1.0.0', '2.0.0'], HOST);
+  const [files] = await Promise.all(registries.map((each) => each.cli(cli, ['1.0.0', '2.0.0'], HOST)));
+  const [doors] = registries.map((each) => publish(each, namespace));
   const names = [`${cli}_${version}_SHA256SUMS`, `${cli}_${version}_linux_amd64.zip`];
   const commit = repositories.commit(`${namespace}/demo.git`, { 'main.tf': namespace });
   return [
-    ...publish(namespace),
+    ...doors,
     { path: `/${cli}/index.json`, content: version },
     ...names.map((name) => ({ path: `/${cli}/${version}/${name}`, content: files.get(name) ?? name })),
     { path: `/git/${HOST}/${namespace}/demo.git/info/refs?service=git-upload-pack`, content: commit },
@@ -190,15 +218,15 @@ async function startOnCopy(larder: Larder): Promise<void> {
   await larder.start();
 }
 
-test.for(Object.entries(FAULTS))('clients get what is promised: %s', async ([fault, handler]) => {
-  const larder = new InProcessLarder(await freePort(), { registry, config, env: ENVIRONMENTS[fault] ?? {} });
+async function expectPromised(fault: string, registry: Registry): Promise<void> {
+  const larder = new InProcessLarder(await freePort(), { registry, config, env: await preventConnections(fault) });
   await startOnCopy(larder);
-  const repair = registry.on(partOf(fault), handler);
+  const repair = registry.on(partOf(fault), FAULTS[fault]);
   const [, ...tables] = PROMISES.trimEnd().split(/\n(?=\w)/);
   const checks = [unknown, known, stored].map(async (doors, index) => {
     const [state, ...rows] = tables[index]?.split('\n').map((line) => line.trim().split(/ {2,}/)) ?? [];
     const [, ...promised] = rows.find(([faults]) => faults?.split(', ').includes(fault)) ?? rows[0] ?? [];
-    expect.soft((await askEach(larder, doors, promised)).join(' '), `${state}`).toBe(promised.join(' '));
+    expect.soft((await askEach(larder, doors, promised)).join(' '), `${fault}, ${state}`).toBe(promised.join(' '));
   });
   await Promise.all(checks);
   const elsewhere = { path: `/providers/${registry.provider('acme/healthy')}/index.json`, content: '1.0.0' };
@@ -207,6 +235,15 @@ test.for(Object.entries(FAULTS))('clients get what is promised: %s', async ([fau
   if (fault !== 'maintenance' && fault !== 'wrong') return; // these answers have status 200, and must not be cached
   repair();
   expect(new Set(await Promise.all(unknown.map((door) => ask(larder, door, 'new'))))).toEqual(new Set(['ok']));
+}
+
+test.for(Object.keys(FAULTS).filter((fault) => !SLOW_FAULTS.includes(fault)))(
+  'clients get what is promised: %s',
+  (fault) => expectPromised(fault, registry),
+);
+
+test('clients get what is promised: silence and dribble', async () => {
+  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index])));
 });
 
 /** What clients get of something new while the disk has a fault, in the order of the table. */
@@ -246,7 +283,7 @@ test('what is missing or damaged in the store is fetched again', async () => {
     ...remove.map((name) => ({ name, harm: rmSync })),
     ...damage.map((name) => ({ name, harm: (file: string) => writeFileSync(file, '') })),
   ];
-  const doors = harms.map((_, index) => publish(`harm${index}`));
+  const doors = harms.map((_, index) => publish(registry, `harm${index}`));
   const askAll = () => askEach(larder, doors.flat());
   await askAll();
   await larder.stored(2 * harms.length);

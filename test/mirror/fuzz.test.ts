@@ -26,7 +26,7 @@ import { startRegistry } from '../support/registry.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
-/** Such as `FUZZ_RUNS=100000 npx vitest run test/fuzz.test.ts` for a long search. */
+/** Such as `FUZZ_RUNS=100000 npx vitest run test/mirror/fuzz.test.ts` for a long search. */
 const numRuns = Number(process.env['FUZZ_RUNS'] ?? 5);
 
 /** Checks a promise for random input. No input may take longer than a client waits. */

@@ -7,7 +7,7 @@ import { startRegistry, status } from '../support/registry.ts';
 
 const registry = await startRegistry();
 const config = { cooldown: '1d', freshness: { versions: '1ms', packages: '1ms' } };
-const larder = await startInProcess({ registry, config });
+const larder = await startInProcess({ registry, config: { ...config, listen: { drainDelay: '1s' } } });
 
 test('metrics and status tell what operators are woken by', async () => {
   const first = await startInProcess({ registry, config });
@@ -73,7 +73,7 @@ test('load balancers leave a mirror that cannot read its store or is shutting do
   const reasons = async (mirror: Larder) => (await mirror.get('/readyz')).json().reasons;
   await expect.poll(() => reasons(larder)).toEqual(['the mirror is shutting down']);
 
-  const broken = await startInProcess({ registry });
+  const broken = await startInProcess({ registry, config: { listen: { drainDelay: '0s' } } });
   const state = join(broken.data, 'state');
   rmSync(state, { recursive: true, force: true });
   symlinkSync(state, state);

@@ -28,21 +28,24 @@ test('a platform that its registry refuses is an error, not absent, and the othe
   registry.on('/download/plan9', status(403));
   expect(await listPlatforms(provider)).toEqual(['linux_amd64']);
   const answer = await larder.get(`${api}/providers/acme/partial/1.0.0/download/plan9/amd64`);
-  expect([answer.status, `${answer.body}`]).toEqual([502, expect.stringContaining('answered 403')]);
+  expect(answer.status).toBe(502);
+  expect(`${answer.body}`).toContain('answered 403');
 });
 
 test('a service that cannot be used is an error, not absent', async () => {
   const services = { 'providers.v1': '/v1/providers/', 'modules.v1': 'ftp://files.example.test/' };
   registry.serve('https://registry.example.test/.well-known/terraform.json', services);
   const answer = await larder.get('/registry/registry.example.test/v1/modules/acme/net/aws/versions');
-  expect([answer.status, `${answer.body}`]).toEqual([502, expect.stringContaining('for modules.v1')]);
+  expect(answer.status).toBe(502);
+  expect(`${answer.body}`).toContain('for modules.v1');
 });
 
 test('a download without a version, as Trivy asks, is that of the newest one', async () => {
   const archive = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
   registry.module('acme/net/aws', { '1.10.0': archive, '1.9.0': archive, '2.0.0-rc1': archive });
   const { status, headers } = await larder.get(`${api}/modules/acme/net/aws/download`);
-  expect([status, headers['x-terraform-get']]).toEqual([204, expect.stringContaining('/aws/1.10.0/package.tar.gz')]);
+  expect(status).toBe(204);
+  expect(headers['x-terraform-get']).toContain('/aws/1.10.0/package.tar.gz');
 });
 
 test('a bad signature is trouble of its registry', async () => {

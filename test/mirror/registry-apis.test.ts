@@ -22,8 +22,6 @@ const hosts = {
 const larder = await startInProcess({ registry, config: { upstreams: { hosts } } });
 const base = '/registry/registry.example.test/v2';
 registry.serve('https://registry.example.test/.well-known/terraform.json', { 'modules.v1': '/v1/modules/' });
-registry.on('/v2/silent', () => {});
-const silent = larder.get(`${base}/silent`); // waits while the other tests run
 
 test('500 of 500 answers arrive through a CONNECT proxy, over new and used connections', async () => {
   registry.on('/v2/docs/', ({ url = '' }, res) =>
@@ -60,10 +58,15 @@ test.for([
 ])('the API that %s names is refused', async ([host, api, reason]) => {
   registry.serve(`https://${host}/.well-known/terraform.json`, { 'modules.v1': `https://${api}/v1/modules/` });
   const { status, body } = await larder.get(`/registry/${host}/v2/refused`);
-  expect([status, `${body}`, registry.count('/v2/refused')]).toEqual([502, expect.stringContaining(`${reason}`), 0]);
+  expect(status).toBe(502);
+  expect(`${body}`).toContain(`${reason}`);
+  expect(registry.count('/v2/refused')).toBe(0);
 });
 
 test('a silent registry is an error after the deadline', async () => {
-  const { status, body } = await silent;
-  expect([status, `${body}`]).toEqual([502, expect.stringMatching(/cannot be reached.*timeout/)]);
+  const impatient = await startInProcess({ registry, config: { limits: { metadataDeadline: '2s' } } });
+  registry.on('/v2/silent', () => {});
+  const { status, body } = await impatient.get(`${base}/silent`);
+  expect(status).toBe(502);
+  expect(`${body}`).toMatch(/cannot be reached.*timeout/);
 });

@@ -117,5 +117,6 @@ test('a real provider shows whether it knows the client and its redirect URI', a
 test('a provider that does not look at the client gives no yes', async () => {
   const { settings } = await startStandIn({ isCodeFirst: true });
   const { signIn } = create({ ...settings, clientSecret: 'wrong' });
-  expect([await signIn.checkClient(), await signIn.checkCallback()]).toEqual([undefined, false]);
+  expect(await signIn.checkClient()).toBeUndefined();
+  expect(await signIn.checkCallback()).toBe(false);
 });

@@ -130,7 +130,9 @@ test('fifty archives go through a store that holds twenty; pinned and used ones 
     if (index === 25) expect([1, 2, 3].map(isStored)).toEqual([true, false, true]);
     expect(sizeOf(join(larder.data, 'providers'))).toBeLessThanOrEqual(limit);
   }
-  expect([isStored(0), isStored(1), isStored(49)]).toEqual([true, false, true]);
+  expect(isStored(0)).toBe(true);
+  expect(isStored(1)).toBe(false);
+  expect(isStored(49)).toBe(true);
 
   const huge = registry.provider('limited/huge', { platforms, size: 3_000_000 });
   mkdirSync(dirname(pathIn(larder, huge)), { recursive: true });
@@ -184,7 +186,8 @@ test('a package whose hash is damaged stays until it is replaced, and is not ser
   await larder.admin('PUT', '/seal', { sealed: true });
 
   expect(await verify(larder)).toMatchObject([{ item: path, state: 'failed' }]);
-  expect([readFileSync(file), readFileSync(aside)]).toEqual([body, body]);
+  expect(readFileSync(file)).toEqual(body);
+  expect(readFileSync(aside)).toEqual(body);
   expect(readFileSync(`${aside}.sha256`, 'utf8')).toBe('0'.repeat(64));
   expect((await get()).status).toBe(503);
 

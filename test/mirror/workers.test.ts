@@ -10,13 +10,10 @@ const root = join(import.meta.dirname, '../..');
 const file = join(temporaryDirectory(), 'tasks.mjs');
 writeFileSync(
   file,
-  `import { createRequire } from 'node:module';
-  export { getPriority } from 'node:os';
+  `export { getPriority } from 'node:os';
   import '${root}/dist/worker.js';
   export const echo = (input) => input;
-  export const spin = () => { for (;;); };
-  export const grow = () => { for (const all = []; ; ) all.push(new Array(10_000).fill(0)); };
-  export const parse = (text) => createRequire('${root}/')('@cdktn/hcl2json').parse('main.tf', text);`,
+  export const spin = () => { for (;;); };`,
 );
 const workers = new Workers(file, new Metrics(), startThreads, 64);
 atEnd(() => workers.close());
@@ -32,12 +29,6 @@ test('a task ends at its deadline', async () => {
   await expect(workers.run('spin', '', { timeoutMs: 100 })).rejects.toThrow('it takes more than 0.1 s');
   expect(await workers.run('echo', 'next')).toBe('next');
 });
-
-test('a task ends at its memory limit, in JavaScript and in the HCL parser', async () => {
-  await expect(workers.run('grow', '')).rejects.toThrow('more than 64 MiB of memory');
-  await expect(workers.run('parse', `a = [${'1,'.repeat(480_000)}]`)).rejects.toThrow('more than 64 MiB of memory');
-  expect(await workers.run('parse', 'a = 1')).toEqual({ a: 1 });
-}, 120_000);
 
 test('clients do not wait for background tasks, which end with their request', async () => {
   const request = new AbortController();

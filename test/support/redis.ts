@@ -2,14 +2,17 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { expect, vi } from 'vitest';
+import { expect, inject, vi } from 'vitest';
 import { Metrics } from '../../src/metrics.ts';
 import type { Config } from '../../src/settings/schema.ts';
 import { Redis } from '../../src/storage/redis.ts';
 import { silentLogger } from './parts.ts';
 import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';
 
-/** Starts a real Redis until the end of the test or the test file. @param options such as `--maxmemory 5mb` */
+/**
+ * Starts a real Redis until the end of the test or the test file, if the machine has it.
+ * @param options such as `--maxmemory 5mb`
+ */
 export async function startRedis(...options: string[]) {
   const port = await freePort();
   const args = [
@@ -43,7 +46,7 @@ export async function startRedis(...options: string[]) {
     pause: () => server.child.kill('SIGSTOP'),
     resume: () => server.child.kill('SIGCONT'),
   };
-  await redis.start();
+  if (!inject('missing').includes('redis-server')) await redis.start();
   return redis;
 }
 

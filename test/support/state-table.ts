@@ -40,7 +40,8 @@ interface Row {
 /** Starts each Larder with the same home and data directory, as a restart does. */
 export function starter(registry: Registry, settings: object, variables = {}): Place['start'] {
   const env = { ...variables, HOME: temporaryDirectory(), LARDER_ADMIN_TOKEN: undefined };
-  return (config) => startInProcess({ registry, env, config: { ...settings, ...config } });
+  return (config) =>
+    startInProcess({ registry, env, config: { listen: { drainDelay: '0s' }, ...settings, ...config } });
 }
 
 async function ask(larder: Larder, path: string, token?: string, method = 'GET', document?: object) {

@@ -86,7 +86,8 @@ test('a bucket that is down is only probed until it is back', async () => {
   const repair = s3.on('down/', s3Error(503, 'ServiceUnavailable'));
   await expect(files.readText('first')).rejects.toThrow('ServiceUnavailable');
   await expect(files.readText('second')).rejects.toThrow('ServiceUnavailable');
-  expect([s3.count('down/second'), await files.link('second')]).toEqual([0, undefined]);
+  expect(s3.count('down/second')).toBe(0);
+  expect(await files.link('second')).toBeUndefined();
   repair();
   await expect.poll(() => files.readText('second')).toBeUndefined();
 });
@@ -127,7 +128,8 @@ describe('local copies', () => {
     writeFileSync(copy, '');
     expect(await read(files, sample)).toBe(2);
     rmSync(copy);
-    expect([await read(files, sample), await read(files, sample)]).toEqual([3, 3]);
+    expect(await read(files, sample)).toBe(3);
+    expect(await read(files, sample)).toBe(3);
   });
 
   test('never stand for other bytes', async () => {

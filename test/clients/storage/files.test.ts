@@ -1,107 +1,25 @@
-import { existsSync, utimesSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect } from 'vitest';
-import * as z from 'zod';
-import { type ByteRange, DiskFiles, type Files, type OpenFile } from '../../../src/storage/files.ts';
-import { temporaryDirectory, testWith } from '../../support/resources.ts';
+import { addLarge, LARGE, testFiles } from '../../support/files-table.ts';
+import { testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
-import { openStore } from '../../support/state.ts';
 
 const test = testWith('minio');
 
-const scratch = temporaryDirectory();
 const s3 = await startS3();
 const inBucket = s3.open({ ...s3.settings, prefix: 'some/where' });
-const large = Buffer.alloc(12_000_000, 'the same text again and again, '); // in three parts
 
-describe.each<[string, Files]>([
-  ['a directory', new DiskFiles(join(scratch, 'root'), scratch)],
-  ['a bucket', inBucket],
-])('files in %s', (_, files) => {
-  test('are written, created once, listed, moved and removed', async () => {
-    await files.writeText('a/b/one.json', 'first');
-    await files.writeText('a/b/one.json', 'second');
-    const created = await Promise.all(['x', 'y', 'z'].map((text) => files.createText('a/key+1', text)));
-    const key = await files.readText('a/key+1');
-    expect(key).toMatch(/^[xyz]$/);
-    expect([...created, await files.createText('a/key+1', 'later')]).toEqual([key, key, key, key]);
-    await files.writeText('a/empty', '');
-    expect([await files.readText('a/empty'), await read(files, 'a/empty')]).toEqual(['', Buffer.alloc(0)]);
-
-    await files.move('a/b/one.json', 'a/c/two.json');
-    expect((await files.list('a')).sort()).toEqual(['empty', 'key+1']);
-    const found = new Map<string, number>();
-    for await (const { path, size, modifiedAt } of files.walk('.')) {
-      found.set(path, size);
-      expect(Math.abs(Date.now() - modifiedAt)).toBeLessThan(10_000);
-    }
-    expect(Object.fromEntries(found)).toEqual({ 'a/c/two.json': 6, 'a/empty': 0, 'a/key+1': 1 });
-    for (const path of found.keys()) await files.remove(path);
-    expect(await files.list('a')).toEqual([]);
-  });
-
-  test('that do not exist are undefined', async () => {
-    await files.remove('none');
-    const looks = [files.size('none'), files.open('none'), files.readText('none')];
-    expect(await Promise.all(looks)).toEqual([undefined, undefined, undefined]);
-    expect(await files.list('none')).toEqual([]);
-  });
-
-  test('can be read whole and in part, also when they are removed meanwhile', async () => {
-    const range = { start: 7_000_000, end: 7_000_009 };
-    const part = large.subarray(range.start, range.end + 1);
-    await add(files, 'large');
-    expect(await read(files, 'large', range)).toEqual(part);
-    const [whole, partly] = [await files.open('large'), await files.open('large')];
-    expect(whole?.size).toBe(large.length);
-    const removed = files.remove('large');
-    if (files !== inBucket) await removed; // MinIO waits for those who read
-    expect((await readAll(whole)).equals(large)).toBe(true);
-    expect(await readAll(partly, range)).toEqual(part);
-    await removed;
-  });
-
-  test('lose no update of a state, of one replica or of several', async () => {
-    const open = () => openStore(files).follow({ path: 'state/list.json', schema: z.array(z.number()), initial: [] });
-    const replicas = [open(), open(), open()];
-    const numbers = Array.from({ length: 21 }, (_, number) => number);
-    const refused = replicas[0]?.update(() => expect.fail('refused'));
-    const updates = numbers.map((number) => replicas[number % 3]?.update((list) => [...list, number]));
-    await expect(refused).rejects.toThrow('refused');
-    await Promise.all(updates);
-    expect((await open().read()).sort((a, b) => a - b)).toEqual(numbers);
-    expect(await files.list('state/locks')).toEqual([]);
-  });
-});
-
-test('the lock of a process that died expires', async () => {
-  const root = temporaryDirectory();
-  const count = { path: 'count', schema: z.number(), initial: 0 };
-  const dying = Object.assign(new DiskFiles(root, scratch), { remove: async () => {} });
-  await openStore(dying)
-    .follow(count)
-    .update((count) => count + 1);
-  const [lock = ''] = await dying.list('state/locks');
-  const earlier = new Date(Date.now() - 21_000);
-  utimesSync(join(root, 'state/locks', lock), earlier, earlier);
-  expect(
-    await openStore(new DiskFiles(root, scratch))
-      .follow(count)
-      .update((count) => count + 1),
-  ).toBe(2);
-  expect(await dying.list('state/locks')).toEqual([]);
-});
+describe('files in a bucket', () => testFiles(test, inBucket));
 
 test('reading from a bucket goes on when the connection breaks', async () => {
-  await add(inBucket, 'broken');
+  await addLarge(inBucket, 'broken');
   const file = await inBucket.open('broken');
   let length = 0;
   for await (const chunk of file?.read() ?? []) {
-    expect(large.subarray(length, length + chunk.length).equals(chunk)).toBe(true);
+    expect(LARGE.subarray(length, length + chunk.length).equals(chunk)).toBe(true);
     if (length < 6_000_000 && length + chunk.length >= 6_000_000) s3.breakConnections();
     length += chunk.length;
   }
-  expect(length).toBe(large.length);
+  expect(length).toBe(LARGE.length);
 });
 
 test('a bucket that cannot be used is named, with what to check', async () => {
@@ -109,22 +27,3 @@ test('a bucket that cannot be used is named, with what to check', async () => {
   const error = { code: 'STORAGE', message: 'the bucket missing failed: NoSuchBucket' };
   await expect(missing.readText('x')).rejects.toMatchObject({ ...error, hint: expect.stringContaining('s3.bucket') });
 });
-
-/** Adds `large`. */
-async function add(files: Files, path: string): Promise<void> {
-  const file = join(scratch, 'local');
-  writeFileSync(file, large);
-  await files.add(file, path);
-  expect(existsSync(file)).toBe(false);
-}
-
-async function read(files: Files, path: string, range?: ByteRange): Promise<Buffer> {
-  return readAll(await files.open(path), range);
-}
-
-async function readAll(file: OpenFile | undefined, range?: ByteRange): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of file?.read(range) ?? []) chunks.push(Buffer.from(chunk));
-  await file?.close();
-  return Buffer.concat(chunks);
-}

@@ -5,37 +5,10 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { expect, inject, vi } from 'vitest';
-import { parseRedisUrl } from '../../../src/address/redis-url.ts';
 import { openRedis, startRedis, startSentinel } from '../../support/redis.ts';
 import { atEnd, freePort, temporaryDirectory, testWith } from '../../support/resources.ts';
 
 const test = testWith('redis-server');
-
-test('a URL names a server, Sentinels or a cluster', () => {
-  expect(parseRedisUrl('rediss+sentinel://me:p%40ss,@a,[::1]:7/cache/2')).toEqual({
-    topology: 'sentinel',
-    hasTls: true,
-    nodes: [
-      { host: 'a', port: 26_379 },
-      { host: '::1', port: 7 },
-    ],
-    username: 'me',
-    password: 'p@ss,',
-    master: 'cache',
-    database: 2,
-  });
-  expect(parseRedisUrl('redis://:p@ss@a/')).toMatchObject({ nodes: [{ port: 6_379 }], password: 'p@ss', database: 0 });
-  const wrong = [
-    '',
-    'http://a',
-    'redis://a,b',
-    'redis://a:x',
-    'redis://a/x',
-    'redis+sentinel://a',
-    'redis+cluster://a/1',
-  ];
-  expect(wrong.filter(parseRedisUrl)).toEqual([]);
-});
 
 test('a wrong password is named, and a corrected file needs no restart', async () => {
   const { url } = await startRedis('--requirepass right');
@@ -88,7 +61,8 @@ test('the access rule of the manual is enough', async () => {
   const redis = await openRedis({ url: `redis://larder:PASSWORD@127.0.0.1:${server.port}/1` });
   const store = redis.openStore('larder1');
   await store.set('key', 'value', 60_000);
-  expect([await store.get('key'), await store.delete('key')]).toEqual(['value', true]);
+  expect(await store.get('key')).toBe('value');
+  expect(await store.delete('key')).toBe(true);
   expect(await (await redis.lease('name'))?.()).toBe(1);
 });
 
@@ -123,5 +97,6 @@ test('a cluster holds documents and leases, also after a node has restarted', as
   await expect.poll(fill, { timeout: 12_000 }).toBe(true);
   expect(await redis.openStore('larder1').get('a')).toBe('a');
   const end = await redis.lease('name');
-  expect([await redis.lease('name'), await end?.()]).toEqual([undefined, 1]);
+  expect(await redis.lease('name')).toBeUndefined();
+  expect(await end?.()).toBe(1);
 });

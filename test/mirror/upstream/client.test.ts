@@ -29,7 +29,8 @@ test('follows redirects of every kind, and tells where the answer came from', as
   for (const [index, code] of codes.entries())
     registry.on(`/there/${index}`, status(code, { location: `${index + 1}` }));
   const { json, url } = await get('/there/0');
-  expect([json, url.href]).toEqual([{ found: true }, `${base}/there/${codes.length}`]);
+  expect(json).toEqual({ found: true });
+  expect(url.href).toEqual(`${base}/there/${codes.length}`);
 });
 
 test('sends a token to its own host and port, and along no redirect to another', async () => {
@@ -82,7 +83,8 @@ test.for(['gzip', 'GZIP'])('reads what a host has only compressed (%s)', async (
   const url = registry.serve(`${base}/${encoding}`, gzipSync('{"found":true}'), { 'content-encoding': encoding });
   expect((await get(`/${encoding}`)).json).toEqual({ found: true });
   const { body, size } = await client.open(upstream, new URL(url), 0, AbortSignal.timeout(5_000));
-  expect([await text(body), size]).toEqual(['{"found":true}', undefined]);
+  expect(await text(body)).toBe('{"found":true}');
+  expect(size).toBeUndefined();
 });
 
 test('ends a download that is slower than the minimum rate, and frees its slot', async () => {
