@@ -17,7 +17,7 @@ const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}
 const start = () => startInProcess({ registry, config: { git, freshness: { versions: '0s' } } });
 const [larder, forModules] = await Promise.all([start(), start()]);
 
-// The tests mostly wait for git, so they run side by side, each with its own host. Each poll may start git.
+// The tests mostly wait for git, so they run side by side, each with its own host. A poll for a list may start git.
 const RARELY = { interval: 400, timeout: 30_000 };
 const faults = new Map<string, Handler>();
 registry.on('.git/', (req, res, next) => {
@@ -44,9 +44,9 @@ test.concurrent('stored repositories are served while their host is silent, and 
   const asked = registry.count(' git.example.test/');
   for (const [index, name] of names.entries()) expect(await readRefs(name)).toContain(commits[index]);
   expect(registry.count(' git.example.test/') - asked, 'not each repository is asked for').toBeLessThan(names.length);
-  await expect.poll(() => isTroubled(larder), RARELY).toBe(true);
+  await expect.poll(() => isTroubled(larder), { timeout: 30_000 }).toBe(true);
   faults.delete('git.example.test');
-  await expect.poll(() => isTroubled(larder), RARELY).toBe(false);
+  await expect.poll(() => isTroubled(larder), { timeout: 30_000 }).toBe(false);
   const later = repositories.commit('acme/a.git', { 'main.tf': 'later' });
   await expect.poll(() => readRefs('a'), RARELY).toContain(later);
 });
@@ -72,7 +72,7 @@ test.concurrent.for<[string, Handler]>([
     const waiting = forModules.get(pathOf(module, '1.1.0/package.tar.gz'));
     await expect.poll(() => versionsOf(forModules, module), RARELY).toEqual(['1.0.0']);
     const hasFailed = async () => (await forModules.admin('GET', '/status')).warnings.join().includes(`of ${host}`);
-    await expect.poll(hasFailed, RARELY).toBe(true);
+    await expect.poll(hasFailed, { timeout: 30_000 }).toBe(true);
     faults.delete(host);
     await expect.poll(() => versionsOf(forModules, module), RARELY).toEqual(['1.0.0', '1.1.0']);
     expect((await waiting).status).toBe(name === 'silent' ? 200 : 502);

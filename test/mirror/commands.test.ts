@@ -61,7 +61,7 @@ test('verify counts a stored version, and status does not once purge has removed
   await larder.admin('PUT', '/pins', { patterns: [`${provider} < 2`] });
   expect(await larder.command(['verify'])).toEqual(printed(/^1 present$/m));
   expect(await larder.command(['purge', `${provider}`])).toEqual(printed(/purged 1\.0\.0 +removed/));
-  expect(await larder.command(['status'])).toEqual(printed(/^sealed +no\nstored +0 providers/));
+  expect(await larder.command(['status'])).toEqual(printed(/^sealed +no\nstored +0 providers/m));
 });
 
 test('warm works without a server, and exits with 1 when one item fails', async () => {

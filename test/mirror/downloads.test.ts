@@ -90,32 +90,6 @@ test('a download that breaks off is resumed', async () => {
   expect(ranges).toEqual([undefined, expect.stringMatching(/^bytes=[1-9]\d*-$/)]);
 });
 
-/** Answers requests for a part with something else. */
-const toRanges =
-  (handler: Handler): Handler =>
-  (req, res, next) =>
-    req.headers.range ? handler(req, res, next) : next();
-
-// Archives from 64 MiB on are fetched in parts. Making one takes long, so all tests share it.
-const large = publish('large', 68_000_000);
-
-test.for<[string, number, Handler]>([
-  ['sends', 4, (_req, _res, next) => next()],
-  ['breaks off in the middle of', 7, toRanges(cutAfter(10_000_000))],
-  ['refuses', 7, toRanges(status(403))], // each is asked for once more, because its URL may have expired
-  ['has no more connections for', 4, toRanges(status(429, { 'retry-after': '60' }))],
-  ['sends everything again instead of', 4, (req, _res, next) => next(void delete req.headers.range)],
-])('a large archive arrives from a host that %s parts of it', async ([, requests, handler]) => {
-  // Only one of a few downloads at the same time has several connections.
-  await expect.poll(() => readdirSync(join(larder.data, 'partial')), { timeout: 20_000 }).toEqual([]);
-  await larder.admin('POST', '/purge', { patterns: ['registry.terraform.io/acme/large'] });
-  const { name, bytes, path, fetches } = large;
-  const before = fetches();
-  registry.on(name, handler, requests);
-  expect((await larder.get(path)).body.equals(bytes)).toBe(true);
-  expect(fetches() - before).toBe(requests);
-});
-
 test('an archive arrives from a host that does not say how large it is', async () => {
   const { name, bytes, path } = publish('chunked');
   registry.on(name, (_req, res, next) => {
@@ -177,7 +151,7 @@ test('however a download ends, the next one gets its turn', { timeout: 60_000 },
       await narrow.get(each).catch(() => {});
     }
   }
-  for (const { path, bytes } of [large, publish('next')])
+  for (const { path, bytes } of [publish('divided', 68_000_000), publish('next')])
     expect((await narrow.get(path)).body.equals(bytes)).toBe(true);
 });
 

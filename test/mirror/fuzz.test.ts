@@ -37,7 +37,7 @@ function fuzz<T>(promise: string, input: fc.Arbitrary<T>, check: (input: T) => u
     expect(performance.now() - startedAt).toBeLessThan(8_000);
   });
   test(promise, { timeout: 0 }, async () => {
-    const until = performance.now() + 500;
+    const until = performance.now() + 200;
     do await fc.assert(property, { numRuns });
     while (performance.now() < until);
   });

@@ -10,7 +10,11 @@ const registry = await startRegistry();
 const github = new GitHub(registry);
 const publish = (repository: string, version: string) => github.tool(repository, version, { checksums: 'SHA256SUMS' });
 const start = (versions: string) =>
-  startInProcess({ registry, config: { tools: toolSettings(['acme/*']), freshness: { versions, packages: '0s' } } });
+  startInProcess({
+    registry,
+    config: { tools: toolSettings(['acme/*']), freshness: { versions, packages: '0s' } },
+    timing: { incompleteMs: 300 },
+  });
 const readList = async (larder: Larder, repository: string) =>
   `${(await larder.get(`/tools/github.com/${repository}/releases/download/`)).body}`;
 const readWarnings = async (larder: Larder) => (await larder.admin('GET', '/status')).warnings.join();
@@ -57,7 +61,7 @@ test('while the rate limit is used up, a new version in a fresh list does not di
     await larder.get(`/tools/api.github.com/repos/acme/limited/releases/tags/v9.0.${++unknown}`); // a list that lacks it soon expires
     return readList(larder, 'acme/limited');
   };
-  await expect.poll(listAgain, { timeout: 30_000, interval: 1_000 }).toContain('1.1.0');
+  await expect.poll(listAgain, { timeout: 30_000, interval: 200 }).toContain('1.1.0');
 
   github.remaining = 0;
   atEnd(() => Object.assign(github, { remaining: Number.POSITIVE_INFINITY }));
