@@ -63,7 +63,8 @@ test.for(['direct', 'submodule', 'redirect'])(
 
 test('the error for a private repository says how the user gets past the mirror', async () => {
   const { status, body } = await larder.get('/git/github.com/private/net.git/info/refs?service=git-upload-pack');
-  expect([status, `${body}`]).toEqual([502, expect.stringMatching(/; .* setup\.sh --direct github\.com\/private\n$/)]);
+  expect(status).toBe(502);
+  expect(`${body}`).toMatch(/; .* setup\.sh --direct github\.com\/private\n$/);
 });
 
 test('without credentials, an ssh address is fetched over https', async () => {
@@ -87,7 +88,8 @@ test('a loop of redirects ends when an address comes again', async () => {
   registry.on('/acme/ping.git', movedTo('https://github.com/acme/pong.git'));
   registry.on('/acme/pong.git', movedTo('https://github.com/acme/ping.git'));
   const { status, body } = await larder.get('/git/github.com/acme/ping.git/info/refs?service=git-upload-pack');
-  expect([status, `${body}`]).toEqual([502, expect.stringContaining('github.com/acme/ping.git redirects in a loop')]);
+  expect(status).toBe(502);
+  expect(`${body}`).toContain('github.com/acme/ping.git redirects in a loop');
 });
 
 test('of the packages that 0.2 made with credentials, only the private ones are removed', async () => {
@@ -106,4 +108,4 @@ test('of the packages that 0.2 made with credentials, only the private ones are 
   for (const name of ['open', 'deleted']) expect(await download(upgraded, PUBLIC, name)).toContain('for all');
   await expect.poll(() => upgraded.output()).toContain('not checked for private files yet');
   expect(JSON.parse(readFileSync(state, 'utf8')).pending).toEqual([`modules/${PUBLIC}/acme/open/aws/1.0.0.tar.gz`]);
-}, 90_000);
+});

@@ -1,4 +1,4 @@
-/** The contract of every kind: what operators and clients can do with it, through the built program. */
+/** The contract of every kind: what operators and clients can do with it. */
 
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -252,7 +252,8 @@ describe.for(ENTRIES)('$name', (entry) => {
     const file = join(mirror.data, await findFile());
     await mirror.admin('PUT', '/seal', { sealed: true });
     expect(await mirror.admin('POST', '/purge', { patterns: [name] })).toMatchObject({ purged: [name] });
-    expect([await listStored(mirror), existsSync(file)]).toEqual([[], false]);
+    expect(await listStored(mirror)).toEqual([]);
+    expect(existsSync(file)).toBe(false);
     await expect(sample.fetch(mirror)).rejects.toThrow('the mirror is sealed');
   });
 });

@@ -49,5 +49,6 @@ test('such a zip gets no hash', async () => {
 
 test('modules.unsupported: refuse sends no client elsewhere', async () => {
   const { status, json } = await locate('bucket', 's3::https://s3.example.test/b/a.zip');
-  expect([status, json().code]).toEqual([501, 'NOT_MIRRORED']);
+  expect(status).toBe(501);
+  expect(json().code).toBe('NOT_MIRRORED');
 });

@@ -1,34 +1,35 @@
 /** What `gaps` and `warm` print can be trusted and followed. */
 
 import { execSync } from 'node:child_process';
-import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { GIT, gaps, needsIn, shortNames, startUpstreams, warm, writeFiles } from '../../support/freeze.ts';
 import { startInProcess } from '../../support/in-process.ts';
+import { atEnd } from '../../support/resources.ts';
 import { zip } from '../../support/zip.ts';
 
 const HOST = 'registry.terraform.io';
 const FILES = 'https://files.example.test';
 const TERRAFORM = { client: 'terraform', platform: ['linux_amd64'] };
 
-// This git notes each of its runs.
-const bin = writeFiles({ runs: '' });
-writeFileSync(
-  join(bin, 'git'),
-  `#!/bin/sh\necho >> ${bin}/runs\nexec ${execSync('command -v git').toString().trim()} "$@"\n`,
-);
-chmodSync(join(bin, 'git'), 0o755);
-const countGitRuns = () => readFileSync(join(bin, 'runs')).length;
-
 const { registry, repositories, config } = await startUpstreams();
 const larder = await startInProcess({
   registry,
   config: { ...config, publicUrl: 'https://larder.example.test' },
-  env: { PATH: `${bin}:${process.env['PATH']}` },
 });
 
 const lock = (hash: string) => `provider "${HOST}/hashicorp/null" {\n version = "1.0.0"\n hashes = ["${hash}"]\n}\n`;
+
+/** Counts the runs of git from now until the end of the test. */
+function watchGit(): () => number {
+  const bin = writeFiles({ runs: '' });
+  const git = `${execSync('command -v git')}`.trim();
+  writeFileSync(join(bin, 'git'), `#!/bin/sh\necho >> ${bin}/runs\nexec ${git} "$@"\n`, { mode: 0o755 });
+  vi.stubEnv('PATH', `${bin}:${process.env['PATH']}`);
+  atEnd(vi.unstubAllEnvs);
+  return () => readFileSync(join(bin, 'runs')).length;
+}
 
 test('larder lock is advised where it helps, and only there', async () => {
   const directory = writeFiles({
@@ -57,7 +58,8 @@ test('purge, also in another process, lets the registry be asked for what it did
   await expect.poll(status).toBe(200);
 });
 
-test('warm asks again for a release that is newer than the cached list', { timeout: 40_000 }, async () => {
+test('warm asks again for a release that is newer than the cached list', async () => {
+  const larder = await startInProcess({ registry, timing: { incompleteMs: 200 } });
   const warmVersion = async (version: string) => {
     const providers = [`${HOST}/acme/fresh ${version}`];
     return (await warm(larder, { client: 'terraform', platforms: ['linux_amd64'], providers })).items[0]?.state;
@@ -65,7 +67,7 @@ test('warm asks again for a release that is newer than the cached list', { timeo
   registry.provider(`${HOST}/acme/fresh`);
   expect(await warmVersion('1.0.0')).toBe('stored');
   registry.provider(`${HOST}/acme/fresh`, { versions: ['1.0.0', '1.1.0'] });
-  await expect.poll(() => warmVersion('1.1.0'), { timeout: 25_000, interval: 2_000 }).toBe('stored');
+  await expect.poll(() => warmVersion('1.1.0')).toBe('stored');
 });
 
 test('an archive that is wrongly labelled gzip is named as such', async () => {
@@ -146,7 +148,8 @@ test('gaps runs git a few times for each source, and follows the links in a comm
   const { items, problems } = await warm(larder, needs);
   expect(problems).toEqual([]);
   expect(shortNames(items)).toEqual(['git:many v0', 'git:many v1', 'git:many v2', 'tf:null 2.0.0', 'tf:random 2.0.0']);
-  const before = countGitRuns();
+  const countGitRuns = watchGit();
   expect(await gaps(larder, needs)).toMatchObject({ missing: [], problems: [] });
-  expect(countGitRuns() - before).toBeLessThanOrEqual(3 + 3 * 4);
+  expect(countGitRuns()).toBeGreaterThan(0);
+  expect(countGitRuns()).toBeLessThanOrEqual(3 + 3 * 4);
 });

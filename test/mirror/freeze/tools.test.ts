@@ -95,7 +95,9 @@ test.for([
   ['nothing for another system', { 'mise.toml': 'tools.deployer = { version = "2", os = ["macos"] }' }, []],
 ])('warm chooses %s', async ([, texts, expected]) => {
   const { items, problems } = await warmFiles(texts);
-  expect([names(items), problems, items.filter(({ state }) => state === 'failed')]).toEqual([expected, [], []]);
+  expect(names(items)).toEqual(expected);
+  expect(problems).toEqual([]);
+  expect(items.filter(({ state }) => state === 'failed')).toEqual([]);
 });
 
 test('a listed repository is found by its name, and fails for a platform that it is not built for', async () => {
@@ -123,7 +125,8 @@ test('a list and --tool name tools, and then one that is not mirrored fails', as
   const { items } = await warm(larder, await needsIn(directory, ['a.yaml', 'b.txt']));
   expect(names(items)).toEqual(['terragrunt 0.99.1', 'tflint 0.60.0', 'tflint-ruleset-aws 0.38.0']);
   const { exitCode, output } = await larder.command(['warm', '--tool', 'trivy 0.60.0']);
-  expect([exitCode, output]).toEqual([1, expect.stringContaining('add it to tools.releases')]);
+  expect(exitCode, output).toBe(1);
+  expect(output).toContain('add it to tools.releases');
 });
 
 test('a blocked version is a gap', async () => {
@@ -147,8 +150,9 @@ test('OpenTofu is also needed as a tool where that is listed, because mise asks 
   expect((await gaps(larder, needs)).notes).toEqual([expect.stringContaining('lists opentofu/opentofu')]);
   const listing = await startInProcess({ registry, config: { ...config, tools: toolSettings(['opentofu/opentofu']) } });
   const { missing, notes } = await gaps(listing, needs);
-  expect([missing.map(({ subject }) => subject.address), notes]).toEqual([
-    ['get.opentofu.org/opentofu/tofu', 'github.com/opentofu/opentofu'],
-    [],
+  expect(missing.map(({ subject }) => subject.address)).toEqual([
+    'get.opentofu.org/opentofu/tofu',
+    'github.com/opentofu/opentofu',
   ]);
+  expect(notes).toEqual([]);
 });
