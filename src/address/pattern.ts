@@ -121,7 +121,7 @@ function selects(pattern: Pattern, { kind, address, version }: Subject): boolean
   if (!pattern.matches(address)) return false;
   if (kind === 'repository') return constraints === '';
   if (parts.length > 2 && parts.length !== address.split('/').length) return false;
-  return constraints === '' || (version !== undefined && satisfies(version, constraints));
+  return constraints === '' || (!!version && satisfies(version, constraints));
 }
 
 /** Gives all spellings of a repository's address the same text: `Z%C3%BCrich`, and `Zürich` in both forms of Unicode. */

@@ -16,12 +16,13 @@ export const listCommand = serverCommand<{ unused?: string; quarantined?: true }
     const query = new URLSearchParams(unused === undefined ? {} : { unused });
     for (const pattern of patterns) query.append('pattern', pattern);
     const value = await server.json<InventoryEntry[]>(`/admin/inventory?${query}`);
-    const rows = value.map(({ address, version, platforms, usedAt, pinned, ...stored }) => [
+    const rows = value.map(({ address, version, platforms, usedAt, pinned, withdrawn, ...stored }) => [
       `${address} ${version}`,
       bytes(stored.bytes),
       `used ${usedAt.slice(0, 10)}`,
       pinned ? 'pinned' : '',
       platforms.join(' '),
+      ...(withdrawn ? ['withdrawn by its publisher'] : []),
     ]);
     return { value, rows };
   },

@@ -3,7 +3,13 @@ import { minuteSchema, type Traffic } from '../activity/traffic.ts';
 import { TOOL_HOST } from '../address/tool.ts';
 import { within } from '../async.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
-import { countStored, NOTHING_STORED, type Store, storedCountsSchema } from '../inventory/inventory.ts';
+import {
+  countStored,
+  describeWithdrawn,
+  NOTHING_STORED,
+  type Store,
+  storedCountsSchema,
+} from '../inventory/inventory.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
 import type { LastTrouble } from '../upstream/health.ts';
@@ -65,7 +71,11 @@ export async function readStatus(
     );
     return none;
   };
-  const stored = await fromStore('stored', () => countStored(inventory), NOTHING_STORED);
+  const readStored = async () => ({
+    stored: await countStored(inventory),
+    withdrawn: await describeWithdrawn(inventory),
+  });
+  const { stored, withdrawn } = await fromStore('stored', readStored, { stored: NOTHING_STORED, withdrawn: [] });
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
@@ -79,6 +89,7 @@ export async function readStatus(
       ...auditLogWarnings,
       ...(await listWarnings()),
       ...client.health.describe(),
+      ...withdrawn,
       ...unknownWarnings,
     ],
     registries: Object.keys(upstreams.hosts).map((hostname) => describeHost(hostname, troubles)),

@@ -21,7 +21,7 @@ const address = z.string().describe('Of a provider or a module, with the hostnam
 
 const versionRowSchema = z.object({
   version: z.string(),
-  stored: inventoryEntrySchema.pick({ platforms: true, bytes: true, pinned: true }).optional(),
+  stored: inventoryEntrySchema.pick({ platforms: true, bytes: true, pinned: true, withdrawn: true }).optional(),
   withheld: z
     .object({ isBlocked: z.boolean(), reason: z.string() })
     .optional()
@@ -201,8 +201,8 @@ export class Browse {
 
 function toRows({ versions, withheld }: Offer, stored: readonly InventoryEntry[]): VersionRow[] {
   const rows = new Map<Version, VersionRow>(versions.map(({ version }) => [version, { version }]));
-  for (const { version, platforms, bytes, pinned } of stored) {
-    rows.set(version, { version, stored: { platforms, bytes, pinned } });
+  for (const { version, platforms, bytes, pinned, withdrawn } of stored) {
+    rows.set(version, { version, stored: { platforms, bytes, pinned, withdrawn } });
   }
   for (const { version, refusal } of withheld) {
     const isBlocked = refusal.code === 'BLOCKED';
@@ -221,7 +221,7 @@ function fitsFilter(version: Version, filter = ''): boolean {
 }
 
 function chooseDefault(rows: readonly VersionRow[]): VersionRow | undefined {
-  const offered = rows.filter(({ withheld }) => !withheld);
+  const offered = rows.filter(({ withheld, stored }) => !withheld && !stored?.withdrawn);
   const releases = offered.filter(({ version }) => !/^[^+]*-/.test(version));
   return releases.find(({ stored }) => stored) ?? releases[0] ?? offered[0] ?? rows[0];
 }

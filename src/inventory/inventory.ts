@@ -2,9 +2,11 @@ import * as z from 'zod';
 import { Cli } from '../address/cli.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
+import { explain, hasCode } from '../errors.ts';
+import { readWithdrawn } from '../mirror/withdrawn.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import type { Listing } from '../storage/listing.ts';
+import { type Listing, WITHDRAWN_FILE } from '../storage/listing.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
 
 /** What operators see of a version or a repository that is stored. */
@@ -16,6 +18,7 @@ export const inventoryEntrySchema = z.object({
   bytes: z.number(),
   usedAt: time,
   pinned: z.boolean(),
+  withdrawn: z.literal(true).optional().describe('Set when its origin no longer lists it'),
 });
 export type InventoryEntry = Infer<typeof inventoryEntrySchema>;
 
@@ -42,7 +45,11 @@ export async function listInventory(
     const listing = await (only ? catalog.list(directory) : catalog.recall(directory));
     const entries = computed.get(listing) ?? toEntries(await kind.listIn(directory, listing));
     if (kind.isSelfContained) computed.set(listing, entries);
-    return entries;
+    if (!listing.has(WITHDRAWN_FILE)) return entries;
+    return markWithdrawn(catalog, directory, entries).catch((error) => {
+      if (!hasCode(error, 'INTEGRITY')) throw error;
+      return entries; // `status` names the damaged note
+    });
   };
   const readKind = async (kind: StoredFiles): Promise<InventoryEntry[]> => {
     if (only) return kind.layout.kind === only.kind ? read(kind, kind.layout.directoryOf(only.address)) : [];
@@ -53,6 +60,43 @@ export async function listInventory(
     .flat()
     .filter(({ address }) => !only || address === only.address)
     .map((entry) => (isPinned(entry) ? { ...entry, pinned: true } : entry));
+}
+
+/** Returns the warnings of `status` about stored versions that are withdrawn, one for each address. @throws STORAGE */
+export async function describeWithdrawn({ catalog, kinds }: Store): Promise<string[]> {
+  const describe = async (kind: StoredFiles, directory: string): Promise<string[]> => {
+    const stored = toEntries(await kind.listIn(directory, await catalog.recall(directory)));
+    const withdrawn = (await markWithdrawn(catalog, directory, stored)).filter(({ withdrawn }) => withdrawn);
+    if (!withdrawn[0]) return [];
+    const { address } = withdrawn[0];
+    const versions = withdrawn.map(({ version }) => version);
+    const remedy = `ask the publisher why; larder block or larder purge '${address} ${versions[0]}' stops serving it`;
+    return [
+      `the publisher of ${address} has withdrawn ${versions.join(', ')}, which this mirror has stored: ${remedy}`,
+    ];
+  };
+  const warnings: string[] = [];
+  for (const kind of kinds) {
+    for (const [directory, { hasWithdrawn }] of await kind.listDirectories()) {
+      if (!hasWithdrawn) continue;
+      const describing = describe(kind, directory).catch((error) => {
+        if (!hasCode(error, 'INTEGRITY')) throw error;
+        return [explain(error)];
+      });
+      warnings.push(...(await describing));
+    }
+  }
+  return warnings.sort();
+}
+
+/** @throws INTEGRITY, STORAGE */
+async function markWithdrawn(
+  catalog: Catalog,
+  directory: string,
+  entries: readonly InventoryEntry[],
+): Promise<InventoryEntry[]> {
+  const withdrawn = await readWithdrawn(catalog, directory);
+  return entries.map((entry) => (withdrawn.includes(entry.version) ? { ...entry, withdrawn: true } : entry));
 }
 
 const countNames = [...Object.values(PLURALS), 'clis', 'files', 'bytes'] as const;

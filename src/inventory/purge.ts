@@ -61,7 +61,9 @@ export async function purge(
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
   const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
   const files = meant.filter(({ contents }) => !contents.some(isSpared));
-  const records = named.filter((record) => !isSpared(record));
+  const keepsFiles = new Set(meant.flatMap(({ contents }) => contents.filter(isSpared)).map(({ address }) => address));
+  // A record without a version is about the whole address, so it stays with the last file.
+  const records = named.filter((record) => !isSpared(record) && (record.version || !keepsFiles.has(record.address)));
   const purged = [...records, ...unbound, ...files.flatMap(({ contents }) => contents)];
   if (!dryRun) {
     await removeStored(catalog, files);

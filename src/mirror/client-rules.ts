@@ -1,11 +1,15 @@
 import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
-import type { LarderError } from '../errors.ts';
+import { LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
+import { WithheldError } from '../policy/withheld-error.ts';
 
 /** The policy, as it applies to one client and one address. */
 export class ClientRules {
+  /** The addresses that the content has moved to. Their rules apply too. */
+  readonly movedTo = new Set<string>();
+
   /**
    * @param client undefined for maintenance, to which no rule applies
    * @param subject what the client wants: the address, with the version once `select` has been called
@@ -26,9 +30,25 @@ export class ClientRules {
     this.subject = { ...this.subject, version };
   }
 
+  /** Applies the rules of other addresses from now on, except their cooldowns. @throws a refusal of the policy */
+  follow(addresses: readonly string[]): void {
+    for (const address of addresses) this.movedTo.add(address);
+    if (addresses.length > 0) this.select(this.subject.version);
+  }
+
   /** @param since from when the age of the version counts; without it, no cooldown applies */
   refusal(version: Version | undefined, since?: number): LarderError | undefined {
-    return this.client && this.policy.refusal(this.client, { ...this.subject, version }, since);
+    const { client, policy, subject } = this;
+    if (!client) return undefined;
+    for (const address of this.movedTo) {
+      const refusal = policy.refusal(client, { ...subject, address, version });
+      if (!refusal) continue;
+      const moved = `${subject.address} has moved to ${address}, and`;
+      if (!(refusal instanceof WithheldError))
+        return new LarderError(refusal.code, `${moved} ${refusal.message}`, refusal);
+      return new WithheldError(refusal.code, `${moved} ${refusal.subject}`, refusal.reason, refusal);
+    }
+    return policy.refusal(client, { ...subject, version }, since);
   }
 
   /** Returns when the cooldown of a version ends; 0 when it has none. Times are in milliseconds since the epoch. */

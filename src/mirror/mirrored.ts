@@ -5,8 +5,9 @@ import { unlessLate } from '../async.ts';
 import type { Artifact } from '../cache/artifact.ts';
 import type { Answer, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
-import { LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../errors.ts';
 import type { Layout } from '../storage/layout.ts';
+import { WITHDRAWN_FILE } from '../storage/listing.ts';
 import type { HostHealth } from '../upstream/health.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
@@ -17,11 +18,12 @@ import { type Publication, readDates } from './dates.ts';
 import type { Download } from './download.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
-import { leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
+import { isPartial, leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
 import type { DateSource, Origin } from './origin.ts';
 import { RequestStore, type StoreParts } from './request-store.ts';
 import type { UsedLists } from './used-lists.ts';
 import { refuseIfSealed, type View } from './view.ts';
+import { noteWithdrawn } from './withdrawn.ts';
 import { readWithheld } from './withheld.ts';
 
 /** How long a request to a sealed mirror waits for downloads that are being moved into the store. */
@@ -156,7 +158,7 @@ export abstract class Mirrored<
 
   /** Asks the origin for its list before a client needs it. */
   refreshList(): Promise<void> {
-    return this.view.metadata.refresh(this.listKey, (earlier) => this.fetchList(earlier), hasAdditions);
+    return this.view.metadata.refresh(this.listKey, (earlier) => this.fetchList(earlier, true), hasAdditions);
   }
 
   /** While the mirror is sealed, waits for files that clients have just received and that are not in the store yet. */
@@ -170,9 +172,9 @@ export abstract class Mirrored<
     const { client } = this.view;
     if (!upstream.forwardsToken || !client || client.hasTicket) return;
     const request = async (asked: Upstream): Promise<void> => {
-      const list = await this.fetchList(undefined, asked);
+      const list = await this.ask((origin) => origin.versions(undefined, asked));
       // Cache this answer, so that a slow registry is not asked again for the same list.
-      await this.readList(undefined, async (earlier) => noteAdditions(earlier, list));
+      await this.readList(undefined, (earlier) => this.compareList(earlier, list));
     };
     await confirmToken(parts, upstream, client, `${this.address}`, request, {
       startedAt,
@@ -204,6 +206,22 @@ export abstract class Mirrored<
   /** Returns the host that has the files, if the records of stored versions name it. */
   protected async findStoredFileHost(_stored: readonly ListedVersion[]): Promise<URL | undefined> {
     return undefined;
+  }
+
+  /**
+   * Returns those of the stored versions that the origin does not list which their publisher has withdrawn.
+   * @param list undefined when the origin does not have the address at all
+   */
+  protected async selectWithdrawn(
+    unlisted: readonly ListedVersion[],
+    list: VersionList | undefined,
+    earlier: VersionList | undefined,
+  ): Promise<Version[]> {
+    const versions = unlisted.map(({ version }) => version);
+    // An address that the origin has never had was imported.
+    if (!list) return versions.filter((version) => earlier?.versions.some((each) => each.version === version));
+    const withheld = new Set(readWithheld(`${this.address}`, list).map(({ version }) => version));
+    return isPartial(list) ? [] : versions.filter((version) => !withheld.has(version));
   }
 
   /** Every question to the origin goes through this, so that a sealed view asks nobody. @throws SEALED */
@@ -284,8 +302,46 @@ export abstract class Mirrored<
     return (await this.store.withoutOutage(this.listStored())) ?? [];
   }
 
-  private async fetchList(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList> {
-    return noteAdditions(earlier, await this.ask((origin) => origin.versions(earlier, upstream)));
+  /** @param isAhead whether no client has asked, so that an unchanged list should cost no request to the store */
+  private async fetchList(earlier: VersionList | undefined, isAhead = false): Promise<VersionList> {
+    const list = await this.ask((origin) => origin.versions(earlier)).catch(async (error) => {
+      // A registry that gets the client's own token may only hide the address from this client.
+      if (hasCode(error, 'NOT_FOUND') && !error.answer?.meaning && !this.upstream.forwardsToken)
+        await this.updateWithdrawn(undefined, earlier);
+      throw error;
+    });
+    const namesOf = ({ versions }: VersionList): string => versions.map(({ version }) => version).join();
+    if (isAhead && earlier?.withdrawn?.length === 0 && namesOf(earlier) === namesOf(list)) {
+      const listing = await this.parts.catalog.recall(this.directory).catch(() => undefined);
+      if (!listing?.has(WITHDRAWN_FILE)) return { ...noteAdditions(earlier, list), withdrawn: [] };
+    }
+    return this.compareList(earlier, list);
+  }
+
+  /** Returns a new list with what the origin has added and withdrawn. */
+  private async compareList(earlier: VersionList | undefined, list: VersionList): Promise<VersionList> {
+    return { ...noteAdditions(earlier, list), withdrawn: await this.updateWithdrawn(list, earlier) };
+  }
+
+  /** Notes the stored versions that are withdrawn, and returns them. The list is served even if the store fails. */
+  private async updateWithdrawn(
+    list: VersionList | undefined,
+    earlier: VersionList | undefined,
+  ): Promise<readonly Version[] | undefined> {
+    const { catalog, logger } = this.parts;
+    const listed = new Set(list?.versions.map(({ version }) => version));
+    let withdrawn = earlier?.withdrawn?.filter((version) => !listed.has(version));
+    try {
+      const stored = this.store.outage ? undefined : await this.store.withoutOutage(this.listStored());
+      if (!stored) return withdrawn;
+      const unlisted = stored.filter(({ version }) => !listed.has(version));
+      withdrawn = [...(withdrawn ?? []), ...(await this.selectWithdrawn(unlisted, list, earlier))];
+      return (await this.store.withoutOutage(noteWithdrawn(catalog, this.directory, withdrawn, listed))) ?? withdrawn;
+    } catch (error) {
+      if (!hasCode(error, 'STORAGE', 'INTEGRITY')) throw error;
+      logger.warn('withdrawn versions could not be noted', { address: `${this.address}`, error });
+      return withdrawn;
+    }
   }
 
   /**

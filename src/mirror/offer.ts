@@ -8,6 +8,9 @@ import { type Ages, explainMissingDates } from './cooldown.ts';
 import type { News } from './new-versions.ts';
 import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
 
+const SEALED_WARNING = 'This mirror is sealed and lists only what is stored.';
+const OUTAGE_WARNING = 'Not stored, and left out while';
+
 /** The versions that a client is told about, and those that the policy refuses. */
 export interface Offer extends VersionList {
   readonly withheld: readonly Withheld[];
@@ -61,9 +64,15 @@ export function makeOffer(
   );
   const warnings = [...list.warnings, ...describeWithheld(withheld)];
   if (missingDates) warnings.push(`${explain(missingDates)}.`);
-  if (isSealed) warnings.push('This mirror is sealed and lists only what is stored.');
+  if (isSealed) warnings.push(SEALED_WARNING);
   else withheld.push(...readWithheld(rules.subject.address, list).filter(({ version }) => !versions.has(version)));
-  return { versions: [...versions.values()], warnings, withheld, missingDates, stored, newcomers };
+  const { withdrawn } = list;
+  return { versions: [...versions.values()], warnings, withdrawn, withheld, missingDates, stored, newcomers };
+}
+
+/** Whether a list is that of another Larder, which says that it has left out versions that its origin has. */
+export function isPartial({ warnings }: VersionList): boolean {
+  return warnings.some((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
 }
 
 interface Hosts {
@@ -89,7 +98,7 @@ export function leaveOutInOutage(
   validity.while(() => !outage && !findFailure());
   if (!outage) return answer;
   const versions = answer.value.versions.filter(({ version }) => !unstored.includes(version));
-  const warning = `Not stored, and left out while ${hostname} or its files cannot be reached: ${unstored.join(', ')}.`;
+  const warning = `${OUTAGE_WARNING} ${hostname} or its files cannot be reached: ${unstored.join(', ')}.`;
   return {
     ...answer,
     stale: outage,

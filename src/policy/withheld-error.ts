@@ -13,7 +13,7 @@ export class WithheldError extends LarderError {
     override readonly code: 'NOT_ALLOWED' | 'BLOCKED',
     readonly subject: string,
     readonly reason: string,
-    { hint, isCooldown = false }: { readonly hint?: string; readonly isCooldown?: boolean } = {},
+    { hint, isCooldown = false }: { readonly hint?: string | undefined; readonly isCooldown?: boolean } = {},
   ) {
     super(code, `${subject} is ${reason}`, { hint });
     this.isCooldown = isCooldown;

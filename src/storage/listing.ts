@@ -1,5 +1,8 @@
 import type { Files } from './files.ts';
 
+/** In the directory of an address of any kind: the versions that its publisher has withdrawn. */
+export const WITHDRAWN_FILE = 'withdrawn.json';
+
 /** What the catalog knows of a file. */
 export interface Entry {
   /** In bytes. */
@@ -19,6 +22,7 @@ export interface Summary {
   readonly files: number;
   /** How many of the files are for clients, such as archives. */
   readonly artifacts: number;
+  readonly hasWithdrawn: boolean;
 }
 
 export function summarize(listing: Listing, isArtifact: (name: string) => boolean): Summary {
@@ -28,7 +32,7 @@ export function summarize(listing: Listing, isArtifact: (name: string) => boolea
     bytes += size;
     if (size > 0 && isArtifact(name)) artifacts += 1;
   }
-  return { bytes, files: listing.size, artifacts };
+  return { bytes, files: listing.size, artifacts, hasWithdrawn: listing.has(WITHDRAWN_FILE) };
 }
 
 export function isSameListing(a: Listing, b: Listing): boolean {

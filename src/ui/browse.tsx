@@ -140,6 +140,15 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
               </span>
               {isAdmin && <Actions {...value} row={selected} registries={connection.registries} onChange={reload} />}
             </div>
+            {selected.stored?.withdrawn && (
+              <p class="notice warning">
+                The publisher has withdrawn this version.{' '}
+                {!selected.withheld &&
+                  (kind === 'tool'
+                    ? 'Only clients that name its exact version get it.'
+                    : 'Clients still get it, because it is stored.')}
+              </p>
+            )}
             {describe(selected)}
           </section>
         ) : (

@@ -71,6 +71,7 @@ function Tags({ stored, withheld }: VersionRow): VNode {
           {withheld.isBlocked ? 'blocked' : 'held back'}
         </span>
       )}{' '}
+      {stored?.withdrawn && <span class="tag warning">withdrawn</span>}{' '}
       {stored && <span class="tag good">{stored.pinned ? 'pinned' : 'stored'}</span>}
     </>
   );

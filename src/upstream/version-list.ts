@@ -15,6 +15,8 @@ export interface VersionList {
   readonly knownSince?: number | undefined;
   /** The versions that this first list did not have. */
   readonly added?: readonly Version[] | undefined;
+  /** The versions that were noted as withdrawn when this list was fetched. */
+  readonly withdrawn?: readonly Version[] | undefined;
   /** Of an own module: when the fetch of its tags began, which all modules of a repository share. In milliseconds. */
   readonly asOf?: number | undefined;
   /** Of an own module: the number of the last refresh request before that fetch. */

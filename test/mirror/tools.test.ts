@@ -287,7 +287,7 @@ test('while the rate limit is used up, GitHub is left alone and what is known is
   expect(registry.count('api.github.com/repos/acme/rationed')).toBe(2);
 
   github.remaining = 0;
-  const probes = registry.count('api.github.com/rate_limit'); // they do not count at GitHub
+  const probes = registry.count('api.github.com/rate_limit');
   atEnd(() => Object.assign(github, { remaining: Number.POSITIVE_INFINITY }));
   for (let turn = 0; turn < 3; turn += 1) {
     const { json, headers } = await mirror.get(apiOf('acme/rationed'));
@@ -298,7 +298,7 @@ test('while the rate limit is used up, GitHub is left alone and what is known is
     /^503 .*rate limit .* is used up until .*tools\.github\.token/,
   );
   expect((await mirror.admin('GET', '/status')).warnings.join()).toContain('is used up until');
-  await expect.poll(() => registry.count('api.github.com/rate_limit')).toBeGreaterThan(probes);
+  expect(registry.count('api.github.com/rate_limit')).toBe(probes);
   expect(registry.count('api.github.com/repos/acme/rationed')).toBe(3);
 });
 

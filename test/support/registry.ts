@@ -239,9 +239,21 @@ export class Registry {
       for (const [file, bytes] of files) published.set(file, bytes) && serve(`${base}${id}/${file}`, bytes);
       list.push({ id, files: [...files.keys()] });
     }
-    const builds = list.map(({ id, files }) => [id, { version: id, builds: files.map((filename) => ({ filename })) }]);
+    // The shape of the real index.json, as tofuutils/tenv has recorded it.
+    const builds = versions.map((version) => {
+      const describe = (platform: string) => {
+        const [[os, arch], filename] = [platform.split('_'), `${name}_${version}_${platform}.zip`];
+        return { arch, filename, name, os, url: `https://${base}${version}/${filename}`, version };
+      };
+      const shasums = `${name}_${version}_SHA256SUMS`;
+      const signatures = {
+        shasums_signature: `${shasums}.sig`,
+        shasums_signatures: [`${shasums}.72D7468F.sig`, `${shasums}.sig`],
+      };
+      return [version, { builds: PLATFORMS.map(describe), name, shasums, ...signatures, version }];
+    });
     if (isTofu) serve('get.opentofu.org/tofu/api.json', { versions: list });
-    else serve(`releases.hashicorp.com/${name}/index.json`, { versions: Object.fromEntries(builds) });
+    else serve(`releases.hashicorp.com/${name}/index.json`, { name, versions: Object.fromEntries(builds) });
     return published;
   }
 

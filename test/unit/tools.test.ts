@@ -47,10 +47,10 @@ test.for([
     [2, 1],
   ],
   [
-    'a zip on Windows',
+    'a zip on Windows, and the tar file that mise takes',
     'windows_amd64',
     ['t_windows_amd64.tar.gz', 't_windows_amd64.zip', 't_windows_amd64.exe'],
-    [2, 1],
+    [2, 1, 0],
   ],
   [
     'no package or signature',

@@ -35,7 +35,11 @@ function Expand-Program($download, $fileName, $name) {
   } else {
     return $download
   }
-  $found = Get-ChildItem -LiteralPath $folder -Recurse -File | Where-Object { $_.Name -ceq $name -and -not $_.LinkType } | Select-Object -First 1
+  $files = @(Get-ChildItem -LiteralPath $folder -Recurse -File | Where-Object { -not $_.LinkType })
+  # Some publishers put the platform after the name, as in terragrunt_windows_amd64.exe or infracost-arm64.exe.
+  $stem = [regex]::Escape(($name -replace '\.exe$'))
+  $withPlatform = "^$stem([-_.]$((Get-Platform).Split('_')[0]))?[-_.](amd64|arm64|arm|386)(\.exe)?$"
+  $found = @($files | Where-Object { $_.Name -ceq $name }) + @($files | Where-Object { $_.Name -cmatch $withPlatform }) | Select-Object -First 1
   if (-not $found) { throw "$fileName has no program with the name $name" }
   $found.FullName
 }

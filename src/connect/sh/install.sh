@@ -25,6 +25,26 @@ locate_tool() {
   located=$answer
 }
 
+# Prints the path of a program among the paths in $2: that with the name $1, or else that with the platform after the
+# name, as in terragrunt_linux_amd64.
+find_member() {
+  for member in $2; do
+    if [ "${member##*/}" = "$1" ]; then printf '%s' "$member"; return; fi
+  done
+  platform=$(print_platform)
+  for member in $2; do
+    case ${member##*/} in "$1"[-_.]"${platform%_*}"[-_.]"${platform#*_}") printf '%s' "$member"; return ;; esac
+  done
+}
+
+# Prints the files of an unpacked zip that may be its program, those at the top first.
+list_unpacked() (
+  set +f
+  for file in "$scratch/unpacked"/* "$scratch/unpacked"/*/* "$scratch/unpacked"/*/bin/*; do
+    if [ -f "$file" ] && [ ! -L "$file" ]; then printf '%s\n' "$file"; fi
+  done
+)
+
 # Prints the program of a name that is in a download. A download that is no archive is the program itself.
 print_program() {
   case $1 in
@@ -34,19 +54,14 @@ print_program() {
       elif has busybox; then busybox unzip -q "$scratch/download" -d "$scratch/unpacked"
       elif has python3; then python3 -m zipfile -e "$scratch/download" "$scratch/unpacked"
       else fail "unpacking $1 needs unzip, busybox or python3"; fi >&2 || fail "cannot unpack $1"
-      set +f
-      set -- "$1" "$2" "$scratch/unpacked/$2" "$scratch/unpacked"/*/"$2" "$scratch/unpacked"/*/bin/"$2"
-      set -f
-      for member in "$3" "$4" "$5"; do
-        if [ -f "$member" ] && [ ! -L "$member" ]; then cat "$member"; return; fi
-      done
+      member=$(find_member "$2" "$(list_unpacked)")
+      if [ -n "$member" ]; then cat "$member"; return; fi
       ;;
     *.tar.gz | *.tgz | *.tar.xz | *.tar.bz2)
       case $1 in *gz) compression=-z ;; *xz) compression=-J ;; *) compression=-j ;; esac
       members=$(tar -t $compression -f "$scratch/download") || fail "cannot unpack $1"
-      for member in $members; do
-        if [ "${member##*/}" = "$2" ]; then tar -xO $compression -f "$scratch/download" -- "$member"; return; fi
-      done
+      member=$(find_member "$2" "$members")
+      if [ -n "$member" ]; then tar -xO $compression -f "$scratch/download" -- "$member"; return; fi
       ;;
     *) cat "$scratch/download"; return ;;
   esac

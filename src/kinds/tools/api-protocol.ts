@@ -11,7 +11,7 @@ const MAX_PAGE_SIZE = 100;
 
 type WithTag = ToolParams & { tag: string };
 /** A list of releases knows only the names of their files. */
-type Described = Pick<Release, 'tag' | 'publishedAt' | 'isPrerelease'> & {
+type Described = Pick<Release, 'tag' | 'publishedAt' | 'isPrerelease' | 'isWithdrawn'> & {
   readonly files: readonly (Partial<ReleaseFile> & { name: string })[];
 };
 
@@ -23,7 +23,7 @@ export function releaseApi(open: OpenTool, access: Access): Router {
   const router = Router({ mergeParams: true });
   const baseOf = (req: Request, tool: Tool): string => `${access.origin(req)}/tools/${API_HOST}/repos/${tool.path}`;
 
-  const describe = (req: Request, tool: Tool, { tag, publishedAt, isPrerelease, files }: Described) => {
+  const describe = (req: Request, tool: Tool, { tag, publishedAt, isPrerelease, isWithdrawn, files }: Described) => {
     const url = `${baseOf(req, tool)}/releases/tags/${tag}`;
     const assets = files.map(({ name, size, sha256 }) => {
       const download = access.origin(req) + downloadPath(tool, tag, name);
@@ -31,14 +31,16 @@ export function releaseApi(open: OpenTool, access: Access): Router {
       return { name, state: 'uploaded', size, digest, url: download, browser_download_url: download };
     });
     const dates = { created_at: publishedAt, published_at: publishedAt };
-    const flags = { draft: false, prerelease: isPrerelease };
+    const flags = { draft: false, prerelease: isPrerelease, withdrawn: isWithdrawn };
     return { url, assets_url: `${url}/assets`, tag_name: tag, name: tag, ...flags, ...dates, assets };
   };
 
   router.get<ToolParams>('/', async (req, res) => {
     const tool = toolIn(req.params);
-    const { isPrivate } = await open(res, tool);
-    sendJson(req, res, { name: tool.name, full_name: tool.path, private: isPrivate });
+    const mirrored = await open(res, tool);
+    // Inner mirrors apply their own rules to the new addresses, so they learn of these even if this mirror refuses them.
+    const movedTo = await mirrored.listMoves();
+    sendJson(req, res, { name: tool.name, full_name: tool.path, private: mirrored.isPrivate, moved_to: movedTo });
   });
 
   router.get<ToolParams>('/releases', async (req, res) => {

@@ -1,6 +1,7 @@
 import { Router } from 'express';
-import { parsePlatform } from '../../address/address.ts';
-import { LarderError } from '../../errors.ts';
+import { type Platform, parsePlatform } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
+import { hasCode, LarderError } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
 import { sendArtifact } from '../../http/send.ts';
 import { downloadPath, type OpenTool, type ToolParams, toolIn, versionIn } from './params.ts';
@@ -44,8 +45,15 @@ export function releaseDownloads(open: OpenTool, access: Access): Router {
     const [tool, platform] = [toolIn(req.params), parsePlatform(req.params.platform)];
     const mirrored = await open(res, tool);
     const [isOpenEnded, prefix] = /^(?:latest|v?(\d+(?:\.\d+)?))$/.exec(wanted) ?? [];
-    const version = isOpenEnded ? (await mirrored.findLatest(prefix, platform)).version : versionIn(tool, wanted);
-    const name = await mirrored.findProgram(version, platform);
+    const choose = async (built: Platform): Promise<{ version: Version; name: string }> => {
+      const version = isOpenEnded ? (await mirrored.findLatest(prefix, built)).version : versionIn(tool, wanted);
+      return { version, name: await mirrored.findProgram(version, built) };
+    };
+    const { version, name } = await choose(platform).catch((error) => {
+      // Few tools are built for Windows on ARM, which also runs programs for amd64.
+      if (platform !== 'windows_arm64' || !hasCode(error, 'NOT_FOUND', 'SEALED')) throw error;
+      return choose('windows_amd64').catch(() => Promise.reject(error));
+    });
     const file = await mirrored.findFile(version, name);
     // A file without a published checksum has a SHA-256 only when it has been fetched.
     if (!file.sha256) await file.store();

@@ -30,7 +30,8 @@ const UNIVERSAL = word('all|universal');
 const MUSL = word('musl');
 
 const CHECKSUM_FILE = /(?:^|[._-])(?:sha256(?:sums?)?|shasums(?:256)?|checksums?)(?:\.txt)?$/i;
-const ARCHIVES = [/\.(?:tar\.gz|tgz)$/i, /\.zip$/i, /\.tar\.(?:xz|bz2)$/i];
+const ZIP = /\.zip$/i;
+const ARCHIVES = [/\.(?:tar\.gz|tgz)$/i, ZIP, /\.tar\.(?:xz|bz2)$/i];
 
 /** Returns undefined for a file that names no system or no architecture. */
 export function platformOf(name: string): Platform | undefined {
@@ -44,7 +45,7 @@ export function isChecksumFile(name: string): boolean {
 
 /**
  * Returns the files from which a tool is installed on a platform: the bare program and one archive, in this order, as far
- * as the release has them. Version managers differ in which of the two they take.
+ * as the release has them. Version managers differ in which they take, and on Windows also between a zip and a tar file.
  * @param tool the name of the repository, to tell its program from others in the same release
  */
 export function selectPrograms(tool: string, names: readonly string[], platform: Platform): string[] {
@@ -54,9 +55,12 @@ export function selectPrograms(tool: string, names: readonly string[], platform:
   const rank = (name: string): number =>
     (name.toLowerCase().startsWith(tool) ? 0 : 1_000) + name.length - (MUSL.test(name) ? 2 : 0);
   const candidates = (exact.length > 0 ? exact : names.filter(isUniversal)).sort((a, b) => rank(a) - rank(b));
-  const formats = platform.startsWith('windows_') ? [/\.zip$/i, ...ARCHIVES] : ARCHIVES;
-  const [archive] = formats.flatMap((format) => candidates.filter((name) => format.test(name)));
-  return [candidates.find(isBareProgram), archive].filter((name) => name !== undefined);
+  const findArchive = (formats: readonly RegExp[]): string | undefined =>
+    formats.flatMap((format) => candidates.filter((name) => format.test(name)))[0];
+  const zip = platform.startsWith('windows_') ? findArchive([ZIP]) : undefined;
+  return [...new Set([candidates.find(isBareProgram), zip, findArchive(ARCHIVES)])].filter(
+    (name) => name !== undefined,
+  );
 }
 
 /** A name such as `sops-v3.9.0.linux.amd64` ends in its platform or its version, not in a file type. */

@@ -9,10 +9,12 @@ const RECORD = 'release.json';
 /** Replicas before 0.4 take any name that ends in `.zip` or `.tar.gz` for a provider or a module. */
 const ARTIFACT = '.asset';
 const FIRST_HASH = '.first';
+const MOVES = 'moved.json';
 
 /**
  * `tools/github.com/OWNER/NAME/` has `VERSION@release.json`, and for each file `VERSION@FILE.asset` with its `.sha256`.
  * A file without a published checksum also has `VERSION@FILE.first`, which outlasts an eviction.
+ * `moved.json` is a record of the whole tool.
  */
 export const toolLayout: Layout = {
   kind: 'tool',
@@ -26,6 +28,7 @@ export const toolLayout: Layout = {
     const asset = parseAssetName(name);
     if (asset)
       return { role: 'artifact', kind: 'tool', address, version: asset.version, platform: platformOf(asset.file) };
+    if (name === MOVES) return { role: 'record', kind: 'tool', address, version: '' };
     const [version = '', rest = ''] = name.split('@');
     const isRecord = isVersion(version) && (rest === RECORD || rest.endsWith(FIRST_HASH));
     return isRecord ? { role: 'record', kind: 'tool', address, version } : undefined;
@@ -34,6 +37,10 @@ export const toolLayout: Layout = {
 
 export function recordPath(tool: Tool, version: Version): string {
   return `${ROOT}/${tool}/${version}@${RECORD}`;
+}
+
+export function movesPath(tool: Tool): string {
+  return `${ROOT}/${tool}/${MOVES}`;
 }
 
 export function assetName(version: Version, file: string): string {

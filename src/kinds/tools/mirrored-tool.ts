@@ -8,15 +8,21 @@ import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
+import type { News } from '../../mirror/new-versions.ts';
+import type { Offer } from '../../mirror/offer.ts';
 import type { DateSource } from '../../mirror/origin.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
+import { noteWithdrawn, readWithdrawn } from '../../mirror/withdrawn.ts';
+import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import { contentOf, type Proof } from './checksums.ts';
 import type { ToolDetails } from './details.ts';
 import { platformOf, selectPrograms } from './file-names.ts';
 import { parseAssetName, recordPath, toolLayout } from './layout.ts';
+import { noteMoves, readMoves } from './moves.ts';
 import type { ToolAtGitHub } from './origin.ts';
 import { type RecordParts, ReleaseRecords } from './records.ts';
 import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
+import type { ReleaseList } from './release-list.ts';
 
 /** For so long after its publication, a release that lacks a file may still get it. */
 const UPLOADS_MS = 86_400_000;
@@ -39,6 +45,24 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   get isPrivate(): boolean {
     return this.origin.isPrivate;
+  }
+
+  /** Leaves out withdrawn releases, so that only a client that names the exact version gets one. */
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+    const answer = await super.versions(suffices);
+    const withdrawn = await this.listWithdrawn(answer.value.withdrawn);
+    const isOffered = ({ version }: ListedVersion): boolean => !withdrawn.includes(version);
+    const versions = answer.value.versions.filter(isOffered);
+    if (versions.length === 0 && answer.value.versions.length > 0) {
+      refuseIfSealed(this.view, `release of ${this.address} that is not withdrawn`);
+      if (answer.stale) throw answer.stale;
+    }
+    return { ...answer, value: { ...answer.value, versions, stored: answer.value.stored.filter(isOffered) } };
+  }
+
+  /** Lists the addresses that the repository is known to have moved to. @throws INTEGRITY, STORAGE */
+  listMoves(): Promise<string[]> {
+    return readMoves(this.parts.catalog, this.address);
   }
 
   /** Does what `offer` does, with the newest version first. While the mirror is sealed, names only stored files. */
@@ -120,6 +144,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
    */
   async findFile(version: Version, name: string, upload?: Incoming): Promise<ToolFile> {
     this.rules.select(version);
+    await this.applyMoves();
     const { release, file } = await this.findInRelease(version, name, upload !== undefined);
     const checksums = await this.records.readChecksums(version, release);
     if (file.content !== undefined) return inMemory(contentOf(file), checksums.proofOf(file, file.sha256));
@@ -203,8 +228,11 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     this.refuseIfUndeclared(version, release);
     if (this.address.versionOf(release.tag) !== version)
       throw new LarderError('INTEGRITY', `the release that is imported as ${this.address} ${version} has another tag`);
+    await noteMoves(this.parts.catalog, this.address, release.movedTo ?? []);
+    await this.applyMoves();
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
     if (known && !known.stale && !this.view.isSealed()) return;
+    if (release.isWithdrawn) await noteWithdrawn(this.parts.catalog, this.directory, [version]);
     await this.records.import(version, release);
   }
 
@@ -215,10 +243,32 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   protected override get dateSource(): DateSource {
     const fetch = async (): Promise<Record<Version, number>> => {
-      const releases = (await this.readList()).value.versions as readonly ListedRelease[];
+      const releases = (await super.readList()).value.versions as readonly ListedRelease[];
       return Object.fromEntries(releases.map(({ version, publishedAt }) => [version, Date.parse(publishedAt)]));
     };
     return { canBeBackdated: false, hint: 'larder doctor checks GitHub', fetch };
+  }
+
+  /** Notes where the repository has moved to before the answer is cached, so that no request gets one without the other. */
+  protected override async ask<T>(question: (origin: ToolAtGitHub) => Promise<T>): Promise<T> {
+    try {
+      return await super.ask(question);
+    } finally {
+      await noteMoves(this.parts.catalog, this.address, [...this.origin.movedTo]);
+    }
+  }
+
+  protected override async readList(suffices?: (versions: Version[]) => boolean): Promise<Answer<VersionList>> {
+    const answer = await super.readList(suffices);
+    await this.applyMoves((answer.value as ReleaseList).movedTo);
+    return answer;
+  }
+
+  protected override selectWithdrawn(
+    unlisted: readonly ListedVersion[],
+    list: VersionList | undefined,
+  ): Promise<Version[]> {
+    return this.origin.selectWithdrawn(unlisted, list as ReleaseList | undefined);
   }
 
   /** Lists the versions that have a stored file. @param only the one version to look at */
@@ -243,6 +293,23 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       return [{ version, published: tag, protocols: [], platforms, fileNames, publishedAt, isPrerelease }];
     });
     return (await Promise.all(reading)).flat();
+  }
+
+  /**
+   * Applies the rules of the addresses that the repository has moved to.
+   * @param cached those that a cached answer has, for when the store fails
+   * @throws a refusal of the policy; INTEGRITY
+   */
+  private async applyMoves(cached: readonly string[] = []): Promise<void> {
+    this.rules.follow((await this.store.withoutOutage(this.listMoves())) ?? cached);
+  }
+
+  /** @param cached those that the cached list has, in case their note could not be written or cannot be read */
+  private async listWithdrawn(cached: readonly Version[] | undefined): Promise<Version[]> {
+    const noted = await this.store.withoutOutage(readWithdrawn(this.parts.catalog, this.directory)).catch((error) => {
+      if (!cached || !hasCode(error, 'INTEGRITY')) throw error;
+    });
+    return [...(noted ?? []), ...(cached ?? [])];
   }
 
   /** @param isImport no cooldown applies to an import */
@@ -271,32 +338,43 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       record: recordPath(this.address, version),
       schema: releaseSchema,
       freshMs: this.parts.freshness.packages,
-      load: (cached) => this.records.fetch(version, cached, () => this.askForRelease(version)),
+      load: async (cached) => {
+        const release = await this.records.fetch(version, cached, () => this.askForRelease(version));
+        return { ...release, movedTo: [...this.rules.movedTo, ...this.origin.movedTo] };
+      },
       // An old release counts as complete, or requests for a file that it never had would use up GitHub's rate limit.
       isComplete: (release) =>
         suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,
     });
+    await this.applyMoves(answer.value.movedTo);
     // The record may know more than the cache: another process may have written it.
     const first = await this.store.withoutOutage(this.records.read(version));
     const value = first ? mergeRelease(first, answer.value).release : answer.value;
     this.refuseIfUndeclared(version, value);
-    return { ...answer, value };
+    const movedTo = this.rules.movedTo.size > 0 ? [...this.rules.movedTo] : undefined;
+    // A version is served by its name whether it is withdrawn or not, so a damaged note must not prevent that.
+    const isWithdrawn = (await this.listWithdrawn([])).includes(version) || undefined;
+    return { ...answer, value: { ...value, movedTo, isWithdrawn } };
   }
 
   /** Guesses the tag before it reads the list of releases, which may take ten requests. */
   private async askForRelease(version: Version): Promise<Release> {
     refuseIfSealed(this.view, `${this.address} ${version}`);
     const checks = this.parts.tools.checksOf(`${this.address}`, version);
-    const guess = (await this.store.withoutOutage(this.records.read(version)))?.tag ?? `v${version}`;
-    try {
-      return await this.ask((origin) => origin.release(guess, checks));
-    } catch (error) {
+    const recorded = await this.store.withoutOutage(this.records.read(version));
+    const guess = recorded?.tag ?? `v${version}`;
+    const markWithdrawn = () => this.store.withoutOutage(noteWithdrawn(this.parts.catalog, this.directory, [version]));
+    const release = await this.ask((origin) => origin.release(guess, checks)).catch(async (error) => {
       if (!hasCode(error, 'NOT_FOUND')) throw error;
-      const { value, stale } = await this.readList((versions) => versions.includes(version));
+      // Other clients may wait for this answer, so the rules of this one are applied later.
+      const { value, stale } = await super.readList((versions) => versions.includes(version));
       const tag = value.versions.find((listed) => listed.version === version)?.published;
-      if (tag === undefined || tag === guess) throw stale ?? error;
-      return this.ask((origin) => origin.release(tag, checks));
-    }
+      if (tag !== undefined && tag !== guess) return this.ask((origin) => origin.release(tag, checks));
+      if (recorded && !stale) await markWithdrawn(); // the cached list may still have it
+      throw stale ?? error;
+    });
+    if (release.isWithdrawn) await markWithdrawn();
+    return release;
   }
 
   /** Refuses a release of a private repository while the settings would give it to everybody. @throws NOT_ALLOWED */

@@ -1,12 +1,15 @@
 import { hash } from 'node:crypto';
 import { TOOL_HOST, type Tool, type ToolChecks } from '../../address/tool.ts';
+import { compareVersions, type Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Origin } from '../../mirror/origin.ts';
+import { TIMING } from '../../timing.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import type { VersionList } from '../../upstream/version-list.ts';
+import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import { selectDocuments } from './checksums.ts';
 import type { GitHub } from './github.ts';
+import { movesOf, movesSchema } from './moves.ts';
 import type { Release, ReleaseFile } from './release.ts';
 import { fetchReleases, parseRelease, type ReleaseList } from './release-list.ts';
 
@@ -17,12 +20,15 @@ const VISIBILITY_MS = 60_000;
 export class ToolAtGitHub implements Origin {
   /** The dates are part of the list, so `MirroredTool` reads them from its cache. */
   readonly dates = undefined;
+  /** The other addresses under which GitHub has answered this object. */
+  readonly movedTo = new Set<string>();
 
   /** @param isPrivate whether the settings say so */
   constructor(
     private readonly github: GitHub,
     private readonly tool: Tool,
     readonly isPrivate: boolean,
+    private readonly timing = TIMING,
   ) {}
 
   get upstream(): Upstream {
@@ -42,10 +48,27 @@ export class ToolAtGitHub implements Origin {
   }
 
   async versions(earlier: VersionList | undefined): Promise<ReleaseList> {
-    await this.prepare();
-    return fetchReleases(this.github, this.tool, earlier as ReleaseList | undefined).catch((error) =>
-      this.rethrow(error),
+    const { github, tool, timing } = this;
+    return this.followMoves(() =>
+      fetchReleases(github, tool, earlier as ReleaseList | undefined, 2 * timing.slowMs).catch((error) =>
+        this.rethrow(error),
+      ),
     );
+  }
+
+  /**
+   * Returns those of the releases that a list lacks which their publisher has withdrawn.
+   * @param list undefined when there is no such repository
+   */
+  async selectWithdrawn(unlisted: readonly ListedVersion[], list: ReleaseList | undefined): Promise<Version[]> {
+    if (this.github.isLarder) {
+      const verdicts = await Promise.all(unlisted.map(({ published }) => this.isWithdrawnAtLarder(published)));
+      return unlisted.filter((_, index) => verdicts[index]).map(({ version }) => version);
+    }
+    // GitHub answers alike for a deleted repository, and for a private one that the token can no longer read.
+    if (!list && this.isPrivate) return [];
+    const oldest = list?.isCut ? list.versions.at(-1)?.version : undefined;
+    return unlisted.map(({ version }) => version).filter((version) => !oldest || compareVersions(version, oldest) > 0);
   }
 
   /**
@@ -53,14 +76,7 @@ export class ToolAtGitHub implements Origin {
    * @throws NOT_FOUND, INTEGRITY
    */
   async release(tag: string, checks: ToolChecks): Promise<Release> {
-    const { github, tool } = this;
-    await this.prepare();
-    const url = new URL(`${github.apiUrl}/repos/${tool.path}/releases/tags/${encodeURIComponent(tag)}`);
-    const { json } = await github.call(url);
-    if (json?.['draft'] === true) throw new LarderError('NOT_FOUND', `${tool} has not published ${tag}`);
-    const release = parseRelease(json, this.isPrivate);
-    if (!release || tool.versionOf(release.tag) !== tool.versionOf(tag))
-      throw github.client.invalid(this.upstream, `${url.host} did not answer with the release ${tag} of ${tool.path}`);
+    const release = await this.followMoves(() => this.readTagged(tag));
     const documents = new Set(selectDocuments(release.files, checks));
     const reading = release.files.map((file) => (documents.has(file) ? this.withContent(release.tag, file) : file));
     return { ...release, files: await Promise.all(reading) };
@@ -71,7 +87,7 @@ export class ToolAtGitHub implements Origin {
     const { github, tool } = this;
     await this.prepare();
     const url = new URL(`${github.apiUrl}/repos/${tool.path}/releases/latest`);
-    const release = parseRelease((await github.call(url)).json, this.isPrivate);
+    const release = parseRelease(tool, (await github.call(url)).json, this.isPrivate);
     if (release) return release.tag;
     throw github.client.invalid(this.upstream, `${url.host} did not answer with a release of ${tool.path}`);
   }
@@ -79,6 +95,48 @@ export class ToolAtGitHub implements Origin {
   openFile(tag: string, file: ReleaseFile, offset: number, signal: AbortSignal): Promise<Incoming> {
     const { client, files } = this.github;
     return this.askForFile(tag, file, (url, sendsToken) => client.open(files, url, offset, signal, sendsToken));
+  }
+
+  /** @throws NOT_FOUND */
+  private async readTagged(tag: string): Promise<Release> {
+    const { github, tool } = this;
+    const url = new URL(`${github.apiUrl}/repos/${tool.path}/releases/tags/${encodeURIComponent(tag)}`);
+    const { json } = await github.call(url);
+    if (json?.['draft'] === true) throw new LarderError('NOT_FOUND', `${tool} has not published ${tag}`);
+    const release = parseRelease(tool, json, this.isPrivate);
+    if (release && tool.versionOf(release.tag) === tool.versionOf(tag)) return release;
+    throw github.client.invalid(this.upstream, `${url.host} did not answer with the release ${tag} of ${tool.path}`);
+  }
+
+  /** Another Larder also leaves a release out of its list for its own rules, its seal or an outage, so it is asked why. */
+  private isWithdrawnAtLarder(tag: string): Promise<boolean> {
+    return this.readTagged(tag).then(
+      ({ isWithdrawn }) => isWithdrawn === true,
+      (error) => hasCode(error, 'NOT_FOUND'),
+    );
+  }
+
+  /** Asks about the repository, and adds to `movedTo` what the answer tells. */
+  private async followMoves<T extends Pick<ReleaseList, 'movedTo'> | Pick<Release, 'movedTo'>>(
+    question: () => Promise<T>,
+  ): Promise<T> {
+    await this.prepare();
+    const answer = await question().catch(async (error) => {
+      // The refusal may be for the new name, and then it also applies to what this mirror has stored.
+      if (hasCode(error, 'BLOCKED', 'NOT_ALLOWED')) await this.readMovesAtLarder().catch(() => {});
+      throw error;
+    });
+    await this.readMovesAtLarder();
+    for (const address of answer.movedTo ?? []) this.movedTo.add(address);
+    return answer;
+  }
+
+  /** Another Larder keeps the name that it was asked for in its URLs, so that clients stay with one name. */
+  private async readMovesAtLarder(): Promise<void> {
+    const { github, tool } = this;
+    if (!github.isLarder) return;
+    const { json } = await github.client.getJson(github.api, new URL(`${github.apiUrl}/repos/${tool.path}`));
+    for (const address of movesSchema.safeParse(json['moved_to']).data ?? []) this.movedTo.add(address);
   }
 
   private async withContent(tag: string, file: ReleaseFile): Promise<ReleaseFile> {
@@ -121,6 +179,7 @@ export class ToolAtGitHub implements Origin {
     if (json['private'] === true) throw this.noRepository();
     if (json['private'] !== false)
       throw github.client.invalid(this.upstream, `${url.host} does not say whether ${tool.path} is private`);
+    for (const address of movesOf(tool, json['full_name'])) this.movedTo.add(address);
   }
 
   /** Another Larder says itself why it lacks a repository. */

@@ -91,7 +91,8 @@ export class ReleaseRecords extends FirstReleases<Release> {
   }
 
   /** Verifies a release, gives its new files the SHA-256 of its checksums, and joins it with the first one. */
-  private async merge(version: Version, first: Release | undefined, later: Release): Promise<Merged<Release>> {
+  private async merge(version: Version, first: Release | undefined, answer: Release): Promise<Merged<Release>> {
+    const { movedTo: _moves, isWithdrawn: _withdrawn, ...later } = answer;
     const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);
     const isKnown = ({ name }: ReleaseFile): boolean => first?.files.some((each) => each.name === name) ?? false;
     const files = later.files.map((file) =>

@@ -1,15 +1,20 @@
 /** Reads the releases of a repository. @see https://docs.github.com/en/rest/releases/releases */
 import * as z from 'zod';
 import type { Tool } from '../../address/tool.ts';
+import { within } from '../../async.ts';
+import { hasCode, LarderError } from '../../errors.ts';
 import { listOf } from '../../upstream/json.ts';
 import { conditionsFor, type VersionList, validatorOf } from '../../upstream/version-list.ts';
 import { FILE_NAME, platformOf } from './file-names.ts';
 import type { GitHub } from './github.ts';
+import { movesOf } from './moves.ts';
 import type { ListedRelease, Release } from './release.ts';
 
-const PAGE_SIZE = 100;
-/** GitHub lists no more than 1,000 releases. */
-const MAX_PAGES = 10;
+const LARGE_PAGE = 100;
+/** For repositories whose releases have so many files that GitHub takes too long for a large page. */
+const SMALL_PAGE = 25;
+/** GitHub lists no more than this. */
+const MAX_RELEASES = 1_000;
 /** How often the pages after the first are read again. New releases are on the first. */
 const READ_ALL_EVERY_MS = 86_400_000;
 const NOT_MODIFIED = 304;
@@ -18,6 +23,10 @@ export interface ReleaseList extends VersionList {
   readonly versions: readonly ListedRelease[];
   /** When all pages were last read, in milliseconds since the epoch. */
   readonly completeAt?: number;
+  readonly pageSize?: number;
+  /** Whether there may be older releases than GitHub lists. */
+  readonly isCut?: boolean;
+  readonly movedTo?: readonly string[];
 }
 
 const time = z.iso.datetime({ offset: true }).transform(Date.parse);
@@ -28,67 +37,118 @@ const asset = z.object({
   size: z.number().int().positive().optional(), // another Larder has no sizes in its lists
   digest: z.string().nullish(),
   created_at: time.optional(),
+  url: z.string().optional(),
 });
 /** A draft, which only a token shows, does not fit. */
 const published = z.object({
+  url: z.string().optional(),
   tag_name: z.string(),
   draft: z.literal(false),
   prerelease: z.boolean(),
   published_at: time,
   assets: listOf(asset),
+  withdrawn: z.literal(true).optional(), // only from another Larder
 });
 type Published = z.infer<typeof published>;
 
 /** Reads the answer about one tag. Returns undefined for anything but a published release. */
-export function parseRelease(json: unknown, isPrivate: boolean): Release | undefined {
+export function parseRelease(tool: Tool, json: unknown, isPrivate: boolean): Release | undefined {
   const { data } = published.safeParse(json);
   if (!data) return undefined;
   const files = data.assets.flatMap(({ name, id, size, digest }) => {
     const [, sha256] = /^sha256:([0-9a-f]{64})$/.exec(digest ?? '') ?? [];
     return size ? { name, size, id, sha256 } : [];
   });
-  return { tag: data.tag_name, publishedAt: dateOf(data), isPrerelease: data.prerelease, isPrivate, files };
+  const { tag_name: tag, prerelease: isPrerelease, withdrawn: isWithdrawn } = data;
+  return { tag, publishedAt: dateOf(data), isPrerelease, isPrivate, files, movedTo: movesIn(tool, data), isWithdrawn };
 }
 
-/** Lists the releases that have a version and files. Usually that takes one conditional request. */
+/**
+ * Lists the releases that have a version and files. Usually that takes one conditional request.
+ * @param patienceMs how long the first large page may take before smaller ones are asked for
+ */
 export async function fetchReleases(
   github: GitHub,
   tool: Tool,
   earlier: ReleaseList | undefined,
+  patienceMs: number,
+): Promise<ReleaseList> {
+  // The pages of another Larder cost nothing, and its rules may change any of them.
+  if (github.isLarder) return readPages(github, tool, LARGE_PAGE, undefined);
+  const isRecent = earlier?.pageSize && Math.abs(Date.now() - (earlier.completeAt ?? 0)) < READ_ALL_EVERY_MS;
+  const known = isRecent ? earlier : undefined;
+  try {
+    // Small pages take four times as many requests, so without a token they wait until a large one has failed.
+    if (known?.pageSize !== SMALL_PAGE)
+      return await readPages(github, tool, LARGE_PAGE, known, github.isRationed ? undefined : patienceMs);
+  } catch (error) {
+    if (!isTooSlow(error)) throw error;
+  }
+  return readPages(github, tool, SMALL_PAGE, known);
+}
+
+/** GitHub ends a request after ten seconds with 502 or 504. */
+function isTooSlow(error: unknown): boolean {
+  if (!hasCode(error, 'UPSTREAM_UNREACHABLE') || error.retryAfter) return false;
+  return error.connection?.isTimeout === true || error.answer?.status === 502 || error.answer?.status === 504;
+}
+
+/** @param known a recent list, which has the releases behind the first page */
+async function readPages(
+  github: GitHub,
+  tool: Tool,
+  pageSize: number,
+  known: ReleaseList | undefined,
+  patienceMs?: number,
 ): Promise<ReleaseList> {
   const urlOf = (page: number) =>
-    new URL(`${github.apiUrl}/repos/${tool.path}/releases?per_page=${PAGE_SIZE}&page=${page}`);
-  const read = ({ text }: { text: string }): ListedRelease[] => parsePage(github, tool, text);
-  // The pages of another Larder cost nothing, and its rules may change any of them.
-  const isRecent = !github.isLarder && Math.abs(Date.now() - (earlier?.completeAt ?? 0)) < READ_ALL_EVERY_MS;
-  const known = isRecent ? earlier : undefined;
-  const first = await github.call(urlOf(1), conditionsFor(urlOf(1), known));
+    new URL(`${github.apiUrl}/repos/${tool.path}/releases?per_page=${pageSize}&page=${page}`);
+  const asking = github.call(urlOf(1), conditionsFor(urlOf(1), known));
+  const first = await (patienceMs === undefined ? asking : within(patienceMs, asking, pageIsLate));
   if (known && first.statusCode === NOT_MODIFIED) return known;
 
-  const newest = read(first);
-  const validator = validatorOf(urlOf(1), first.headers);
+  const firstPage = parsePage(github, tool, first.text);
+  const newest = selectListed(tool, firstPage);
+  const movedTo = firstPage[0] ? movesIn(tool, firstPage[0]) : [];
+  const facts = { validator: validatorOf(urlOf(1), first.headers), pageSize, movedTo };
   const [, last = '1'] = /[?&]page=(\d+)[^>]*>; *rel="last"/.exec(`${first.headers['link']}`) ?? [];
-  const pages = Math.min(Number(last), github.isLarder ? 2 * MAX_PAGES : MAX_PAGES);
+  const maxPages = ((github.isLarder ? 2 : 1) * MAX_RELEASES) / pageSize;
+  const pages = Math.min(Number(last), maxPages);
   const overlap = known?.versions.findIndex(({ published }) => published === newest.at(-1)?.published) ?? -1;
   if (known && pages > 1 && overlap >= 0)
-    return { ...known, versions: distinct([...newest, ...known.versions.slice(overlap)]), validator };
+    return { ...known, ...facts, versions: distinct([...newest, ...known.versions.slice(overlap)]) };
 
-  const others = Array.from({ length: Math.max(0, pages - 1) }, (_, index) => github.call(urlOf(index + 2)).then(read));
+  const others = Array.from({ length: Math.max(0, pages - 1) }, async (_, index) =>
+    selectListed(tool, parsePage(github, tool, (await github.call(urlOf(index + 2))).text)),
+  );
   const versions = distinct([...newest, ...(await Promise.all(others)).flat()]);
-  return { versions, warnings: [], validator, completeAt: Date.now() };
+  return { ...facts, versions, warnings: [], completeAt: Date.now(), isCut: pages === maxPages };
+}
+
+function pageIsLate(): LarderError {
+  const connection = { reason: 'timeout', isTimeout: true, isAtProxy: false };
+  return new LarderError('UPSTREAM_UNREACHABLE', 'a page of releases takes too long', { connection });
+}
+
+/** The URLs in a release have the name that its repository has now, whichever name was asked for. */
+function movesIn(tool: Tool, { url, assets }: Published): string[] {
+  const [, fullName] = /\/repos\/([^/]+\/[^/]+)\/releases\//.exec(url ?? assets[0]?.url ?? '') ?? [];
+  return movesOf(tool, fullName);
 }
 
 /** @throws UPSTREAM_INVALID */
-function parsePage(github: GitHub, tool: Tool, text: string): ListedRelease[] {
-  let releases: Published[];
+function parsePage(github: GitHub, tool: Tool, text: string): Published[] {
   try {
-    releases = listOf(published).parse(JSON.parse(text));
+    return listOf(published).parse(JSON.parse(text));
   } catch {
     throw github.client.invalid(
       github.api,
       `${new URL(github.apiUrl).host} did not answer with releases of ${tool.path}`,
     );
   }
+}
+
+function selectListed(tool: Tool, releases: readonly Published[]): ListedRelease[] {
   return releases.flatMap((release) => {
     const version = tool.versionOf(release.tag_name);
     const fileNames = release.assets.map(({ name }) => name);

@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import { FILE_NAME } from './file-names.ts';
+import { movesSchema } from './moves.ts';
 
 const releaseFile = z.object({
   name: z.string().regex(FILE_NAME),
@@ -27,6 +28,9 @@ export const releaseSchema = z.object({
   isPrerelease: z.boolean(),
   isPrivate: z.boolean(),
   files: z.array(releaseFile),
+  /** These two come with a release in answers and exports. The store has them in notes of the whole tool. */
+  movedTo: movesSchema.optional(),
+  isWithdrawn: z.literal(true).optional(),
 });
 export type Release = z.infer<typeof releaseSchema>;
 

@@ -65,7 +65,7 @@ export class Tools implements Kind {
   /** @throws NOT_ALLOWED when it is not listed, or another refusal of the policy */
   open(tool: Tool, view: View): MirroredTool {
     const { parts } = this;
-    const origin = new ToolAtGitHub(this.github, tool, parts.tools.isPrivate(`${tool}`));
+    const origin = new ToolAtGitHub(this.github, tool, parts.tools.isPrivate(`${tool}`), parts.timing);
     return new MirroredTool(parts, view, toolLayout, origin, tool);
   }
 

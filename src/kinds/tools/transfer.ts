@@ -94,9 +94,11 @@ async function importFile(path: string, importer: Importer): Promise<TransferSta
   if (!bytes) throw new LarderError('NOT_FOUND', `the export lacks ${record}`, { hint: 'copy or export it again' });
   const release = parseDisposable(releaseSchema, bytes.toString()) ?? refuseRecord(record);
   importer.targets.set(path, target);
-  if (await importer.hasSame(target, sha256)) return 'present';
-  if (importer.isDryRun) return 'stored';
-  await server.json(`${ROUTES}/${record}`, 'PUT', release);
+  const isPresent = await importer.hasSame(target, sha256);
+  if (importer.isDryRun) return isPresent ? 'present' : 'stored';
+  // A withdrawal or a move may be news to a mirror that has the file.
+  if (!isPresent || release.isWithdrawn || release.movedTo) await server.json(`${ROUTES}/${record}`, 'PUT', release);
+  if (isPresent) return 'present';
   await importer.upload(path, target);
   return 'stored';
 }

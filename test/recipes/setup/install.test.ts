@@ -33,7 +33,7 @@ await upstream.cli('tofu', ['1.11.5', '1.12.6']);
 const settings = {
   access: WITH_TOKENS,
   clis: { 'get.opentofu.org': { ca, key: join(inject('identity'), 'key.asc') } },
-  tools: toolSettings(['terragrunt', 'tflint', 'trivy', 'acme/deployer', 'opentofu/opentofu']),
+  tools: toolSettings(['terragrunt', 'tflint', 'trivy', 'acme/deployer', 'infracost/infracost', 'opentofu/opentofu']),
 };
 const larder = await startMirror(settings);
 await larder.admin('PUT', '/blocks', {
@@ -42,6 +42,7 @@ await larder.admin('PUT', '/blocks', {
 });
 const sealed = await startMirror({ ...settings, sealed: true });
 
+const PLATFORM = `linux_${process.arch === 'x64' ? 'amd64' : process.arch}`;
 const SOURCE = 'github.com/terraform-linters/tflint-ruleset-aws';
 const plugin = (version = '0.1.0', name = 'aws') =>
   `plugin "${name}" {\n  enabled = true\n  version = "${version}"\n  source  = "${SOURCE}"\n  secret_key = "SECRET"\n}\n`;
@@ -124,6 +125,31 @@ function toPowerShell(line: string): string {
     .replace(/(?<=--install \S+) --install/g, ',')
     .replace(/ --(\w+)-?(\w*)/g, ' -$1$2');
 }
+
+test.for([
+  ['dash', '0.97.1', 'tar.gz'],
+  ['busybox', '0.97.2', 'zip'],
+  ['pwsh', '0.97.3', 'tar.gz'],
+])('with %s, a program is found whose name in its archive ends with the platform', async ([shell, version, format]) => {
+  await github.tool('terragrunt', version);
+  await github.tool('infracost/infracost', '0.10.40');
+  // Another client, such as mise, has fetched the archive, so the mirror prefers it to the bare program.
+  const [tool, archive] = ['github.com/gruntwork-io/terragrunt', `terragrunt_${PLATFORM}.${format}`];
+  const headers = { authorization: `Bearer ${TOKEN}` };
+  await larder.get(`/tools/${tool}/releases/download/v${version}/${archive}`, { headers });
+  const locateProgram = async () =>
+    `${(await larder.get(`/tools/${tool}/platforms/${PLATFORM}/${version}`, { headers })).body}`;
+  await expect.poll(locateProgram).toContain(archive);
+
+  const machine = await create(shell, {});
+  const { exitCode, output } = await machine.run([
+    `setup --job ../job --no-check --install terragrunt@${version} --install infracost`,
+    '../job/bin/terragrunt',
+    '../job/bin/infracost',
+  ]);
+  expect(exitCode, output).toBe(0);
+  expect(output).toContain(`\nterragrunt ${version}\ninfracost 0.10.40\n`);
+});
 
 test.for(['dash', 'bash', 'busybox', 'pwsh'])(
   'with %s, a job installs what the files name, and sends no secret',

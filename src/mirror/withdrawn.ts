@@ -1,0 +1,44 @@
+/**
+ * Notes which versions of an address its publisher has withdrawn after the mirror stored them. The note is in the store,
+ * so it holds after a restart, in an outage and while the mirror is sealed.
+ */
+import * as z from 'zod';
+import type { Version } from '../address/version.ts';
+import { LarderError } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
+import type { Catalog } from '../storage/catalog.ts';
+import { WITHDRAWN_FILE } from '../storage/listing.ts';
+
+const noteSchema = z.object({ versions: z.array(z.string()) });
+
+/** Returns the withdrawn versions of the address with this directory. @throws INTEGRITY, STORAGE */
+export async function readWithdrawn(catalog: Catalog, directory: string): Promise<readonly Version[]> {
+  const path = `${directory}/${WITHDRAWN_FILE}`;
+  const text = (await catalog.find(path)) && (await catalog.readText(path));
+  if (text === undefined) return [];
+  const note = parseDisposable(noteSchema, text);
+  if (note) return note.versions;
+  const hint = 'it is written again with the next list of the origin; on a sealed mirror, restore or remove it';
+  throw new LarderError('INTEGRITY', `${path} is damaged, so it is not known which versions are withdrawn`, { hint });
+}
+
+/**
+ * Notes withdrawn versions, and returns all that are noted now. Replaces a damaged note only when `listed` is given.
+ * @param listed all versions that the origin lists now, which are no longer withdrawn
+ * @throws INTEGRITY, STORAGE
+ */
+export async function noteWithdrawn(
+  catalog: Catalog,
+  directory: string,
+  withdrawn: readonly Version[],
+  listed?: ReadonlySet<Version>,
+): Promise<readonly Version[]> {
+  const noted = await readWithdrawn(catalog, directory).catch((error: LarderError) => {
+    if (error.code !== 'INTEGRITY' || !listed) throw error;
+  });
+  const versions = [...new Set([...(noted ?? []), ...withdrawn])].filter((version) => !listed?.has(version));
+  if (noted && `${noted}` === `${versions}`) return versions;
+  const path = `${directory}/${WITHDRAWN_FILE}`;
+  await (versions.length > 0 ? catalog.writeText(path, JSON.stringify({ versions })) : catalog.remove(path));
+  return versions;
+}
