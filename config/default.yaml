@@ -72,16 +72,21 @@ clis:                              # the publishers of terraform and tofu themse
     # url: https://artifactory.corp.example/opentofu   # to be asked instead. What a registry can have works here, too
     # key: opentofu.asc            # verifies releases instead of the publisher's key that comes with Larder
 
+github: {}                         # one credential that raises GitHub's limits, for git and tools; see docs/git.md
+  # token: ${GITHUB_TOKEN}         # or tokenFile. Or a GitHub App, with installation if it has several:
+  # app: { id: 123456, keyFile: app.pem }
+  # ca: corp-ca.pem
+
 tools:                             # release files of GitHub repositories; only what is listed is mirrored
   releases: []                     # terragrunt, tflint (with its official rulesets), terraform-docs, trivy, or OWNER/REPOSITORY.
                                    # * stands for any text in REPOSITORY, and versions may follow: "terragrunt >= 1.0". Or:
   # - repository: acme/deployer
   #   checksums: "*_SHA256SUMS"    # refuse what this file does not list; else the usual names are looked for
   #   key: acme.asc                # refuse what is not in checksums that this OpenPGP key has signed
-  #   private: true                # fetched with the token below, and served only to clients with a token
+  #   private: true                # fetched with the credential for GitHub, and served only to clients with a token
   exclude: []                      # such as "trivy 0.69.4"
   github: {}
-    # token: ${GITHUB_TOKEN}       # or tokenFile; for api.github.com alone, which answers 60 requests an hour without one
+    # token: ${GITHUB_TOKEN}       # or tokenFile; for tools alone, in place of the credential under github
     # url: https://larder.dmz.example   # another Larder, to be asked instead; token and ca are then for it
     # ca: corp-ca.pem
 
@@ -167,6 +172,8 @@ git: {}                            # the hosts of module repositories
   #   token: ${GIT_TOKEN}          # or tokenFile, with username if the host needs one; or sshKey and knownHosts
   #   registries: [registry.corp.example]   # whose modules get these credentials; else all but the two public registries
   #   serve: ["platform/*"]        # what clients may clone at /git/HOST/; else all if the host has no credentials, or none
+  #   private: true                # for github.com, in place of token: the credential under github opens private repositories
+  #   httpVersion: HTTP/1.1        # or HTTP/2; else git chooses
   #   ca: corp-ca.pem
   #   url: https://larder.dmz.example/git/git.corp.example   # to be asked instead; token and ca are then for it
 

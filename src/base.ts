@@ -30,6 +30,7 @@ import { UpstreamClient } from './upstream/http-client.ts';
 import { createLibraryAgents } from './upstream/library-agents.ts';
 import { Network } from './upstream/network.ts';
 import { findSecretPaths } from './upstream/secret-paths.ts';
+import { SharedPauses } from './upstream/shared-pauses.ts';
 import { Workers } from './workers.ts';
 
 /** How much of `limits.metadataDeadline` an upstream gets. */
@@ -91,6 +92,8 @@ export async function createBase(config: Config, logger: Logger, environment: En
     timeoutMs: upstreamDeadline(config),
     downloads: config.limits.downloads,
     isSealed,
+    github: config.github,
+    sharedPauses: new SharedPauses({ files, redis, storeMs: s3.bucket ? timing.statePollMs : 0, logger }),
     network,
     metrics,
     timing,

@@ -27,8 +27,14 @@ export type ErrorCode =
 /** The answer with which an upstream has failed a request. */
 export interface FailedAnswer {
   readonly status: number;
-  /** Set when the upstream is another Larder, and its error is one that callers treat specially. */
-  readonly meaning?: 'sealed' | 'registry not mirrored' | 'no such API' | undefined;
+  /** Set for the errors of another Larder, and of GitHub, that callers treat specially. */
+  readonly meaning?:
+    | 'sealed'
+    | 'registry not mirrored'
+    | 'no such API'
+    | 'IP allow list'
+    | 'anonymous limit'
+    | undefined;
 }
 
 /** Why a host has given no answer. */

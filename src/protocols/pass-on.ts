@@ -7,6 +7,7 @@ import type { Request, Response } from 'express';
 import { LarderError } from '../errors.ts';
 import { unreachable } from '../upstream/failures.ts';
 import type { PreparedRequest } from '../upstream/http-client.ts';
+import { PASSED_ON_PAUSE } from '../upstream/pause.ts';
 import { hostOf, portOf } from '../upstream/proxy.ts';
 
 // The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
@@ -19,7 +20,7 @@ const MAX_BYTES = 16 * 1024 * 1024;
 
 /** Answers a request with what an upstream says, whatever its status. Follows no redirect. @throws UPSTREAM_UNREACHABLE */
 export async function passOn(req: Request, res: Response, prepared: PreparedRequest): Promise<void> {
-  const { url, headers, agent, signal, network } = prepared;
+  const { url, headers, agent, signal, network, noteAnswer } = prepared;
   const hasSecrets = network.secrets.existAt(url.host);
   const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
   await new Promise<void>((resolve, reject) => {
@@ -41,7 +42,10 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
           signal.addEventListener('abort', abort);
           sent.once('close', () => signal.removeEventListener('abort', abort));
         },
-        proxyRes: (answer) => resolve(hasSecrets ? relayWithoutSecrets(answer, res, prepared) : relay(answer, res)),
+        proxyRes: (answer) => {
+          const noting = noteAnswer(answer.statusCode ?? 0, answer.headers);
+          resolve(noting.then(() => (hasSecrets ? relayWithoutSecrets(answer, res, prepared) : relay(answer, res))));
+        },
         error: reject,
       },
     });
@@ -93,6 +97,7 @@ function copyHead(
   edit = (text: string) => text,
 ): Response {
   for (const name of PASSED_ON) if (headers[name]) res.setHeader(name, edit(`${headers[name]}`));
+  if (headers['retry-after']) res.set(PASSED_ON_PAUSE);
   res.set('Content-Security-Policy', 'sandbox'); // a page of the registry must not read the session of the web UI
   return res.status(statusCode);
 }

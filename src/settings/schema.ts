@@ -164,6 +164,30 @@ const tools = z.strictObject({
     .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),
 });
 
+const githubId = z.union(
+  [z.int().positive().transform(String), z.string().regex(/^[\w.]+$/)],
+  'write the ID that GitHub shows',
+);
+
+const github = z
+  .strictObject({
+    ...secret,
+    app: z
+      .strictObject({
+        id: githubId,
+        key: z.string().min(1).optional(),
+        keyFile: file.optional(),
+        installation: githubId.optional(),
+      })
+      .refine(({ key, keyFile }) => !key !== !keyFile, 'set one of key and keyFile')
+      .optional(),
+    ca: file.optional(),
+  })
+  .refine(
+    ({ token, tokenFile, app }) => [token, tokenFile, app].filter(Boolean).length <= 1,
+    'set one of token, tokenFile and app',
+  );
+
 /** What a client may do. Without addresses it may read all of them. */
 export const rights = {
   roles: z.array(z.enum(['read', 'admin', 'refresh'])).default(['read']),
@@ -282,6 +306,7 @@ export const schema = z.strictObject({
     'releases.hashicorp.com': publisher('hashicorp.asc').extend({ products: productsSchema }).optional(),
     'get.opentofu.org': publisher('opentofu.asc').optional(),
   }),
+  github,
   tools,
   access: z.strictObject({
     anonymous: z.enum(['read', 'none']),
@@ -345,6 +370,8 @@ export const schema = z.strictObject({
       .strictObject({
         ...secret,
         username: z.string().optional(),
+        private: z.boolean().optional(),
+        httpVersion: z.enum(['HTTP/1.1', 'HTTP/2']).optional(),
         sshKey: file.optional(),
         knownHosts: file.optional(),
         ca: file.optional(),
@@ -356,7 +383,7 @@ export const schema = z.strictObject({
       // modules would open all that it can read to every client.
       .transform(({ serve, ...host }) => ({
         ...host,
-        serve: serve ?? (host.token || host.tokenFile || host.sshKey ? [] : ['*']),
+        serve: serve ?? (hasGitCredentials(host) ? [] : ['*']),
       })),
   ),
   log: z.strictObject({
@@ -367,6 +394,13 @@ export const schema = z.strictObject({
 });
 
 export type Config = z.infer<typeof schema>;
+
+/** Whether the settings of a git host give it credentials that open private repositories. */
+export function hasGitCredentials(
+  host: Partial<Record<'token' | 'tokenFile' | 'sshKey' | 'private', unknown>>,
+): boolean {
+  return Boolean(host.token || host.tokenFile || host.sshKey || host.private);
+}
 
 /**
  * Returns a configured token. Reads its file for each use, so that a new token is used at once.

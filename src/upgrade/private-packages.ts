@@ -6,8 +6,10 @@ import { parseDisposable } from '../json.ts';
 import type { SharedParts } from '../kinds/kind.ts';
 import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
 import { hostnameIn, moduleLayout, recordBeside } from '../kinds/modules/layout.ts';
+import { hasGitCredentials } from '../settings/schema.ts';
 import { parseStored } from '../storage/state.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
+import { GITHUB_HOST } from '../upstream/github-credential.ts';
 import type { ModuleSource } from '../upstream/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
@@ -38,9 +40,7 @@ export class PrivatePackages {
     private readonly registries: readonly Upstream[],
   ) {
     const hosts = parts.config.git;
-    const secured = Object.entries(hosts).flatMap(([name, host]) =>
-      host.token || host.tokenFile || host.sshKey ? name : [],
-    );
+    const secured = Object.entries(hosts).flatMap(([name, host]) => (hasGitCredentials(host) ? name : []));
     this.withheld = registries.flatMap((registry) => {
       const closed = secured.filter((host) => rightsOf(registry, hosts, { host }).withheld);
       return closed.length > 0 ? [[registry.hostname, closed] as const] : [];
@@ -140,7 +140,7 @@ export class PrivatePackages {
       // Its tag or the whole repository may have been deleted.
       const url = last;
       const canList = (options: RemoteOptions): Promise<boolean> =>
-        isGranted(new Remote(url, options).requireRefs(workspace.scratch));
+        isGranted(new Remote(url, options).requireRefs(workspace.scratch), url);
       const allRights = (): Rights => ({ privateNetwork: registry.privateNetwork, withheld: undefined });
       const isPrivate = !(await canList(without)) && (await canList({ ...without, rightsFor: allRights }));
       return isPrivate ? url.host + url.pathname : undefined;
@@ -148,13 +148,16 @@ export class PrivatePackages {
   }
 }
 
-/** Returns whether a host gives what it is asked for. Throws when it cannot be asked. */
-async function isGranted(request: Promise<unknown>): Promise<boolean> {
+/** Returns whether a host gives what it is asked for. Throws when it cannot be asked, or refuses for a limit. */
+async function isGranted(request: Promise<unknown>, url?: URL): Promise<boolean> {
   try {
     await request;
     return true;
   } catch (error) {
-    if (hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND', 'UPSTREAM_INVALID')) return false;
+    if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND', 'UPSTREAM_INVALID')) throw error;
+    // GitHub answers 401 or 404 for a private repository. Its 403 is about the IP address.
+    const isAboutAddress = url?.host === GITHUB_HOST && error.answer?.status === 403;
+    if (!isAboutAddress && error.answer?.meaning !== 'anonymous limit') return false;
     throw error;
   }
 }

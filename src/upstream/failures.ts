@@ -1,7 +1,7 @@
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
-import { pauseError, type Refusal, readPause } from './pause.ts';
+import { isPassedOn, pauseError, type Refusal, readPause } from './pause.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -84,9 +84,17 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
   const pause = readPause(answer, setting);
   if (pause) {
     const error = pauseError(url.host, pause);
-    return pause.limit ? error : fail('UPSTREAM_UNREACHABLE', said, { retryAfter: error.retryAfter, isHostDown: true });
+    if (pause.limit) return error;
+    const message = isPassedOn(answer)
+      ? said
+      : `${said}, and asked for a pause until ${new Date(pause.until).toISOString()}`;
+    return fail('UPSTREAM_UNREACHABLE', message, error);
   }
   if (status === 401 || status === 403) {
+    if (meaningOf(text) === 'IP allow list')
+      return fail('UPSTREAM_REFUSED', said, {
+        hint: "have the organization add this mirror's IP address to that list",
+      });
     const hint = authorization
       ? `check the credentials configured for ${url.host}`
       : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
@@ -101,6 +109,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
 
 function meaningOf(text: string): FailedAnswer['meaning'] {
   const reason = reasonIn(text) ?? '';
+  if (reason.includes('has an IP allow list enabled')) return 'IP allow list';
   return SAID_BY_LARDER.find(([pattern]) => pattern.test(reason))?.[1];
 }
 

@@ -8,7 +8,12 @@ import { parseObject } from './json.ts';
 export const LONGEST_PAUSE_MS = 3_600_000;
 /** How long GitHub wants clients to wait when it refuses them for a limit and names no time. */
 const GITHUB_PAUSE_MS = 60_000;
+/** The header `Date` has whole seconds, and takes a moment to arrive. */
+const DATE_PRECISION_MS = 2_000;
 const GITHUB_HOSTS = /(?:^|\.)(?:github|githubusercontent)\.com$/;
+
+/** Goes with `Retry-After` to clients. It tells another Larder that the pause is not for all of this one (RFC 9209). */
+export const PASSED_ON_PAUSE = { 'proxy-status': 'larder' };
 
 export const pauseSchema = z.object({
   /** In milliseconds since the epoch. */
@@ -44,7 +49,8 @@ export function readPause(answer: Refusal, loginSetting?: string): Pause | undef
   const now = Date.now();
   const lasting = (ms: number): Pause => ({ until: now + Math.min(ms, LONGEST_PAUSE_MS), status });
   // A host names times by its own clock.
-  const hostNow = Date.parse(`${headers.date}`) || now;
+  const sentAt = Date.parse(`${headers.date}`);
+  const hostNow = Math.abs(sentAt - now) > DATE_PRECISION_MS ? sentAt : now;
   const asked = `${headers['retry-after']}`; // seconds or a date
   const askedMs = /^[\d.]+$/.test(asked) ? Number(asked) * 1_000 : Date.parse(asked) - hostNow;
   const resetMs = Number(headers['x-ratelimit-reset']) * 1_000 - hostNow;
@@ -63,7 +69,7 @@ export function scopeOf({ loginSetting }: Pause): 'all' | 'anonymous' {
   return loginSetting ? 'anonymous' : 'all';
 }
 
-/** Whether another Larder passes on the pause of one of its upstreams. It still serves everything else. */
+/** Whether another Larder passes on the pause of one of its upstreams. It still serves everything else. 0.4 has only the code. */
 export function isPassedOn({ headers, text }: Refusal): boolean {
   return /^larder\b/.test(`${headers['proxy-status']}`) || parseObject(text)?.['code'] === 'UPSTREAM_UNREACHABLE';
 }

@@ -23,6 +23,8 @@ export interface Response extends Dispatcher.ResponseData {
   readonly url: URL;
   /** What the request had in this header. */
   readonly authorization: string | undefined;
+  /** The start of the body of an error, which has been read. Empty for any other status. */
+  readonly text: string;
 }
 
 /** Yields a body, decompressed. @throws UPSTREAM_UNREACHABLE when it breaks off or stalls */

@@ -6,6 +6,10 @@ export interface Upstream {
   readonly gitHost?: string;
   /** The bearer token for this host and port alone. */
   readonly token: () => Promise<string | undefined>;
+  /** Drops a token that the host has answered with 401. Returns whether `token` can give another one. */
+  readonly renewToken?: (refused: string) => boolean;
+  /** Whether a URL is asked for again without the token when an IP allow list has refused that. */
+  readonly isPublic?: (url: URL) => boolean;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */
   readonly archiveLogin?: (host: string) => Promise<string | undefined>;
   /** Of a host that is no registry: the setting that gives it credentials, for errors. */

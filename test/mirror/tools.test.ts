@@ -295,7 +295,7 @@ test('while the rate limit is used up, GitHub is left alone and what is known is
   }
   expect(await text(mirror, fileOf('acme/rationed', 'b'))).toBe('b');
   expect(await text(mirror, fileOf('acme/rationed', 'a', 'v2.0.0'))).toMatch(
-    /^503 .*rate limit .* is used up until .*tools\.github\.token/,
+    /^503 .*rate limit .* is used up until .*set github\.token/,
   );
   expect((await mirror.admin('GET', '/status')).warnings.join()).toContain('is used up until');
   expect(registry.count('api.github.com/rate_limit')).toBe(probes);

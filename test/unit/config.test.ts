@@ -84,6 +84,6 @@ test('a private tool without a token gets a warning, unless the mirror is sealed
     loadConfig(file, {}, (message) => warnings.push(message));
     return warnings;
   };
-  expect(warningsFor('{}', false)).toEqual([expect.stringMatching(/releases\W1\W+private.*tools.github.token/)]);
+  expect(warningsFor('{}', false)).toEqual([expect.stringMatching(/releases\W1\W+private.*without github.token/)]);
   expect([...warningsFor('{ token: t }', false), ...warningsFor('{}', true)]).toEqual([]);
 });

@@ -3,9 +3,13 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Pattern } from '../../address/pattern.ts';
 import { LarderError } from '../../errors.ts';
+import { hasGitCredentials } from '../../settings/schema.ts';
+import { isPublicRegistry } from '../../terraform/sources.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
 import { gitUpstream, Remote, settingsOf } from '../../upstream/git/remote.ts';
+import { GITHUB_API, GITHUB_HOST } from '../../upstream/github-credential.ts';
+import { checkRateLimit } from '../../upstream/github-limits.ts';
 import type { DoctorParts } from '../kind.ts';
 
 export const GIT_MS = 30_000;
@@ -14,13 +18,35 @@ export const GIT_MS = 30_000;
 export function examineGitHosts(parts: DoctorParts, targets: readonly string[]): Examination[] {
   const repositories = targets.filter(isRepositoryUrl).map(parseRepository);
   const hosts = new Set([...Object.keys(parts.config.git), ...repositories.map(({ host }) => host)]);
-  return Array.from(hosts, (host) =>
+  const examinations = Array.from(hosts, (host) =>
     ofGitHost(
       parts,
       host,
       repositories.filter((url) => url.host === host),
     ),
   );
+  return [...examinations, ...examineGitLimit(parts)];
+}
+
+/** Says which of GitHub's limits applies to git. Nearly all modules of the public registries are fetched from there. */
+function examineGitLimit({ config, client }: DoctorParts): Examination[] {
+  const { github } = client;
+  const { url, token, tokenFile } = settingsOf(config.git, { host: GITHUB_HOST });
+  const asksRegistry = Object.entries(config.upstreams.hosts).some(([name, { url }]) => isPublicRegistry(name) && !url);
+  if (url || !(asksRegistry || github.isSet || Object.hasOwn(config.git, GITHUB_HOST))) return [];
+  const credential = token || tokenFile ? `git.${GITHUB_HOST}.token` : github.isSet && `${github}`;
+  const checkGit = async (): Outcome =>
+    credential
+      ? `public repositories are fetched with ${credential}, so the limit by IP address does not apply`
+      : {
+          warning:
+            'git is limited by IP address, and GitHub does not say how much is left; set github.token or github.app',
+        };
+  const ofCredential: Step[] = [
+    ...connectionSteps(client, github.upstream, new URL(GITHUB_API)),
+    ['rate limit', () => checkRateLimit(client, github.upstream, `${github}`)],
+  ];
+  return [{ subject: 'GitHub', steps: github.isSet ? ofCredential : [], targets: [['limit for git', checkGit]] }];
 }
 
 export function isRepositoryUrl(target: string): boolean {
@@ -36,7 +62,7 @@ function parseRepository(text: string): URL {
 function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Examination {
   const { config, client } = parts;
   const settings = settingsOf(config.git, { host });
-  const { url: standIn, token, tokenFile, sshKey } = settings;
+  const { url: standIn, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
   const options = { hosts: config.git, client, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
@@ -48,7 +74,7 @@ function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Exami
     return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
   };
   const noRepository = async (): Outcome =>
-    standIn || token || tokenFile || sshKey
+    standIn || hasGitCredentials(settings)
       ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
       : 'none are set';
   const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));

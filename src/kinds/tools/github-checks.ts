@@ -1,16 +1,12 @@
-import * as z from 'zod';
 import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
 import { LarderError } from '../../errors.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
+import { checkRateLimit } from '../../upstream/github-limits.ts';
 import type { DoctorParts } from '../kind.ts';
 import { Checksums, type Proof } from './checksums.ts';
 import { GitHub } from './github.ts';
 import { ToolAtGitHub } from './origin.ts';
-
-const rateLimitSchema = z.object({
-  resources: z.object({ core: z.object({ limit: z.number(), remaining: z.number(), reset: z.number() }) }),
-});
 
 /**
  * Checks GitHub, and the latest release of each tool that the settings or the targets name.
@@ -24,9 +20,10 @@ export function examineGitHub({ config, client }: DoctorParts, targets: readonly
     throw new LarderError('NOT_ALLOWED', `${unlisted} is not mirrored here`, { hint: 'see tools.releases' });
   if (list.patterns.length === 0) return [];
 
-  const github = new GitHub(client, config.tools.github);
+  const github = new GitHub(client, config.tools);
   const steps: Step[] = connectionSteps(client, github.api, new URL(github.apiUrl));
-  if (!github.isLarder) steps.push(['rate limit', () => checkRateLimit(github)]);
+  if (!github.isLarder)
+    steps.push(['rate limit', () => checkRateLimit(client, github.api, describeCredential(github))]);
   const tools = named.length > 0 ? named : list.listNamed();
   const checks = tools.map((tool): Step => [tool.path, () => checkTool(github, list, tool)]);
   const notChecked = `name a tool, as in larder doctor ${TOOL_HOST}/acme/deployer`;
@@ -39,15 +36,9 @@ export function examineGitHub({ config, client }: DoctorParts, targets: readonly
   ];
 }
 
-/** This request does not count, and GitHub refuses it with a bad token. */
-async function checkRateLimit(github: GitHub): Outcome {
-  const url = new URL(`${github.apiUrl}/rate_limit`);
-  const { data } = rateLimitSchema.safeParse((await github.call(url)).json);
-  if (!data) throw new LarderError('UPSTREAM_INVALID', `${url.host} does not answer with its rate limit`);
-  const { limit, remaining, reset } = data.resources.core;
-  const found = `${remaining} of ${limit} requests are left until ${new Date(reset * 1_000).toISOString()}`;
-  if (!github.hasToken) return { warning: `${found}, for all who share this IP address; set tools.github.token` };
-  return remaining > 0 ? `the token is accepted, and ${found}` : { warning: found };
+function describeCredential({ client, hasToken, usesCredential }: GitHub): string | undefined {
+  if (usesCredential) return `${client.github}`;
+  return hasToken ? 'tools.github.token' : undefined;
 }
 
 /** Reads the checksums of the latest release, which also shows that the hosts with the files can be reached. */

@@ -1,4 +1,4 @@
-import { TOOL_HOST } from '../../address/tool.ts';
+import { TOOL_HOST, ToolList } from '../../address/tool.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { readCertificates } from '../../upstream/trust.ts';
@@ -16,6 +16,8 @@ export class GitHub {
   readonly filesUrl: string;
   readonly isLarder: boolean;
   readonly hasToken: boolean;
+  /** Whether the token is that of the setting `github`, which never goes to another Larder. */
+  readonly usesCredential: boolean;
   /** For the documents of the API. */
   readonly api: Upstream;
   /** For release files, whether they come from the API or not. */
@@ -23,14 +25,23 @@ export class GitHub {
 
   constructor(
     readonly client: UpstreamClient,
-    settings: Config['tools']['github'],
+    tools: Config['tools'],
   ) {
-    const { url, token, tokenFile } = settings;
+    const { url, token, tokenFile, ca } = tools.github;
+    const hasOwnToken = Boolean(token || tokenFile);
     this.isLarder = url !== undefined;
-    this.hasToken = Boolean(token || tokenFile);
+    this.usesCredential = !this.isLarder && !hasOwnToken && client.github.isSet;
+    this.hasToken = hasOwnToken || this.usesCredential;
     this.apiUrl = url ? `${url}/tools/${API_HOST}` : `https://${API_HOST}`;
     this.filesUrl = url ? `${url}/tools/${TOOL_HOST}` : `https://${TOOL_HOST}`;
-    const common = githubUpstream(settings);
+    const list = new ToolList(tools);
+    const isPublic = ({ pathname }: URL): boolean => {
+      const [, repository] = /^\/repos(\/[^/]+\/[^/]+)/.exec(pathname) ?? [];
+      return repository !== undefined && !list.isPrivate(TOOL_HOST + repository);
+    };
+    const own = githubUpstream(tools.github);
+    const { certificates } = ca || this.isLarder ? own : client.github.upstream;
+    const common = { ...(hasOwnToken || this.isLarder ? own : client.github.upstream), certificates, isPublic };
     const probeUrl = url ? undefined : new URL(`${this.apiUrl}/rate_limit`);
     this.api = { ...common, accept: 'application/vnd.github+json', probeUrl };
     this.files = { ...common, accept: 'application/octet-stream' };

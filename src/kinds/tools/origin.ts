@@ -190,10 +190,10 @@ export class ToolAtGitHub implements Origin {
   private noRepository(): LarderError {
     const { path } = this.tool;
     if (this.isPrivate) {
-      const hint = 'check its name, and that tools.github.token may read its contents';
+      const hint = 'check its name, and that the credential for GitHub may read its contents';
       return new LarderError('NOT_FOUND', `${TOOL_HOST} does not show the repository ${path}`, { hint });
     }
-    const hint = 'a private one needs private: true in tools.releases, and tools.github.token';
+    const hint = 'a private one needs private: true in tools.releases, and github.token or github.app';
     return new LarderError('NOT_FOUND', `${TOOL_HOST} has no public repository ${path}`, { hint });
   }
 }

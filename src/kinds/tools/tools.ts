@@ -55,7 +55,7 @@ export class Tools implements Kind {
     private readonly providers: Providers,
   ) {
     const { tools, freshness } = parts.config;
-    this.github = new GitHub(parts.upstreamClient, tools.github);
+    this.github = new GitHub(parts.upstreamClient, tools);
     const versions = freshness.versions * (this.github.isRationed ? RATIONED_FRESHNESS : 1);
     const refreshAfterMs = versions - freshness.versions;
     this.parts = { ...parts, tools: new ToolList(tools), freshness: { ...freshness, versions }, refreshAfterMs };

@@ -12,6 +12,10 @@ export interface Connection {
   readonly target: URL;
   readonly host: GitHost;
   readonly authorization: string | undefined;
+  /** Drops credentials that the host has answered with 401. Returns whether new ones can be had. */
+  readonly renew?: () => boolean;
+  /** Set when the repository is public, and the credentials only raise the host's limit. */
+  readonly isPublic?: true;
   /** For requests that the mirror sends itself. */
   readonly upstream: Upstream;
 }
@@ -28,6 +32,7 @@ export function environmentOf(
     ['http.followRedirects', 'false'],
     ['http.lowSpeedLimit', '1'], // less than a byte a second
     ['http.lowSpeedTime', '60'], // for a minute
+    ...(host.httpVersion ? [['http.version', host.httpVersion]] : []),
     ['http.proxy', spellProxy(network.proxyFor(target))],
     ['http.sslCAInfo', caFile],
     // A directory without certificates. `caFile` has those of the machine, and loading them again takes git 0.1 s or more.

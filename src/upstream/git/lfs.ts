@@ -6,8 +6,9 @@ import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import * as z from 'zod';
 import { LarderError } from '../../errors.ts';
+import type { Connection } from './connection.ts';
 import { findObjects, runGit } from './process.ts';
-import { overHttps, type Remote } from './remote.ts';
+import { overHttps, type Remote, type RemoteOptions } from './remote.ts';
 
 export const LFS_TYPE = 'application/vnd.git-lfs+json';
 export const MAX_POINTER_BYTES = 1_024;
@@ -54,27 +55,34 @@ export async function fetchLargeFiles(remote: Remote, directory: string, pointer
 
 /** Asks for each file by itself, because its link may expire while others arrive. */
 async function* download(remote: Remote, { oid, size }: Pointer): AsyncGenerator<Uint8Array, void> {
-  const { client, signal } = remote.options;
-  const { target, authorization, upstream } = await remote.connect();
-  const batch = new URL(overHttps(target).href.replace(/(?:\.git)?(?<!\/)\/*$/, '.git/info/lfs/objects/batch'));
-  const credentials: Record<string, string> = authorization && batch.host === target.host ? { authorization } : {};
-  const answer = await client.fetch(upstream, batch, {
-    method: 'POST',
-    headers: { accept: LFS_TYPE, 'content-type': LFS_TYPE },
-    privateHeaders: credentials,
-    body: JSON.stringify({ operation: 'download', transfers: ['basic'], objects: [{ oid, size }] }),
-    signal,
-  });
-  const { href, header } = readAction(await text(upTo(MAX_ANSWER_BYTES, answer.body)), batch);
-  const url = new URL(href);
-  const privateHeaders = header ?? (url.origin === batch.origin ? credentials : {});
-  const { body } = await client.fetch(upstream, url, { privateHeaders, signal });
+  const { url, body } = await remote.connect((connection) => open(remote.options, connection, { oid, size }));
   const hash = createHash('sha256');
   for await (const chunk of upTo(size, body)) {
     hash.update(chunk);
     yield chunk;
   }
   if (hash.digest('hex') !== oid) throw new LarderError('INTEGRITY', `${url.host} sent other bytes than ${oid}`);
+}
+
+async function open(
+  { client, signal }: RemoteOptions,
+  { target, authorization, upstream }: Connection,
+  pointer: Pointer,
+) {
+  const batch = new URL(overHttps(target).href.replace(/(?:\.git)?(?<!\/)\/*$/, '.git/info/lfs/objects/batch'));
+  const credentials: Record<string, string> = authorization && batch.host === target.host ? { authorization } : {};
+  const answer = await client.fetch(upstream, batch, {
+    method: 'POST',
+    headers: { accept: LFS_TYPE, 'content-type': LFS_TYPE },
+    privateHeaders: credentials,
+    body: JSON.stringify({ operation: 'download', transfers: ['basic'], objects: [pointer] }),
+    signal,
+  });
+  const { href, header } = readAction(await text(upTo(MAX_ANSWER_BYTES, answer.body)), batch);
+  const url = new URL(href);
+  const privateHeaders = header ?? (url.origin === batch.origin ? credentials : {});
+  const { body } = await client.fetch(upstream, url, { privateHeaders, signal });
+  return { url, body };
 }
 
 function readAction(json: string, { host }: URL): z.infer<typeof action> {

@@ -20,7 +20,7 @@ const REF = /^([0-9a-f]{40}) (HEAD|refs\/[^\0- ]+)((?: [^\0- ]+)*)\n?$/;
 /**
  * Returns HEAD and the refs with the given prefixes, in the format of `git ls-remote --symref`. Returns undefined for
  * anything but a complete list, such as a redirect, an error or an older protocol. The caller then runs git.
- * @throws SEALED
+ * @throws SEALED; UPSTREAM_UNREACHABLE during a pause
  */
 export async function requestRefs(
   client: UpstreamClient,
@@ -33,12 +33,14 @@ export async function requestRefs(
   const options = ['symrefs', 'peel', ...['HEAD', ...prefixes].map((prefix) => `ref-prefix ${prefix}`)];
   const body = [toPacket('command=ls-refs'), DELIMITER, ...options.map(toPacket), FLUSH].join('');
   try {
-    const answer = await client.postOnce(upstream, url, { headers: HEADERS, authorization, body, signal });
-    const listed = answer && readRefs(answer, prefixes);
+    const answer = await client.sendOnce(upstream, url, { headers: HEADERS, authorization, body, signal });
+    const listed = answer && readRefs(answer.body, prefixes);
     if (listed) return listed;
   } catch (error) {
-    if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
+    if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID') || error.retryAfter)
+      throw error;
   }
+  client.health.requireNoPause(url, authorization !== undefined); // the answer may have asked for one
   client.leftToGit.set(target.href, true);
 }
 

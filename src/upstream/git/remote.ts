@@ -3,16 +3,19 @@ import { readdirSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../async.ts';
-import { LarderError } from '../../errors.ts';
-import { readToken } from '../../settings/schema.ts';
+import { explain, hasCode, LarderError } from '../../errors.ts';
 import { storing } from '../../storage/files.ts';
+import { GITHUB_HOST } from '../github-credential.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
+import { isPassedOn, pauseError, readPause } from '../pause.ts';
 import { readAuthorities, readCertificates } from '../trust.ts';
-import { basicLogin } from '../tunnel.ts';
 import type { Upstream } from '../upstream.ts';
 import { type Connection, environmentOf, type GitHost } from './connection.ts';
+import { isAnonymousLimit, readFailure } from './failures.ts';
+import { findPrivateLogin, findPublicLogin, mayRaiseLimit } from './login.ts';
 import { requestRefs } from './ls-refs.ts';
 import { GitError, runGit } from './process.ts';
+import { readTrace, TRACING, type TracedAnswer } from './trace.ts';
 
 /** A git host that has not listed its refs after this time counts as silent. */
 export const SILENT_GIT_MS = 7_000;
@@ -47,8 +50,18 @@ interface WatchOptions {
   readonly withoutGit?: (connection: Connection, signal: AbortSignal) => Promise<string | undefined>;
 }
 
+/** Who is asked for a repository, before the credentials are chosen. */
+interface Destination extends Pick<Connection, 'target' | 'host' | 'upstream'> {
+  /** The host in the address of the repository. */
+  readonly name: string;
+  readonly mayUseCredentials: boolean;
+}
+
 /** A repository at its host. Git itself follows no redirect: each hop is admitted here and gets its own credentials. */
 export class Remote {
+  /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
+  private readonly loginFailures = new Map<string, LarderError>();
+
   /** @param ref what is wanted, for error messages */
   constructor(
     private url: URL,
@@ -66,7 +79,8 @@ export class Remote {
 
   /** Creates an empty local repository to fetch into. @throws as `run` */
   async initialize(directory: string): Promise<void> {
-    await this.runOnce(await this.connect(), this.options.signal, directory, ['init', '--quiet', '--template=']);
+    await this.locate();
+    await runGit(directory, ['init', '--quiet', '--template='], { signal: this.options.signal });
   }
 
   /**
@@ -101,18 +115,19 @@ export class Remote {
     const { client } = this.options;
     const asked = new Set<string>();
     while (asked.size <= MAX_REDIRECTS) {
-      // Stop at the first repeated URL, because each redirect costs two git processes. Without cookies, a loop never ends.
+      // Stop at the first repeated URL, because each redirect costs a git process. Without cookies, a loop never ends.
       if (asked.has(this.url.href)) throw this.invalid('redirects in a loop');
       asked.add(this.url.href);
-      const connection = await this.connect();
+      const destination = await this.locate();
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
-      const attempt = async (until: AbortSignal): Promise<string | URL> => {
-        const output = await withoutGit?.(connection, until);
-        if (output !== undefined) return output;
-        client.admit(connection.upstream, connection.target); // the mirror may have been sealed meanwhile
-        return this.runOnce(connection, until, directory, args);
-      };
+      const attempt = (until: AbortSignal): Promise<string | URL> =>
+        this.withLogin(
+          destination,
+          until,
+          async (connection) =>
+            (await withoutGit?.(connection, until)) ?? this.runOnce(connection, until, directory, args),
+        );
       const run = (): Promise<string | URL> =>
         attempt(AbortSignal.any([signal, restarting.signal])).catch((error) => {
           if (!restarting.signal.aborted) throw error;
@@ -122,10 +137,10 @@ export class Remote {
       const restart = (isBack: boolean): void => {
         if (isBack && !isReceiving(directory)) restarting.abort();
       };
-      const probe = (): Promise<void> => this.watchTrouble(() => this.probe(connection));
+      const probe = (): Promise<void> => this.watchTrouble(() => this.probe(destination));
       const request = {
-        url: connection.target,
-        upstream: connection.upstream,
+        url: destination.target,
+        upstream: destination.upstream,
         isDownload,
         probe,
         restart,
@@ -139,15 +154,16 @@ export class Remote {
   }
 
   /** Asks the host for the HEAD of the repository. It may be called when the work that has failed is long over. */
-  private async probe(connection: Connection): Promise<void> {
-    const { client, scratch } = this.options;
-    client.admit(connection.upstream, connection.target);
+  private async probe(destination: Destination): Promise<void> {
+    const { scratch } = this.options;
+    const signal = AbortSignal.timeout(SILENT_GIT_MS);
     const wasRemoved = await mkdir(scratch).then(
       () => true,
       () => false,
     );
     try {
-      await this.runOnce(connection, AbortSignal.timeout(SILENT_GIT_MS), scratch, ['ls-remote', 'origin', 'HEAD']);
+      const args = ['ls-remote', 'origin', 'HEAD'];
+      await this.withLogin(destination, signal, (connection) => this.runOnce(connection, signal, scratch, args));
     } finally {
       if (wasRemoved) await rmdir(scratch).catch(() => {});
     }
@@ -161,17 +177,20 @@ export class Remote {
     args: readonly string[],
   ): Promise<string | URL> {
     const caFile = resolve(this.options.scratch, randomUUID());
-    const { network } = this.options.client;
-    const env = environmentOf(network, connection, caFile);
+    const { client } = this.options;
+    const { network } = client;
+    const env = { ...environmentOf(network, connection, caFile), ...TRACING };
     const trusted = network.gitAuthorities(connection.upstream.certificates().ca);
     try {
       await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
+      await client.admitNow(connection.upstream, connection.target, connection.authorization);
       return await runGit(directory, args, { env, signal });
     } catch (error) {
       if (!(error instanceof GitError)) throw error;
-      if (!/returned error: 30[12378]/.test(error.stderr))
-        throw this.failure(network.secrets.hide(error.stderr, connection.target.host));
-      return await this.followRedirect(directory, connection, { env, signal });
+      const { messages, answers } = readTrace(error.stderr);
+      if (/returned error: 30[12378]/.test(messages))
+        return this.readRedirect(connection, answers.at(-1)?.headers['location']);
+      throw await this.failure(connection, network.secrets.hide(messages, connection.target.host), answers);
     } finally {
       await rm(caFile, { force: true }).catch(() => {});
     }
@@ -183,32 +202,70 @@ export class Remote {
       throw this.invalid('is empty or is not a git repository');
   }
 
-  /** Chooses the target and the credentials, and has the target admitted. */
-  async connect(): Promise<Connection> {
+  /**
+   * Calls a function with a connection to the repository. Calls it once more when the host has refused the credentials: with
+   * new ones if they may have expired, and else without any if the repository is public or an IP allow list is the reason.
+   * @throws as `run`
+   */
+  async connect<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.withLogin(await this.locate(), this.options.signal, work);
+  }
+
+  /** Chooses the target, and has it admitted. */
+  private async locate(): Promise<Destination> {
     const { url, options } = this;
+    const { client } = options;
     const rights = options.rightsFor(url);
-    const host = settingsOf(options.hosts, url);
+    const own = settingsOf(options.hosts, url);
+    const host = url.host === GITHUB_HOST && !own.url ? { ca: client.github.settings.ca, ...own } : own;
     const target = targetOf(options.hosts, url, rights);
-    const token = rights.withheld ? undefined : await readToken(host, url.host);
-    const authorization = token && basicLogin(host.username ?? 'git', token);
-    const upstream = gitUpstream(options.client.network.variables, url.host, host, rights);
-    await options.client.admitProgram(upstream, target);
-    return { target, host, authorization, upstream };
+    const upstream = gitUpstream(client.network.variables, url.host, host, rights);
+    await client.admitProgram(upstream, target);
+    return { name: url.host, target, host, upstream, mayUseCredentials: rights.withheld === undefined };
+  }
+
+  private async withLogin<T>(
+    destination: Destination,
+    signal: AbortSignal,
+    work: (connection: Connection) => Promise<T>,
+    mayRenew = true,
+  ): Promise<T> {
+    const connection = await this.logIn(destination, signal);
+    try {
+      return await work(connection);
+    } catch (error) {
+      if (!hasCode(error, 'UPSTREAM_REFUSED')) throw error;
+      if (mayRenew && error.answer?.status === 401 && connection.renew?.())
+        return this.withLogin(destination, signal, work, false);
+      const isNotAllowedHere = connection.authorization && error.answer?.meaning === 'IP allow list';
+      if (!connection.isPublic && !isNotAllowedHere) throw error;
+      this.loginFailures.set(destination.target.href, error);
+      return work({ ...destination, authorization: undefined }).catch((second) => {
+        // A private repository wants a login, and the first error says why it has refused that.
+        throw !connection.isPublic && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
+      });
+    }
+  }
+
+  private async logIn(destination: Destination, signal: AbortSignal): Promise<Connection> {
+    const { client } = this.options;
+    const { name, target, mayUseCredentials } = destination;
+    const login = mayUseCredentials ? await findPrivateLogin(client, name, destination) : undefined;
+    if (login?.authorization) return { ...destination, ...login };
+    const anonymous = { ...destination, authorization: undefined };
+    if (!mayRaiseLimit(client, destination) || this.loginFailures.has(target.href)) return anonymous;
+    const found = await findPublicLogin(client, destination, withTimeout(signal, SILENT_GIT_MS));
+    if (!(found instanceof LarderError)) return found ? { ...destination, ...found, isPublic: true } : anonymous;
+    this.loginFailures.set(target.href, found);
+    return anonymous;
   }
 
   toString(): string {
     return this.url.host + this.options.client.network.secrets.hide(this.url.pathname, this.url.host); // a stand-in may have redirected to itself
   }
 
-  /** Returns the repository that a redirect leads to. Git tells that only in its trace. */
-  private async followRedirect(
-    directory: string,
-    { target, host }: Connection,
-    { env, signal }: { env: NodeJS.ProcessEnv; signal: AbortSignal },
-  ): Promise<URL> {
-    const tracing = { env: { ...env, GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' }, signal };
-    const trace = await runGit(directory, ['ls-remote', 'origin', 'HEAD'], tracing).catch((error) => error.stderr);
-    const [, location] = /<= Recv header: location: *(\S+)/i.exec(trace) ?? [];
+  /** Returns the repository that a redirect leads to. */
+  private readRedirect({ target, host }: Connection, location: string | undefined): URL {
     const next = location && URL.parse(location, `${target.href}/info/refs`);
     if (!next) throw this.invalid('redirects without saying where');
     if (next.protocol !== 'https:') throw this.invalid(`redirects from https to ${next.protocol}//${next.host}`);
@@ -224,48 +281,46 @@ export class Remote {
     return new LarderError('UPSTREAM_INVALID', `${this} ${what}`);
   }
 
-  private failure(stderr: string): LarderError {
+  /** Returns the error for what git has said, and notes a pause that the host has asked for. */
+  private async failure(connection: Connection, messages: string, answers: TracedAnswer[]): Promise<LarderError> {
     const { url, ref, options } = this;
-    const [meaning = 'UPSTREAM_UNREACHABLE', , fix] = MEANINGS.find(([, pattern]) => pattern.test(stderr)) ?? [];
-    // These errors mean "not found" only when the caller named the commit. Otherwise the host advertised it.
-    const code = /^[0-9a-f]{40}$/i.test(ref) && /not our ref|unadvertised object/.test(stderr) ? 'NOT_FOUND' : meaning;
-    const useless = /^(?:\s*$|fatal: Could not read from|Please make sure|and the repository)/;
-    const lines = stderr.split('\n').filter((line) => !useless.test(line));
-    const said = new Set([lines.find((line) => line.startsWith('remote: ')), lines.at(-1) ?? 'git does not say why']);
-    const reason = [...said]
-      .join(' ')
-      .trim()
-      .replace(/\/\/[^/@\s]*@/g, '//'); // without the password of a proxy
-    const withheld = code === 'UPSTREAM_REFUSED' ? options.rightsFor(url).withheld : undefined;
-    return new LarderError(code, `git cannot fetch ${ref} of ${this}: ${reason.slice(0, 400)}`, {
-      hint: withheld ?? fix?.replace('HOST', url.host),
-      isHostDown: code === 'UPSTREAM_UNREACHABLE' && NO_ANSWER.test(stderr),
-      needsFullFetch: /support shallow|invalid refspec/.test(stderr),
+    const { target, authorization } = connection;
+    const failed = `git cannot fetch ${ref} of ${this}`;
+    const last = answers.at(-1);
+    const refusal = last && { ...last, url: target, text: messages, authorization };
+    const pause = refusal && readPause(refusal);
+    const { code, reason, ...details } = readFailure(messages, last?.statusCode, url.host, ref);
+    if (refusal && pause) {
+      await options.client.notePause({}, refusal);
+      const paused = pauseError(target.host, pause);
+      return new LarderError(paused.code, `${failed}: ${isPassedOn(refusal) ? reason : paused.message}`, paused);
+    }
+    if (target.host === GITHUB_HOST && !authorization && isAnonymousLimit(messages, answers)) {
+      const failure = this.loginFailures.get(target.href);
+      const hint = failure
+        ? `the credentials for GitHub did not help: ${explain(failure)}`
+        : 'set github.token or github.app; they raise the limit, and open no private repository';
+      const message = `${failed}: ${GITHUB_HOST} limits git without credentials, and has refused this IP address`;
+      return new LarderError('UPSTREAM_REFUSED', message, {
+        hint,
+        answer: { status: 401, meaning: 'anonymous limit' },
+      });
+    }
+    return new LarderError(code, `${failed}: ${reason}`, {
+      ...details,
+      hint: (code === 'UPSTREAM_REFUSED' && this.explainWithheld(connection)) || details.hint,
     });
   }
+
+  /** Says how an operator can let the repository have credentials that exist. */
+  private explainWithheld({ target, authorization }: Connection): string | undefined {
+    const { client, rightsFor } = this.options;
+    if (authorization) return undefined;
+    const isOnlyForPublic = target.host === GITHUB_HOST && client.github.isSet;
+    const needsPrivate = `${client.github} opens private repositories only with git.${GITHUB_HOST}.private: true`;
+    return rightsFor(this.url).withheld ?? (isOnlyForPublic ? needsPrivate : undefined);
+  }
 }
-
-/** What curl, ssh and `streamGit` say about a host that cannot be reached. A status of 502 to 504 comes from its gateway. */
-const NO_ANSWER =
-  /unable to access(?!.*returned error)|error: (?:429|50[234])|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
-
-const MEANINGS = [
-  ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
-  [
-    'UPSTREAM_REFUSED',
-    /could not read Username|Authentication failed|error: 401/,
-    'the host wants a login, or has refused the one it got; check the credentials configured for HOST under git',
-  ],
-  [
-    'UPSTREAM_REFUSED',
-    /error: 403|Permission denied|Host key verif/,
-    'check the credentials configured for HOST under git',
-  ],
-  ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found/, undefined],
-  ['UPSTREAM_INVALID', /error: 508/, 'the request came back to a mirror that it had passed; check git.HOST.url'],
-  ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/, undefined],
-  ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the CA that the host, or your proxy, uses'],
-] as const;
 
 /** Whether git has begun to write a pack into a repository. */
 function isReceiving(directory: string): boolean {

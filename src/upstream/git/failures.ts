@@ -1,0 +1,74 @@
+/** Reads what git says when it has failed to ask a host. */
+import type { ErrorCode, ErrorDetails } from '../../errors.ts';
+import type { TracedAnswer } from './trace.ts';
+
+/** What curl, ssh and `streamGit` say about a host that cannot be reached. A status of 502 to 504 comes from its gateway. */
+const NO_ANSWER =
+  /unable to access(?!.*returned error)|(?:error:|HTTP) (?:429|50[234])|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
+
+const ALLOW_LIST = /has an IP allow list enabled/;
+
+const MEANINGS = [
+  ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
+  ['UPSTREAM_REFUSED', ALLOW_LIST, "have the owner of the repository add this mirror's IP address to its allow list"],
+  [
+    'UPSTREAM_REFUSED',
+    /could not read Username|Authentication failed|error: 401/,
+    'the host wants a login, or has refused the one it got; check the credentials configured for HOST under git',
+  ],
+  [
+    'UPSTREAM_REFUSED',
+    /error: 403|Permission denied|Host key verif/,
+    'check the credentials configured for HOST under git',
+  ],
+  ['NOT_FOUND', /couldn't find remote ref|[Rr]epository .*not found/, undefined],
+  ['UPSTREAM_INVALID', /error: 508/, 'the request came back to a mirror that it had passed; check git.HOST.url'],
+  ['UPSTREAM_INVALID', /error: 3\d\d|not valid: is this a git repository/, undefined],
+  ['UPSTREAM_UNREACHABLE', /certificate/, 'set git.HOST.ca to the CA that the host, or your proxy, uses'],
+] as const;
+
+const USELESS_LINE = /^(?:\s*$|fatal: Could not read from|Please make sure|and the repository)/;
+
+interface GitFailure extends ErrorDetails {
+  readonly code: ErrorCode;
+  /** The lines of git that say why. */
+  readonly reason: string;
+}
+
+/**
+ * @param messages what git has written, without secrets
+ * @param status of the host's last answer
+ * @param ref what was wanted
+ */
+export function readFailure(messages: string, status: number | undefined, host: string, ref: string): GitFailure {
+  const [meaning = 'UPSTREAM_UNREACHABLE', , fix] = MEANINGS.find(([, pattern]) => pattern.test(messages)) ?? [];
+  // These errors mean "not found" only when the caller named the commit. Otherwise the host advertised it.
+  const code = /^[0-9a-f]{40}$/i.test(ref) && /not our ref|unadvertised object/.test(messages) ? 'NOT_FOUND' : meaning;
+  const lines = messages.split('\n').filter((line) => !USELESS_LINE.test(line));
+  const said = new Set([lines.find((line) => line.startsWith('remote: ')), lines.at(-1) ?? 'git does not say why']);
+  const reason = [...said]
+    .join(' ')
+    .trim()
+    .replace(/\/\/[^/@\s]*@/g, '//'); // without the password of a proxy
+  return {
+    code,
+    reason: reason.slice(0, 400),
+    hint: fix?.replace('HOST', host),
+    answer:
+      status && status >= 400
+        ? { status, meaning: ALLOW_LIST.test(messages) ? 'IP allow list' : undefined }
+        : undefined,
+    isHostDown: code === 'UPSTREAM_UNREACHABLE' && NO_ANSWER.test(messages),
+    needsFullFetch: /support shallow|invalid refspec/.test(messages),
+  };
+}
+
+/**
+ * Whether a host has refused a public repository because git had no credentials. Under this limit GitHub lists the refs,
+ * and then answers the request for objects with 401 or with an error in git's protocol.
+ */
+export function isAnonymousLimit(messages: string, answers: readonly TracedAnswer[]): boolean {
+  const isListed = answers.some(({ method, statusCode }) => method === 'GET' && statusCode === 200);
+  const isRefused = answers.some(({ method, statusCode }) => method === 'POST' && statusCode === 401);
+  return (isListed && isRefused) || /limiting some unauthenticated downloads/.test(messages);
+}

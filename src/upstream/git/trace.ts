@@ -1,0 +1,35 @@
+/** Git does not show the headers of a host's answers, such as `Location` and `Retry-After`, except in its trace of curl. */
+
+/** The variables with which git writes that trace between its messages. */
+export const TRACING = { GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' };
+
+const TRACE_LINE = /^\d\d:\d\d:\d\d\.\d+ \S+ +(.*)/;
+
+export interface TracedAnswer {
+  /** Of the request. */
+  readonly method: string;
+  readonly statusCode: number;
+  readonly headers: Record<string, string>;
+}
+
+/** Takes git's standard error apart. The rest of the trace is dropped, because it may hold credentials. */
+export function readTrace(stderr: string): { messages: string; answers: TracedAnswer[] } {
+  const messages: string[] = [];
+  const answers: TracedAnswer[] = [];
+  let method = '';
+  for (const line of stderr.split('\n')) {
+    const [, traced] = TRACE_LINE.exec(line) ?? [];
+    if (traced === undefined) {
+      messages.push(line);
+      continue;
+    }
+    method = /^=> Send header: ([A-Z]+) \S+ HTTP\//.exec(traced)?.[1] ?? method;
+    const [, status] = /^<= Recv header: HTTP\/\S+ (\d{3})/.exec(traced) ?? [];
+    if (status) answers.push({ method, statusCode: Number(status), headers: {} });
+    const [, name, value = ''] = /^<= Recv header: ([\w-]+):(.*)/.exec(traced) ?? [];
+    const answer = answers.at(-1);
+    if (name && answer) answer.headers[name.toLowerCase()] = value.trim();
+  }
+  // The egress proxy answers CONNECT, and not the host.
+  return { messages: messages.join('\n'), answers: answers.filter((answer) => answer.method !== 'CONNECT') };
+}

@@ -1,0 +1,178 @@
+import { createPrivateKey, type KeyObject } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import type { IncomingHttpHeaders } from 'node:http';
+import { SignJWT } from 'jose';
+import * as z from 'zod';
+import { hasCode, LarderError } from '../errors.ts';
+import { parseDisposable } from '../json.ts';
+import { type Config, readToken } from '../settings/schema.ts';
+import { readCertificates } from './trust.ts';
+import type { Upstream } from './upstream.ts';
+
+export const GITHUB_HOST = 'github.com';
+export const GITHUB_API = 'https://api.github.com';
+/** A token of an App lasts an hour. It is replaced so long before its end, so that a fetch can finish with it. */
+const RENEW_BEFORE_MS = 600_000;
+/** After GitHub has failed to give a token, it is not asked again for this long. */
+const AGAIN_AFTER_MS = 10_000;
+
+const installationsSchema = z.array(z.object({ id: z.number() }));
+const tokenSchema = z.object({ token: z.string().regex(/^[!-~]+$/), expires_at: z.iso.datetime({ offset: true }) });
+
+type App = NonNullable<Config['github']['app']>;
+
+/** What is needed of `UpstreamClient`, which holds the credential. */
+type Api = Record<
+  'call' | 'post',
+  (upstream: Upstream, url: URL) => Promise<{ readonly text: string; readonly headers: IncomingHttpHeaders }>
+>;
+
+/** Times are in milliseconds since the epoch. */
+interface InstallationToken {
+  readonly token: string;
+  readonly renewAt: number;
+  readonly expiresAt: number;
+}
+
+/**
+ * The credential of the setting `github`: a token, or an App whose installation tokens are fetched and renewed here.
+ * Callers decide what it may be used for.
+ * @see https://docs.github.com/en/apps/creating-github-apps/authenticating-with-a-github-app
+ */
+export class GitHubCredential {
+  private current: InstallationToken | undefined;
+  private fetching: Promise<InstallationToken> | undefined;
+  private failure: { readonly error: unknown; readonly at: number } | undefined;
+
+  constructor(
+    private readonly client: Api,
+    readonly settings: Config['github'] = {},
+  ) {}
+
+  get isSet(): boolean {
+    return hasGitHubCredential(this.settings);
+  }
+
+  /** Names its setting. */
+  toString(): string {
+    return this.settings.app ? 'github.app' : 'github.token';
+  }
+
+  /** Describes GitHub's API with this credential. */
+  get upstream(): Upstream {
+    return {
+      hostname: GITHUB_HOST,
+      token: () => this.token(),
+      renewToken: (refused) => this.renew(refused),
+      loginSetting: 'github.token or github.app',
+      accept: 'application/vnd.github+json',
+      forwardsToken: false,
+      certificates: () => readCertificates('github', this.settings),
+      privateNetwork: false,
+      signatures: 'verify',
+    };
+  }
+
+  /** Returns undefined without a credential. @throws UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID, SEALED */
+  async token(): Promise<string | undefined> {
+    const { app } = this.settings;
+    if (!app) return readToken(this.settings, GITHUB_HOST);
+    const { current } = this;
+    if (current && Date.now() < current.renewAt) return current.token;
+    this.fetching ??= this.replaceToken(app).finally(() => {
+      this.fetching = undefined;
+    });
+    try {
+      return (await this.fetching).token;
+    } catch (error) {
+      if (current && Date.now() < current.expiresAt) return current.token;
+      throw error;
+    }
+  }
+
+  /** Drops a token that GitHub has answered with 401. Returns whether `token` can give another one. */
+  renew(refused: string): boolean {
+    if (this.current?.token === refused) this.current = undefined;
+    return this.settings.app !== undefined;
+  }
+
+  private async replaceToken(app: App): Promise<InstallationToken> {
+    if (this.failure && performance.now() - this.failure.at < AGAIN_AFTER_MS) throw this.failure.error;
+    try {
+      this.current = await this.fetchToken(app);
+      return this.current;
+    } catch (cause) {
+      if (!hasCode(cause, 'UPSTREAM_REFUSED', 'UPSTREAM_UNREACHABLE', 'UPSTREAM_INVALID', 'NOT_FOUND')) throw cause;
+      const error = explainFailure(app, cause);
+      this.failure = { error, at: performance.now() };
+      throw error;
+    }
+  }
+
+  private async fetchToken(app: App): Promise<InstallationToken> {
+    const key = await readKey(app);
+    const { renewToken: _, ...api } = this.upstream;
+    // The probe of a host in trouble must not create tokens.
+    const asApp: Upstream = { ...api, token: () => signRequest(app, key), probeUrl: new URL(`${GITHUB_API}/app`) };
+    const installation = app.installation ?? (await this.findInstallation(asApp));
+    const url = new URL(`${GITHUB_API}/app/installations/${installation}/access_tokens`);
+    const { text, headers } = await this.client.post(asApp, url);
+    const data = parseDisposable(tokenSchema, text);
+    if (!data) throw new LarderError('UPSTREAM_INVALID', `${url.host} did not answer with a token`);
+    const now = Date.now();
+    const lifetimeMs = Date.parse(data.expires_at) - (Date.parse(`${headers['date']}`) || now); // by GitHub's clock
+    const expiresAt = now + lifetimeMs;
+    return { token: data.token, expiresAt, renewAt: expiresAt - Math.min(RENEW_BEFORE_MS, lifetimeMs / 2) };
+  }
+
+  private async findInstallation(asApp: Upstream): Promise<number> {
+    const url = new URL(`${GITHUB_API}/app/installations`);
+    const installations = parseDisposable(installationsSchema, (await this.client.call(asApp, url)).text);
+    if (!installations) throw new LarderError('UPSTREAM_INVALID', `${url.host} did not answer with its installations`);
+    const [only, other] = installations;
+    if (only && !other) return only.id;
+    if (!only)
+      throw new LarderError('UPSTREAM_REFUSED', 'it is not installed', { hint: 'install it in your organization' });
+    const hint = `set github.app.installation to one of ${installations.map(({ id }) => id).join(', ')}`;
+    throw new LarderError('UPSTREAM_REFUSED', 'it has several installations', { hint });
+  }
+}
+
+export function hasGitHubCredential({ token, tokenFile, app }: Config['github']): boolean {
+  return Boolean(token || tokenFile || app);
+}
+
+/** Never returns NOT_FOUND, which would say that the content does not exist. */
+function explainFailure({ id }: App, error: LarderError): LarderError {
+  const message = `the GitHub App ${id} gets no token: ${error.message}`;
+  const status = error.answer?.status;
+  if (status === 401)
+    return new LarderError(error.code, message, {
+      hint: 'check github.app.id and its key, and the clock of this machine',
+    });
+  if (status === 404) return new LarderError('UPSTREAM_REFUSED', message, { hint: 'check github.app.installation' });
+  return new LarderError(error.code === 'NOT_FOUND' ? 'UPSTREAM_INVALID' : error.code, message, error);
+}
+
+/** Reads the file for each token, so that a new key needs no restart. */
+async function readKey({ key, keyFile = '' }: App): Promise<KeyObject> {
+  const hint = 'set github.app.keyFile to the .pem file that GitHub has generated for the App';
+  const unusable = (cause?: unknown): LarderError =>
+    new LarderError('UPSTREAM_REFUSED', 'its key cannot be read as a private RSA key', { hint, cause });
+  let privateKey: KeyObject;
+  try {
+    privateKey = createPrivateKey(key ?? (await readFile(keyFile)));
+  } catch (cause) {
+    throw unusable(cause);
+  }
+  if (privateKey.asymmetricKeyType !== 'rsa') throw unusable();
+  return privateKey;
+}
+
+/** GitHub accepts ten minutes at most. The minutes on both sides allow for a clock that is wrong. */
+function signRequest({ id }: App, key: KeyObject): Promise<string> {
+  const now = Math.floor(Date.now() / 1_000);
+  return new SignJWT({ iss: id, iat: now - 60, exp: now + 300 })
+    .setProtectedHeader({ alg: 'RS256', typ: 'JWT' })
+    .sign(key);
+}
