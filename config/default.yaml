@@ -93,7 +93,7 @@ tools:                             # release files of GitHub repositories; only 
 access:
   anonymous: read                  # none: every client needs a token; /healthz, /readyz and /metrics do not
   tokens: []                       # { name, token or tokenFile or sha256, roles: [read], addresses: [HOST/NAMESPACE/*] }
-                                   # The roles are read, admin, and refresh, which only announces new tags of own modules.
+                                   # Roles: read; warm, which also runs `larder warm`; admin; refresh, which announces new tags.
                                    # LARDER_ADMIN_TOKEN adds a token with read and admin. If no token and no rule of login has the role
                                    # admin, the first start creates a token in state/admin-token
   issuers: []                      # whose OIDC tokens CI jobs may send:

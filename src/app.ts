@@ -50,7 +50,7 @@ import { recordNeeds } from './needs/record-needs.ts';
 import { warm } from './needs/warm.ts';
 import { ALLOWANCES_FILE, Allowances } from './policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from './policy/blocks.ts';
-import { OPERATOR } from './policy/client.ts';
+import { createClient, OPERATOR } from './policy/client.ts';
 import { addAdminToken, Clients } from './policy/clients.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from './policy/inherited-blocks.ts';
 import { IssuedTokens } from './policy/issued-tokens.ts';
@@ -265,15 +265,20 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const { downloads } = config.limits;
   const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
   const jobLimit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
+  const forStarter = (addresses?: readonly string[], name = 'the client') =>
+    addresses ? createClient('', { name, roles: ['read'], addresses }) : OPERATOR;
   const jobs = new Jobs(
     files,
     logger,
     {
-      warm: (needs, progress, signal) =>
-        warm(needs, progress, { workers, config, mirror, limit: jobLimit, metrics, timing, signal }),
+      warm: (needs, job, signal) => {
+        const client = forStarter(job.startedBy?.addresses, job.startedBy?.name);
+        const planning = { workers, config, client, mirror: mirrors.for(client), signal };
+        return warm(needs, job, { ...planning, limit: jobLimit, metrics, timing });
+      },
       verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
     },
-    (request, signal) => recordNeeds(request, { workers, config }, signal),
+    (request, signal, addresses) => recordNeeds(request, { workers, config, client: forStarter(addresses), signal }),
   );
   const schedules = new Schedules(files, jobs, isSealed, logger);
 
@@ -333,6 +338,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     failures,
     mismatches: artifacts.mismatches,
     issued,
+    jobNames: issuers.jobNames,
     tickets,
     access,
     blocks: policy.blocks,

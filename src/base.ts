@@ -8,12 +8,14 @@ import { listStandIns } from './kinds/index.ts';
 import type { Logger } from './logger.ts';
 import { Metrics } from './metrics.ts';
 import { Upstreams } from './mirror/upstreams.ts';
+import { ADDED_ROLES_FILE } from './policy/added-roles.ts';
 import { ALLOWANCES_FILE } from './policy/allowances.ts';
 import { BLOCKS_FILE } from './policy/blocks.ts';
 import { ADMIN_TOKEN_FILE } from './policy/clients.ts';
 import { INHERITED_BLOCKS_FILE } from './policy/inherited-blocks.ts';
 import { TOKENS_FILE } from './policy/issued-tokens.ts';
 import { keysFileOf } from './policy/issuer-keys.ts';
+import { JOB_NAMES_FILE } from './policy/job-names.ts';
 import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
 import { NAMESPACE_HISTORY_FILE } from './policy/namespace-history.ts';
 import { SEAL_FILE, Seal } from './policy/seal.ts';
@@ -144,7 +146,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
 function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
     ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, NAMESPACE_HISTORY_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
-    ...[ADMIN_TOKEN_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    ...[ADDED_ROLES_FILE, ADMIN_TOKEN_FILE, JOB_NAMES_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
     ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
   ];

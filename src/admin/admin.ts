@@ -10,7 +10,7 @@ export function admin(routes: readonly Route[]): Router {
   const readBody = jsonBody();
   for (const route of routes) {
     const { method, path, role, body, takesBytes = false } = route;
-    router[method](path, requireRole(role), isJson(body) ? readBody(takesBytes) : [], respond(route));
+    router[method](path, requireRole(route), isJson(body) ? readBody(takesBytes) : [], respond(route));
     if (role === 'refresh') router.all(path, refuseMethod(method.toUpperCase()));
   }
   return router;
@@ -24,12 +24,13 @@ function refuseMethod(allowed: string): RequestHandler {
   };
 }
 
-function respond({ run, isChange, answer, status }: Route): RequestHandler {
+function respond({ run, isChange, audited = [], answer, status }: Route): RequestHandler {
   return async (req, res) => {
     const value = await run({ query: req.query, body: req.body, req, res });
     if (isChange && res.statusCode < 400) {
-      const { job } = (value ?? {}) as { job?: string };
-      req.app.locals.audit.recordChange(req, clientOf(res), { body: isChange === true ? req.body : undefined, job });
+      const fields = Object.entries(value ?? {}).filter(([name]) => name === 'job' || audited.includes(name));
+      const details = { body: isChange === true ? req.body : undefined, ...Object.fromEntries(fields) };
+      req.app.locals.audit.recordChange(req, clientOf(res), details);
     }
     if (!isJson(answer) || res.writableEnded) return;
     // A slow handler may have sent white space to keep the connection open.
@@ -39,10 +40,12 @@ function respond({ run, isChange, answer, status }: Route): RequestHandler {
 }
 
 /** @throws UNAUTHENTICATED, FORBIDDEN */
-function requireRole(role: Route['role']): RequestHandler {
+function requireRole({ role, isForSignIns }: Route): RequestHandler {
   return (_req, res, next) => {
-    const { name, token, addresses, isAdmin, mayRefresh, isAnonymous, refusal } = clientOf(res);
-    if (isAdmin || (role === 'read' && addresses.length > 0) || (role === 'refresh' && mayRefresh)) return next();
+    const { name, token, addresses, isAdmin, refreshAddresses, mayWarm, isSession, isAnonymous, refusal } =
+      clientOf(res);
+    const has = { admin: isAdmin, read: addresses.length > 0, refresh: refreshAddresses !== undefined, warm: mayWarm };
+    if (isAdmin || has[role] || (isForSignIns && isSession)) return next();
     if (refusal) throw refusal;
     const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });

@@ -29,6 +29,7 @@ export function browseRoutes(browse: Browse): Route[] {
       path: '/whoami',
       summary: 'Get the name and the role of the client',
       role: 'read',
+      isForSignIns: true,
       answer: userSchema,
       handle: ({ res }) => {
         const { name, isAdmin = false, isAnonymous, isSession, token, refusal } = clientOf(res);

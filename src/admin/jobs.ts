@@ -1,6 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Response } from 'express';
 import * as z from 'zod';
+import { LarderError } from '../errors.ts';
+import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { type Job, type JobSummary, type Jobs, jobSchema, jobSummarySchema } from '../jobs/jobs.ts';
 import type { Infer } from '../schemas.ts';
@@ -13,6 +15,12 @@ export const startedJobSchema = z.object({ job: z.string().describe('The ID of t
 export type StartedJob = Infer<typeof startedJobSchema>;
 
 export function jobRoutes(jobs: Jobs): Route[] {
+  /** A client with the role warm gets only the jobs that were started under its name. @throws NOT_FOUND, FORBIDDEN */
+  const getOwn = async (id: string, res: Response): Promise<Job> => {
+    const [job, { name, isAdmin }] = [await jobs.get(id), clientOf(res)];
+    if (isAdmin || job.startedBy?.name === name) return job;
+    throw new LarderError('FORBIDDEN', `${name} has not started this job`);
+  };
   return [
     route({
       method: 'get',
@@ -26,9 +34,9 @@ export function jobRoutes(jobs: Jobs): Route[] {
       method: 'get',
       path: '/jobs/:id',
       summary: 'Get a job with its items',
-      role: 'admin',
+      role: 'warm',
       answer: jobSchema,
-      handle: ({ params }) => jobs.get(params.id),
+      handle: ({ params, res }) => getOwn(params.id, res),
     }),
     route({
       method: 'post',
@@ -48,10 +56,11 @@ export function jobRoutes(jobs: Jobs): Route[] {
       path: '/jobs/:id/cancel',
       summary: 'Cancel a job',
       isChange: true,
-      role: 'admin',
+      role: 'warm',
       status: 202,
       answer: startedJobSchema,
-      handle: async ({ params }) => {
+      handle: async ({ params, res }) => {
+        await getOwn(params.id, res);
         await jobs.cancel(params.id);
         return { job: params.id };
       },
@@ -60,9 +69,9 @@ export function jobRoutes(jobs: Jobs): Route[] {
       method: 'get',
       path: '/jobs/:id/events',
       summary: 'Follow the items of a job as they change',
-      role: 'admin',
+      role: 'warm',
       answer: 'text/event-stream',
-      handle: ({ params, res }) => sendEvents(jobs, params.id, res),
+      handle: async ({ params, res }) => sendEvents(jobs, (await getOwn(params.id, res)).id, res),
     }),
   ];
 }

@@ -25,11 +25,15 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       path: '/warm',
       summary: 'Start a job that fetches what is needed',
       isChange: 'without body',
-      role: 'admin',
+      role: 'warm',
       body: needsSchema,
       status: 202,
       answer: startedJobSchema,
-      handle: async ({ body }) => ({ job: await jobs.start('warm', body) }),
+      handle: async ({ body, res }) => {
+        const { name, isAdmin, addresses } = clientOf(res);
+        const startedBy = isAdmin ? undefined : { name, addresses: addresses.map(({ text }) => text) };
+        return { job: await jobs.start('warm', body, { startedBy }) };
+      },
     }),
     route({
       method: 'post',
@@ -41,13 +45,14 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
       handle: async ({ body, res }) => {
         await catalog.requireStore();
         catalog.expire(); // so that files which an operator or another replica has just changed count
-        const mirror = mirrors.sealedFor(clientOf(res));
+        const client = clientOf(res);
+        const mirror = mirrors.sealedFor(client);
         let progress = 'waiting for other checks';
         const onProgress = (text: string): void => {
           progress = text;
         };
         const checking = untilDeadline(res, (signal) =>
-          queue.execute(() => findGaps(body, { ...planning, mirror, signal, onProgress })),
+          queue.execute(() => findGaps(body, { ...planning, client, mirror, signal, onProgress })),
         );
         const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
         return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);

@@ -44,7 +44,10 @@ export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       body: z.strictObject({
         label: tokenName.describe('What it is used for'),
         addresses: tokenAddresses
-          .refine((list = []) => list.join().length <= MAX_ADDRESSES_LENGTH, 'name fewer or shorter patterns')
+          .refine(
+            (list = []) => list.join().length <= MAX_ADDRESSES_LENGTH,
+            `the patterns are over the limit of ${MAX_ADDRESSES_LENGTH.toLocaleString('en')} characters; name fewer or shorter ones`,
+          )
           .describe('By default all that the person may read'),
         lifetime: duration.optional().describe('By default and at most access.login.lifetime'),
       }),

@@ -16,6 +16,7 @@ import type { Allowances } from '../policy/allowances.ts';
 import type { Blocks } from '../policy/blocks.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import type { JobNames } from '../policy/job-names.ts';
 import type { Seal } from '../policy/seal.ts';
 import type { Tickets } from '../policy/tickets.ts';
 import type { State } from '../storage/state.ts';
@@ -49,6 +50,7 @@ interface AdminParts {
   readonly failures: Failures;
   readonly mismatches: Mismatches;
   readonly issued: IssuedTokens;
+  readonly jobNames: JobNames;
   readonly tickets: Tickets;
   readonly access: Access;
   readonly blocks: Blocks;
@@ -58,7 +60,7 @@ interface AdminParts {
 /** Lists the routes of the admin API, in the order of the OpenAPI document. `upgrade/` adds those of earlier releases. */
 export function listAdminRoutes(parts: AdminParts): Route[] {
   const { base, kinds, mirrors, inventory, pins, browse, jobs, traffic, usage, failures } = parts;
-  const { issued, tickets, access, blocks, allowances } = parts;
+  const { issued, jobNames, tickets, access, blocks, allowances } = parts;
   const { config, files, background, seal, workers } = base;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
@@ -76,7 +78,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...browseRoutes(browse),
     ...usageRoutes(usage, failures),
     ...sealRoutes(seal),
-    ...tokenRoutes(issued, config),
+    ...tokenRoutes(issued, jobNames, config),
     ...linkRoutes(tickets),
     ...blockRoutes(blocks, access),
     ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),

@@ -54,7 +54,7 @@ export function storeRoutes(files: Files, store: Store, pins: State<readonly str
       status: 202,
       body: z.object({ heal: z.boolean().default(true).describe('Replace what is damaged') }).prefault({}),
       answer: startedJobSchema,
-      handle: async ({ body }) => ({ job: await jobs.start('verify', {}, body.heal) }),
+      handle: async ({ body }) => ({ job: await jobs.start('verify', {}, { heal: body.heal }) }),
     }),
   ];
 }

@@ -4,8 +4,9 @@ import { clientOf, tokenIn } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { beginSession, endSession, sessionKeyIn } from '../http/session.ts';
 import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/issued-tokens.ts';
+import type { JobNames } from '../policy/job-names.ts';
 import { checkReadable } from '../policy/rules.ts';
-import type { Infer } from '../schemas.ts';
+import { type Infer, time } from '../schemas.ts';
 import { type Config, duration, rights } from '../settings/schema.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
 import { tokenAddresses, tokenName } from './token-schemas.ts';
@@ -26,16 +27,22 @@ const request = z.strictObject({
     .prefault('90d'),
 });
 
-const tokenListSchema = z.object({ tokens: z.array(issuedTokenSchema) });
+const tokenListSchema = z.object({
+  tokens: z.array(issuedTokenSchema),
+  jobs: z
+    .array(z.object({ name: z.string(), expiresAt: time.describe('At the latest') }))
+    .describe('The names under which CI jobs have job tokens'),
+});
 export type TokenList = Infer<typeof tokenListSchema>;
 
 const revokedTokensSchema = z.object({
   revoked: z.array(issuedTokenSchema),
+  jobs: z.array(z.string()).describe('The names whose job tokens were revoked'),
   remaining: z.array(issuedTokenSchema).describe('What their owners have created for others, which stays valid'),
 });
 export type RevokedTokens = Infer<typeof revokedTokensSchema>;
 
-export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
+export function tokenRoutes(tokens: IssuedTokens, jobNames: JobNames, config: Config): Route[] {
   const common = { path: '/tokens', role: 'admin' } as const;
   return [
     route({
@@ -43,7 +50,10 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       method: 'get',
       summary: 'List the tokens that the mirror has issued, the newest first',
       answer: tokenListSchema,
-      handle: async () => ({ tokens: await tokens.list() }),
+      handle: async () => ({
+        tokens: await tokens.list(),
+        jobs: (await jobNames.list()).map(({ name, until }) => ({ name, expiresAt: new Date(until).toISOString() })),
+      }),
     }),
     route({
       ...common,
@@ -69,13 +79,20 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       summary: 'Revoke tokens and their download links',
       isChange: true,
       body: z.strictObject({
-        tokens: z.array(z.string()).min(1).describe('IDs, SHA-256 hashes, or names for all of their tokens'),
+        tokens: z
+          .array(z.string())
+          .min(1)
+          .describe('IDs, SHA-256 hashes, or names for all of their tokens and job tokens'),
       }),
       answer: revokedTokensSchema,
       handle: async ({ body }) => {
-        const revoked = await tokens.revoke(body.tokens);
-        const remaining = (await tokens.list()).filter(({ by }) => revoked.some(({ name }) => name === by));
-        return { revoked, remaining };
+        const active = (await jobNames.list()).map(({ name }) => name);
+        const findJobs = (text: string): string[] => active.filter((name) => name.toLowerCase() === text.toLowerCase());
+        const revoked = await tokens.revoke(body.tokens, (text) => findJobs(text).length > 0);
+        const jobs = [...new Set(body.tokens.flatMap(findJobs))];
+        if (jobs.length > 0) await jobNames.revoke(jobs, config.access.jobTokens.lifetime);
+        const owners = new Set<string | undefined>([...revoked.map(({ name }) => name), ...jobs]);
+        return { revoked, jobs, remaining: (await tokens.list()).filter(({ by }) => owners.has(by)) };
       },
     }),
     ...ownTokenRoutes(tokens, config),
@@ -101,9 +118,11 @@ export function tokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       path: '/sign-out',
       summary: "Revoke the client's own token, if it comes from a sign-in, and remove its cookie",
       role: 'read',
+      isForSignIns: true,
       answer: z.object({}),
-      handle: async ({ res }) => {
-        await tokens.signOut(clientOf(res).id);
+      handle: async ({ req, res }) => {
+        const { id, name } = clientOf(res);
+        if (await tokens.signOut(id)) req.app.locals.audit.recordToken('signed out', req, name);
         endSession(res);
         return {};
       },

@@ -1,7 +1,9 @@
 import { hash } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
+import { LarderError } from '../errors.ts';
 import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
+import { isJobToken } from '../policy/job-tokens.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
 
@@ -11,41 +13,58 @@ export const tokensCommand: Command = serverCommand(
   'larder tokens',
   async (server) => {
     const value = await server.json<TokenList>('/admin/tokens');
-    return { value, rows: value.tokens.length > 0 ? value.tokens.map(describe) : [['no token is issued']] };
+    const { tokens, jobs = [] } = value;
+    const ofJobs = jobs.map(({ name, expiresAt }) => [
+      '-',
+      name,
+      '',
+      'job tokens',
+      `expires ${expiresAt.slice(0, 10)}`,
+    ]);
+    const rows = [...tokens.map(describe), ...ofJobs];
+    return { value, rows: rows.length > 0 ? rows : [['no token is issued']] };
   },
 );
 
 export const createTokenCommand: Command = serverCommand<{
   admin?: true;
   refresh?: true;
+  warm?: true;
   address?: string[];
   lifetime?: string;
 }>(
   'create-token <name>',
   'print a new token, which cannot be had again',
   "larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d",
-  async (server, [name], { admin, refresh, address: addresses, lifetime }) => {
-    const roles = refresh ? ['refresh'] : ['read', ...(admin ? ['admin'] : [])];
+  async (server, [name], { admin, refresh, warm, address: addresses, lifetime }) => {
+    const roles = refresh ? ['refresh'] : ['read', ...(warm ? ['warm'] : []), ...(admin ? ['admin'] : [])];
     const request = { name, roles, addresses, lifetime };
     const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
     return { value, rows: [[value.token]], isChanged: true };
   },
 )
-  .option('--address <pattern>', 'what it may read; may be repeated; by default everything', collect)
+  .option('--address <pattern>', 'what it may read or refresh; may be repeated; by default everything', collect)
+  .option('--warm', 'let it also run larder warm, for what it may read')
   .option('--admin', 'let it change everything, whatever --address says')
   .addOption(
     new Option('--refresh', 'let it announce new tags of own modules, and do nothing else').conflicts([
       'admin',
-      'address',
+      'warm',
     ]),
   )
   .option('--lifetime <time>', 'by default 90d, at most 730d');
 
 export const revokeTokenCommand: Command = serverCommand(
   'revoke-token <tokens...>',
-  'revoke tokens by their ID or their secret, or all that have a name',
+  'revoke tokens by their ID or their secret, or all that have a name, also those of CI jobs',
   'larder revoke-token renovate',
   async (server, names) => {
+    if (names.some(isJobToken)) {
+      const hint = 'larder tokens lists the names, and GET /admin/whoami with the token tells its own';
+      throw new LarderError('INVALID_REQUEST', "a job token is revoked by its job's name, so nothing was revoked", {
+        hint,
+      });
+    }
     const tokens = names.map((name) =>
       name.startsWith(TOKEN_PREFIX) && name.length > 40 ? hash('sha256', name) : name,
     );
@@ -54,6 +73,11 @@ export const revokeTokenCommand: Command = serverCommand(
     });
     const rows = [
       ...value.revoked.map(({ id, name }) => [id, name, 'revoked']),
+      ...(value.jobs ?? []).map((name) => [
+        '-',
+        name,
+        'its job tokens are revoked; new jobs get new ones while a rule admits them',
+      ]),
       ...value.remaining.map(({ id, name, by }) => [id, name, `is still valid, and ${by} may know its secret`]),
     ];
     return { value, rows, isChanged: true };
@@ -62,12 +86,5 @@ export const revokeTokenCommand: Command = serverCommand(
 
 function describe({ id, name, roles, addresses = ['*'], by, label, expiresAt }: IssuedToken): string[] {
   const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
-  return [
-    id,
-    name,
-    roles.join(', '),
-    origin,
-    `expires ${expiresAt.slice(0, 10)}`,
-    roles.includes('read') ? addresses.join(', ') : '',
-  ];
+  return [id, name, roles.join(', '), origin, `expires ${expiresAt.slice(0, 10)}`, addresses.join(', ')];
 }

@@ -75,6 +75,7 @@ export async function diagnose(
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
         : remote),
       ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
+      ...config.access.issuers.flatMap(ofAdminRules),
       ...(signIn ? [ofSignIn(signIn)] : []),
       single('git', 'program', checkGit),
       single('Redis', 'write', () => checkRedis(dependencies.redis)),
@@ -149,6 +150,15 @@ async function connectToSelf({ config, client, readCertificate }: Dependencies):
 function ofIssuer(client: UpstreamClient, config: IssuerConfig): Examination {
   const count = async (): Outcome => `${(await fetchKeys(config, client)).keys.length} to verify tokens with`;
   return single(config.issuer, 'keys', count);
+}
+
+/** Warns of each rule that lets CI jobs issue tokens, which may last much longer than a job. */
+function ofAdminRules({ issuer, rules }: IssuerConfig, position: number): Examination[] {
+  return rules.flatMap(({ roles }, index) => {
+    const rule = `access.issuers.${position}.rules.${index}`;
+    const warning = `${rule} gives CI jobs the role admin, with which they can issue tokens for up to 730 days; for warm and gaps, write roles: [read, warm]`;
+    return roles.includes('admin') ? [single(issuer, 'rule', async () => ({ warning }))] : [];
+  });
 }
 
 function ofSignIn(signIn: SignIn): Examination {

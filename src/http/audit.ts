@@ -49,8 +49,9 @@ export class Audit {
     if (this.file) this.appendLine(this.file, 'blocks inherited', { host, ...changes });
   }
 
-  recordSignIn(req: Request, name: string): void {
-    if (this.file) this.append(this.file, 'signed in', req, { name }, {});
+  /** Is called when a person or a CI job has got a token for itself, or has revoked it. */
+  recordToken(event: 'signed in' | 'signed out' | 'job token issued', req: Request, name: string, details = {}): void {
+    if (this.file) this.append(this.file, event, req, { name }, details);
   }
 
   async close(): Promise<void> {

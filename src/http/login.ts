@@ -85,7 +85,7 @@ export function login(signIn: SignIn, tokens: IssuedTokens, publicUrl: string): 
   router.post('/token', express.urlencoded({ limit: '8kb' }), async (req, res) => {
     const { code, code_verifier: verifier, redirect_uri: target } = parse('form', exchange, req.body);
     const issued = await tokens.redeemCode(code, proofOf(hash('sha256', verifier, 'base64url'), target));
-    req.app.locals.audit.recordSignIn(req, issued.name);
+    req.app.locals.audit.recordToken('signed in', req, issued.name);
     const seconds = Math.floor((Date.parse(issued.expiresAt) - Date.now()) / 1_000);
     res.json({ access_token: issued.token, token_type: 'bearer', expires_in: seconds });
   });

@@ -15,7 +15,9 @@ export interface Route {
   readonly path: string;
   readonly summary: string;
   /** With `read`, the handler must show only the addresses that the client may read. */
-  readonly role: 'read' | 'admin' | 'refresh';
+  readonly role: 'read' | 'admin' | 'refresh' | 'warm';
+  /** Whether a person who has signed in may use it with any role. */
+  readonly isForSignIns?: boolean;
   readonly query?: z.ZodObject;
   readonly body?: Payload;
   readonly answer: Payload;
@@ -26,6 +28,8 @@ export interface Route {
    * unless that is large or has the files of users.
    */
   readonly isChange?: boolean | 'without body';
+  /** The fields of the answer that the audit log gets too. */
+  readonly audited?: readonly string[];
   /** Whether `run` gets the body as bytes, whatever its type is. */
   readonly takesBytes?: boolean;
   /** Checks the query and the body, and returns the answer. */

@@ -36,7 +36,11 @@ export async function beginSession(res: Response, token: string, expiresAt = Inf
   const value = await encrypt({ token }, key, Date.now() + maxAge);
   if (value.length > MAX_COOKIE_BYTES) {
     const hint = 'sign in with one from larder create-token';
-    throw new LarderError('INVALID_REQUEST', 'this token is too long for a cookie', { hint });
+    throw new LarderError(
+      'INVALID_REQUEST',
+      `this token is too long for a cookie, whose limit is ${MAX_COOKIE_BYTES} bytes`,
+      { hint },
+    );
   }
   res.cookie(cookieName(key), value, { ...cookieOptions(res.req), maxAge });
   return key;

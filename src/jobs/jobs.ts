@@ -29,11 +29,16 @@ const progressSchema = coverageSchema.partial().extend({
 });
 export type Progress = Writable<Infer<typeof progressSchema>>;
 
+/** A client with the role warm. Its job fetches only what it may read, and no other such client sees the job. */
+const starterSchema = z.object({ name: z.string(), addresses: z.array(z.string()) });
+export type Starter = Infer<typeof starterSchema>;
+
 export const jobSchema = progressSchema.extend({
   id: z.string(),
   operation: z.enum(['warm', 'verify']),
   heal: z.boolean().optional().describe('Of verify: false when damaged files are only reported'),
   name: z.string().optional().describe('What the job fetches. Jobs of earlier releases have no name'),
+  startedBy: starterSchema.optional().describe('Missing for operators and for the mirror itself'),
   state: z.enum(['running', 'done', 'cancelled']),
   startedAt: time,
   updatedAt: time.describe('When the job was last saved: each second while a replica works on it'),
@@ -64,10 +69,12 @@ const KEEP_WAIT_MS = 10_000;
 const REMOVE_FILES_EVERY_MS = 600_000;
 /** Older jobs are removed. */
 const KEPT_JOBS = 50;
+/** Of clients that are no operators, in one replica. Each job holds its request in memory. */
+const MAX_JOBS_OF_CLIENTS = 16;
 
 /** Checks only what this class reads, and keeps unknown fields, because other releases write job files too. */
 const storedJobSchema = z.looseObject({
-  ...jobSchema.pick({ id: true, operation: true, state: true }).shape,
+  ...jobSchema.pick({ id: true, operation: true, state: true, startedBy: true }).shape,
   startedAt: z.string(),
   updatedAt: z.string(),
   items: z.array(z.looseObject({ item: z.string(), state: z.string() })),
@@ -84,6 +91,8 @@ export class Jobs {
   /** The whole requests of the jobs that this process has started and not finished, each once its needs are stored. */
   private readonly requests = new Map<string, Promise<Needs>>();
   private readonly needs: KeptNeeds;
+  /** The IDs of the jobs in `requests` that clients have started. */
+  private readonly ofClients = new Set<string>();
   /** Is called when a job has run to its end in this process. */
   onEnd = (_job: Job): void => {};
   /** Aborts when this process is about to end. */
@@ -105,19 +114,30 @@ export class Jobs {
     background.every('removing the files that earlier jobs have kept', REMOVE_FILES_EVERY_MS, removeFiles, 0);
   }
 
-  /** Starts a job and returns its ID. */
-  async start(operation: Job['operation'], needs: Needs, heal?: boolean): Promise<string> {
+  /** Starts a job and returns its ID. @throws INVALID_REQUEST when clients have too many */
+  async start(
+    operation: Job['operation'],
+    needs: Needs,
+    options: Pick<Job, 'heal' | 'startedBy'> = {},
+  ): Promise<string> {
+    if (options.startedBy && this.ofClients.size >= MAX_JOBS_OF_CLIENTS) {
+      const message = `the jobs of clients are at the limit of ${MAX_JOBS_OF_CLIENTS}`;
+      throw new LarderError('INVALID_REQUEST', message, { hint: 'try again in a moment', retryAfter: 5 });
+    }
     const startedAt = new Date().toISOString();
     const id = `${startedAt.replace(/\D/g, '')}-${randomBytes(4).toString('hex')}`; // IDs sort by time
     // Schedules and scripts pass files as they are, and the job's problems must not quote their secrets.
-    const request = this.keep(id, { ...needs, files: needs.files?.map(withoutToolSecrets) });
-    await unlessLate(KEEP_WAIT_MS, request);
+    const request = this.keep(id, { ...needs, files: needs.files?.map(withoutToolSecrets) }, options.startedBy);
     this.requests.set(id, request);
-    const times = { startedAt, updatedAt: startedAt };
-    await this.run({ id, operation, heal, state: 'running', ...times, items: [], problems: [] }).catch((error) => {
-      this.requests.delete(id);
+    if (options.startedBy) this.ofClients.add(id);
+    try {
+      await unlessLate(KEEP_WAIT_MS, request);
+      const times = { startedAt, updatedAt: startedAt };
+      await this.run({ id, operation, ...options, state: 'running', ...times, items: [], problems: [] });
+    } catch (error) {
+      this.forget(id);
       throw error;
-    });
+    }
     await this.removeOld().catch((error) => this.logger.warn('old jobs cannot be removed', { error }));
     return id;
   }
@@ -156,8 +176,8 @@ export class Jobs {
   }
 
   /** Stores what a request needs, and returns the request. */
-  private async keep(id: string, request: Needs): Promise<Needs> {
-    await this.needs.write(id, request, this.stopping.signal);
+  private async keep(id: string, request: Needs, startedBy?: Starter): Promise<Needs> {
+    await this.needs.write(id, request, this.stopping.signal, startedBy?.addresses);
     return request;
   }
 
@@ -188,8 +208,11 @@ export class Jobs {
         },
       );
     }
-    this.own.delete(id);
-    this.requests.delete(id);
+    this.forget(id);
+  }
+
+  private forget(id: string): void {
+    for (const held of [this.own, this.requests, this.ofClients]) held.delete(id);
   }
 
   private async work(id: string): Promise<void> {

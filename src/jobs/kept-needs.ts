@@ -8,8 +8,11 @@ const DIRECTORY = 'state/jobs/needs';
 /** The request was validated before it was stored. */
 const storedSchema = z.looseObject({});
 
-/** Reduces a request to what it needs, with the field `recorded` and without the text of any file. */
-export type RecordNeeds = (request: Needs, signal: AbortSignal) => Promise<Needs>;
+/**
+ * Reduces a request to what it needs, with the field `recorded` and without the text of any file.
+ * @param addresses what its sender may read; by default everything
+ */
+export type RecordNeeds = (request: Needs, signal: AbortSignal, addresses?: readonly string[]) => Promise<Needs>;
 
 /**
  * Keeps what each job needs, so that another replica can continue it, and until nothing is left to retry. The files of a
@@ -24,8 +27,8 @@ export class KeptNeeds {
     private readonly record: RecordNeeds,
   ) {}
 
-  async write(id: string, request: Needs, signal: AbortSignal): Promise<void> {
-    const needs = isRequest(request) ? await this.record(request, signal) : request;
+  async write(id: string, request: Needs, signal: AbortSignal, addresses?: readonly string[]): Promise<void> {
+    const needs = isRequest(request) ? await this.record(request, signal, addresses) : request;
     await this.files.writeText(pathOf(id), JSON.stringify(needs));
   }
 

@@ -3,6 +3,7 @@ import type { Platform } from '../address/address.ts';
 import { Cli } from '../address/cli.ts';
 import { explain } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
+import type { Client } from '../policy/client.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import type { Config } from '../settings/schema.ts';
 import { LOCK_FILE } from '../terraform/file-kinds.ts';
@@ -28,6 +29,8 @@ export interface Planning {
 }
 
 export interface PlanOptions extends Planning {
+  /** Who gets the answer. */
+  readonly client: Client;
   readonly mirror: Mirror;
   readonly signal: AbortSignal;
   /** Whether to compare the hashes of lock files with what is stored. */
@@ -111,7 +114,7 @@ class Planner {
       reached: new Set(),
       recording: options.recording,
     };
-    this.programs = new Programs(this.context, config);
+    this.programs = new Programs(this.context, config, options.client);
   }
 
   /** Adds what root modules, units and stacks need. Returns the files that Terragrunt would open. */

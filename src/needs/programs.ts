@@ -2,7 +2,8 @@ import { posix } from 'node:path';
 import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
 import { Tool, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { LarderError } from '../errors.ts';
-import { findCliOrTool } from '../kinds/tools/programs.ts';
+import { explainHiddenOwner, findCliOrTool } from '../kinds/tools/programs.ts';
+import type { Client } from '../policy/client.ts';
 import { remember } from '../remember.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
@@ -46,6 +47,7 @@ export class Programs {
   constructor(
     private readonly context: Pick<InitContext, 'parser' | 'resolver' | 'findings' | 'recording'>,
     private readonly config: Pick<Config, 'clis' | 'tools'>,
+    private readonly client: Client,
   ) {}
 
   /** Reads the version files and the configurations of tflint. Asks no upstream. */
@@ -133,6 +135,11 @@ export class Programs {
     const program = kind === 'cliVersion' ? ownCli : this.find(name);
     if (!program) {
       remember(this.notMirrored, name, () => file);
+      return;
+    }
+    const hidden = explainHiddenOwner(name, program, this.config, this.client);
+    if (hidden) {
+      this.context.findings.report([{ file, line: entry.line, message: hidden }]);
       return;
     }
     this.wanted.push({ ...entry, program, file });

@@ -1,7 +1,7 @@
 import { LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Needs } from '../terraform/needs.ts';
-import { type Planning, plan } from './plan.ts';
+import { type PlanOptions, plan } from './plan.ts';
 import type { JobNeeds, RecordedInit, Recording } from './recorded.ts';
 
 const refuse = (): never => {
@@ -19,9 +19,9 @@ const NO_MIRROR: Mirror = {
 const NOT_CHECKED = { path: 'request', text: '', error: 'a part of it was not checked; run larder warm again' };
 
 /** Returns what a job keeps of a request. Asks no upstream. @throws the reason of the signal */
-export async function recordNeeds(needs: Needs, planning: Planning, signal: AbortSignal): Promise<JobNeeds> {
+export async function recordNeeds(needs: Needs, options: Omit<PlanOptions, 'mirror'>): Promise<JobNeeds> {
   const recording: Recording = { inits: [], programs: [], problems: [], notes: [] };
-  const coverage = await plan(needs, { ...planning, mirror: NO_MIRROR, signal, recording }, () => {});
+  const coverage = await plan(needs, { ...options, mirror: NO_MIRROR, recording }, () => {});
   const recorded: Recording = {
     inits: withoutRepeats(recording.inits, (init) => ({ ...init, directory: init.directory === '' })),
     programs: withoutRepeats(recording.programs, (program) => program),

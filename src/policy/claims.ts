@@ -28,12 +28,15 @@ export function grantFor(rules: readonly Rule[], payload: object, defaultName: s
   const fitting = rules.filter((rule) => Object.entries(rule.claims).every(has));
   if (fitting.length === 0) return undefined;
   const name = fitting[0]?.name?.replace(/\{([^{}]+)\}/g, (written, claim) => claims.get(claim)?.[0] ?? written);
+  const roles = [...new Set(fitting.flatMap((rule) => rule.roles))];
+  const addressesFor = (role: 'read' | 'refresh'): string[] => [
+    ...new Set(fitting.flatMap((rule) => (rule.roles.includes(role) ? (rule.addresses ?? ['*']) : []))),
+  ];
   return {
     name: cleanName(name ?? defaultName),
-    roles: [...new Set(fitting.flatMap(({ roles }) => roles))],
-    addresses: [
-      ...new Set(fitting.flatMap(({ roles, addresses = ['*'] }) => (roles.includes('read') ? addresses : []))),
-    ],
+    roles,
+    addresses: addressesFor('read'),
+    ...(roles.includes('refresh') && { refreshAddresses: addressesFor('refresh') }),
   };
 }
 

@@ -9,8 +9,12 @@ export interface Client {
   /** What it may read. */
   readonly addresses: readonly Pattern[];
   readonly isAdmin?: boolean;
-  /** Whether it may announce new tags of own modules. */
-  readonly mayRefresh?: boolean;
+  /** The own modules whose new tags it may announce; undefined without the role refresh. */
+  readonly refreshAddresses?: readonly Pattern[] | undefined;
+  /** Whether it may start jobs that fetch what it may read. */
+  readonly mayWarm?: boolean;
+  /** Set for a job token. */
+  readonly exchange?: Exchange | undefined;
   /** Set for a person who has signed in to the web UI or with `larder login`. */
   readonly isSession?: true | undefined;
   /** Whether it has no token that the mirror accepts. */
@@ -25,8 +29,16 @@ export interface Client {
   readonly expiresAt?: number | undefined;
 }
 
+/** What decides whether a job token has been revoked. */
+export interface Exchange {
+  /** The job's name at the exchange, and its name now if the rules have changed. */
+  readonly names: readonly string[];
+  /** In milliseconds since the epoch. */
+  readonly at: number;
+}
+
 export interface Rights {
-  readonly roles: readonly ('read' | 'admin' | 'refresh')[];
+  readonly roles: readonly ('read' | 'admin' | 'refresh' | 'warm')[];
   /** Patterns; all addresses when there is no list. */
   readonly addresses?: readonly string[] | undefined;
 }
@@ -34,20 +46,24 @@ export interface Rights {
 /** What a token stands for. */
 export interface Grant extends Rights {
   readonly name: string;
+  /** For the role refresh, when other rules give it than those that give read; by default `addresses`. */
+  readonly refreshAddresses?: readonly string[] | undefined;
 }
 
 export const EVERYTHING = [new Pattern('*')];
 /** The mirror itself, when it works for operators. */
 export const OPERATOR: Client = { name: 'operator', id: '', addresses: EVERYTHING, isAdmin: true };
 
-export function createClient(id: string, { name, roles, addresses }: Grant, expiresAt?: number): Client {
-  const patterns = addresses?.map((text) => new Pattern(text)) ?? EVERYTHING;
+export function createClient(id: string, grant: Grant, expiresAt?: number): Client {
+  const { name, roles, addresses, refreshAddresses = addresses } = grant;
+  const toPatterns = (texts: Grant['addresses']) => texts?.map((text) => new Pattern(text)) ?? EVERYTHING;
   return {
     name,
     id,
-    addresses: roles.includes('read') ? patterns : [],
+    addresses: roles.includes('read') ? toPatterns(addresses) : [],
     isAdmin: roles.includes('admin'),
-    mayRefresh: roles.includes('refresh'),
+    refreshAddresses: roles.includes('refresh') ? toPatterns(refreshAddresses) : undefined,
+    mayWarm: roles.includes('warm'),
     expiresAt,
   };
 }

@@ -5,7 +5,7 @@ import { LarderError } from '../errors.ts';
 import { type Config, readToken } from '../settings/schema.ts';
 import type { StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { type Client, createClient, EVERYTHING } from './client.ts';
+import { type Client, createClient, EVERYTHING, type Exchange } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';
 import { isJobToken } from './job-tokens.ts';
@@ -92,6 +92,12 @@ export class Clients {
   /** Finds the owner of a token that all replicas know. Returns undefined when it is unknown, expired or revoked. */
   find(id: string): Client | undefined {
     return this.configured.get(id) ?? this.issued.find(id);
+  }
+
+  /** Returns whether a job token has been revoked. @throws STORAGE */
+  async isRevoked(exchange: Exchange): Promise<boolean> {
+    await this.issuers.jobNames.load();
+    return this.issuers.jobNames.isRevoked(exchange);
   }
 
   /** Like `find`, but also for a token that another replica has issued a moment ago. @throws STORAGE */

@@ -7,6 +7,7 @@ import { type Infer, time } from '../schemas.ts';
 import { rights } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
+import { AddedRoles } from './added-roles.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
 import { narrowGrant } from './own-tokens.ts';
 import { createSecret } from './secrets.ts';
@@ -87,29 +88,32 @@ export const TOKENS_FILE: StateFile<readonly Entry[]> = {
 /** The tokens that the mirror has issued to people and programs. The store has only their hashes. */
 export class IssuedTokens {
   private readonly state: State<readonly Entry[]>;
-  private indexed: readonly Entry[] | undefined;
+  private readonly added: AddedRoles;
+  private indexed: { readonly entries: readonly Entry[]; readonly added: object } | undefined;
   private clients = new Map<string, Client>();
   /** A read that is under way may miss a token that another replica has just issued. */
   private readonly readAgain = nextRunOf(() => this.state.read());
 
   constructor(store: StateStore) {
     this.state = store.follow(TOKENS_FILE);
+    this.added = new AddedRoles(store);
   }
 
   /** Lists the tokens that have not expired, the newest first. @throws STORAGE */
   async list(): Promise<IssuedToken[]> {
     const entries = (await this.state.read()).filter((entry) => isValid(entry) && !entry.code);
-    return entries.map(describe).reverse();
+    await this.readAdded();
+    return entries.map(this.describe).reverse();
   }
 
   /** Finds the owner of a token in memory. @param sha256 of the token */
   find(sha256: string): Client | undefined {
     if (!this.state.isKnown) return undefined; // `confirm` says why
     const { value } = this.state;
-    if (value !== this.indexed) {
+    if (value !== this.indexed?.entries || this.added.entries !== this.indexed.added) {
       const tokens = value.filter(({ code }) => !code);
-      this.clients = new Map(tokens.map((one) => [one.sha256, toClient(one)]));
-      this.indexed = value;
+      this.clients = new Map(tokens.map((one) => [one.sha256, this.toClient(one)]));
+      this.indexed = { entries: value, added: this.added.entries };
     }
     return unlessExpired(this.clients.get(sha256));
   }
@@ -117,6 +121,7 @@ export class IssuedTokens {
   /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
   async confirm(sha256: string): Promise<Client | undefined> {
     await this.readAgain();
+    if (this.find(sha256)) await this.readAdded();
     return this.find(sha256);
   }
 
@@ -132,8 +137,9 @@ export class IssuedTokens {
   async create(grant: Grant, lifetimeMs: number, by: string): Promise<CreatedToken> {
     const token = createToken();
     const entry = { ...createEntry(token, grant, lifetimeMs), by };
+    await this.added.add(entry.id, grant, Date.parse(entry.expiresAt));
     await this.state.update((entries) => add(entries, entry));
-    return { ...describe(entry), token };
+    return { ...this.describe(entry), token };
   }
 
   /**
@@ -143,7 +149,7 @@ export class IssuedTokens {
    */
   async listOwn(session: string): Promise<IssuedToken[]> {
     return listOwned(await this.state.read(), session)
-      .map(describe)
+      .map(this.describe)
       .reverse();
   }
 
@@ -164,7 +170,7 @@ export class IssuedTokens {
       const hint = 'revoke one first';
       throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} own tokens`, { hint });
     });
-    return { ...describe(entry), token };
+    return { ...this.describe(entry), token };
   }
 
   /** Revokes tokens that `listOwn` lists, all or none. @throws FORBIDDEN, NOT_FOUND, STORAGE */
@@ -172,13 +178,14 @@ export class IssuedTokens {
     const revoked = listOwned(await this.state.read(), session).filter(({ id }) => ids.includes(id));
     if (revoked.length < new Set(ids).size) throw new LarderError('NOT_FOUND', 'you have no token with this ID');
     await this.state.update((entries) => entries.filter((entry) => !revoked.some(({ id }) => id === entry.id)));
-    return revoked.map(describe);
+    return revoked.map(this.describe);
   }
 
   /** Returns an authorization code for a person who has signed in. @throws INVALID_REQUEST, STORAGE */
   async createCode(grant: PersonalGrant, proof: string, lifetimeMs: number): Promise<string> {
     const code = createSecret();
     const entry = { ...createEntry(code, grant, CODE_LIFETIME_MS), code: { proof, lifetimeMs } };
+    await this.added.add(entry.id, grant, Date.parse(entry.expiresAt) + lifetimeMs);
     await this.state.update((entries) => add(entries, entry));
     return code;
   }
@@ -195,7 +202,8 @@ export class IssuedTokens {
     await this.confirm(sha256); // so that a wrong code takes no lock
     const pending = findCode(this.state.value);
     const token = createToken();
-    const entry = createEntry(token, pending, pending.code.lifetimeMs);
+    const entry = { ...createEntry(token, pending, pending.code.lifetimeMs), id: pending.id }; // for `AddedRoles`
+    await this.readAdded();
     await this.state.update((entries) => {
       const { id } = findCode(entries);
       return add(
@@ -203,18 +211,21 @@ export class IssuedTokens {
         entry,
       );
     });
-    return { ...describe(entry), token };
+    return { ...this.describe(entry), token };
   }
 
   /**
    * Revokes the tokens with these IDs, names or SHA-256 hashes, and returns them. Revokes none if one is unknown.
+   * @param isKnownElsewhere tells the names that need no token here
    * @throws NOT_FOUND, STORAGE
    */
-  async revoke(names: readonly string[]): Promise<IssuedToken[]> {
+  async revoke(names: readonly string[], isKnownElsewhere = (_name: string) => false): Promise<IssuedToken[]> {
     let revoked: Entry[] = [];
     await this.state.update((entries) => {
       const valid = entries.filter(isValid);
-      const unknown = names.findIndex((name) => !valid.some((entry) => isNamed(entry, name)));
+      const unknown = names.findIndex(
+        (name) => !isKnownElsewhere(name) && !valid.some((entry) => isNamed(entry, name)),
+      );
       if (unknown >= 0) {
         // The text is not repeated, because it may be a secret.
         const which = names.length > 1 ? ` (number ${unknown + 1} of the ${names.length} given)` : '';
@@ -225,13 +236,37 @@ export class IssuedTokens {
       revoked = valid.filter((entry) => names.some((name) => isNamed(entry, name)));
       return entries.filter((entry) => !names.some((name) => isNamed(entry, name)));
     });
-    return revoked.map(describe);
+    return revoked.map(this.describe);
   }
 
-  /** Revokes a token if it comes from a sign-in. @throws STORAGE */
-  async signOut(sha256: string): Promise<void> {
-    if (this.find(sha256)) await this.state.update((all) => all.filter((one) => one.sha256 !== sha256 || one.by));
+  /** Revokes a token if it comes from a sign-in, and returns whether it has. @throws STORAGE */
+  async signOut(sha256: string): Promise<boolean> {
+    const isSignIn = (entry: Entry): boolean => entry.sha256 === sha256 && !entry.by;
+    if (!this.find(sha256) || !this.state.value.some(isSignIn)) return false;
+    await this.state.update((entries) => entries.filter((entry) => !isSignIn(entry)));
+    return true;
   }
+
+  /** A failure is reported by the store, and leaves tokens with the roles that were read last. */
+  private async readAdded(): Promise<void> {
+    await this.added.state.read().catch(() => {});
+  }
+
+  /** 0.4 stores a created token with the role refresh as one without any role. A sign-in, which has no `by`, may really have none. */
+  private rolesOf({ id, roles, by }: Entry): Entry['roles'] {
+    return roles.length === 0 && by !== undefined ? ['refresh'] : [...roles, ...(this.added.entries[id]?.roles ?? [])];
+  }
+
+  private toClient(entry: Entry): Client {
+    const { refreshAddresses } = this.added.entries[entry.id] ?? {};
+    const grant = { ...entry, roles: this.rolesOf(entry), refreshAddresses };
+    return { ...createClient(entry.sha256, grant, Date.parse(entry.expiresAt)), isSession: entry.isSession };
+  }
+
+  private readonly describe = (entry: Entry): IssuedToken => {
+    const { id, name, addresses, by, label, createdAt, expiresAt } = entry;
+    return { id, name, roles: this.rolesOf(entry), addresses, by, label, createdAt, expiresAt };
+  };
 }
 
 function createToken(): string {
@@ -245,25 +280,12 @@ function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSe
     id: randomBytes(6).toString('hex'),
     sha256: hash('sha256', secret),
     name,
-    roles: roles.filter((role) => role !== 'refresh'), // see `rolesOf`
+    roles: roles.filter((role) => role === 'read' || role === 'admin'), // `AddedRoles` has the others
     addresses,
     person,
     isSession,
     ...times,
   };
-}
-
-/**
- * The role refresh is stored as no role at all, because releases before 0.4 refuse the whole file for a role that they do
- * not know. A sign-in, which has no `by`, may really have none.
- */
-function rolesOf({ roles, by }: Entry): Entry['roles'] {
-  return roles.length === 0 && by !== undefined ? ['refresh'] : roles;
-}
-
-function toClient(entry: Entry): Client {
-  const grant = { ...entry, roles: rolesOf(entry) };
-  return { ...createClient(entry.sha256, grant, Date.parse(entry.expiresAt)), isSession: entry.isSession };
 }
 
 /** @throws FORBIDDEN */
@@ -305,9 +327,4 @@ function isNamed({ id, name, sha256 }: Entry, text: string): boolean {
 
 function isValid({ expiresAt }: Entry): boolean {
   return Date.parse(expiresAt) > Date.now();
-}
-
-function describe(entry: Entry): IssuedToken {
-  const { id, name, addresses, by, label, createdAt, expiresAt } = entry;
-  return { id, name, roles: rolesOf(entry), addresses, by, label, createdAt, expiresAt };
 }

@@ -1,5 +1,6 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
+import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
@@ -8,11 +9,14 @@ import type { UpstreamClient } from '../upstream/http-client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';
 import { type Client, createClient, unlessExpired } from './client.ts';
 import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';
+import { JobNames } from './job-names.ts';
 import { JobTokens } from './job-tokens.ts';
 
 /** Only asymmetric ones. With any other, whoever knows the key could sign. */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
 const CLOCK_TOLERANCE_S = 30;
+/** A job gets its token also while the store is slow or down. */
+const NOTE_NAME_MS = 2_000;
 
 interface Issuer extends IssuerConfig {
   readonly keys: IssuerKeys;
@@ -23,8 +27,15 @@ export class Issuers {
   private readonly all: readonly Issuer[];
   private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
   private readonly jobTokens: JobTokens;
+  readonly jobNames: JobNames;
 
-  constructor(configs: readonly IssuerConfig[], client: UpstreamClient, store: StateStore, logger: Logger) {
+  constructor(
+    configs: readonly IssuerConfig[],
+    client: UpstreamClient,
+    store: StateStore,
+    private readonly logger: Logger,
+  ) {
+    this.jobNames = new JobNames(store);
     this.jobTokens = new JobTokens(store);
     const forget = (): void => this.verified.clear(); // their key may be gone
     this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, store, logger, forget) }));
@@ -43,7 +54,8 @@ export class Issuers {
 
   /** Finds the owner of a token that has been verified. @param id the SHA-256 of the token */
   find(id: string): Client | undefined {
-    return unlessExpired(this.verified.get(id));
+    const client = unlessExpired(this.verified.get(id));
+    return client?.exchange && this.jobNames.isRevoked(client.exchange) ? undefined : client;
   }
 
   /** Returns the owner of a token. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE */
@@ -55,19 +67,34 @@ export class Issuers {
 
   /** Returns a job token for an OIDC token that is valid now. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
   async exchange(idToken: string, expiresAt: Date): Promise<string> {
-    await this.verifyAt(new Date(), '', idToken);
-    return this.jobTokens.issue(idToken, expiresAt);
+    const { name } = await this.verifyAt(new Date(), '', idToken);
+    const token = await this.jobTokens.issue(idToken, name, expiresAt);
+    await unlessLate(NOTE_NAME_MS, this.noteName(name, expiresAt.getTime()));
+    return token;
   }
 
-  /** Returns the owner of a job token, who may only read. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
+  /** Returns the owner of a job token, who has neither the role admin nor refresh. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
   async verifyJobToken(id: string, token: string): Promise<Client> {
     const gone = (): LarderError => new LarderError('TOKEN_REFUSED', "the job's issuer is not in access.issuers");
     if (this.all.length === 0) throw gone();
-    const { idToken, exchangedAt, expiresAt } = await this.jobTokens.open(token);
+    const { idToken, name, exchangedAt, expiresAt } = await this.jobTokens.open(token);
     if (!this.claims(idToken)) throw gone();
-    const client = { ...(await this.verifyAt(exchangedAt, id, idToken)), isAdmin: false, expiresAt };
+    const job = await this.verifyAt(exchangedAt, id, idToken);
+    const exchange = { names: [...new Set([name ?? job.name, job.name])], at: exchangedAt.getTime() };
+    await this.jobNames.load();
+    if (this.jobNames.isRevoked(exchange))
+      throw new LarderError('TOKEN_REFUSED', "the job's token has been revoked", { hint: 'run the job again' });
+    // A replica of 0.4 notes no name, and no replica does while the store is down.
+    if (!this.jobNames.has(job.name, expiresAt)) void this.noteName(job.name, expiresAt);
+    const client = { ...job, isAdmin: false, refreshAddresses: undefined, exchange, expiresAt };
     this.verified.set(id, client);
     return client;
+  }
+
+  private noteName(name: string, expiresAt: number): Promise<void> {
+    return this.jobNames.add(name, expiresAt).catch((error) => {
+      this.logger.warn(`larder tokens may not list the job tokens of ${name}`, { error });
+    });
   }
 
   private verifyAt(date: Date, id: string, token: string): Promise<Client> {

@@ -10,14 +10,17 @@ export const JOB_TOKEN_KEY_FILE: StateFile<string | undefined> = keyFile('state/
 /** `TOKEN_PREFIX` keeps a job token from being forwarded to a registry. The dot tells it from an issued token. */
 const PREFIX = `${TOKEN_PREFIX}job.`;
 
+/** The tokens of 0.4 have neither the name nor the time in milliseconds. */
+type Claims = { idToken: string; name?: string; at?: number };
+
 export function isJobToken(token: string): boolean {
   return token.startsWith(PREFIX);
 }
 
 /**
  * A CI job's OIDC token may expire before the job ends, so the job exchanges it for a job token that lasts longer. A job
- * token is the OIDC token and the time of the exchange, encrypted. Nothing is stored for a job, and the OIDC token is
- * still checked against the current keys and rules of its issuer.
+ * token is the OIDC token and the time of the exchange, encrypted. The store has only the job's name
+ * (`JobNames`), and the OIDC token is still checked against the current keys and rules of its issuer.
  */
 export class JobTokens {
   private key: string | undefined;
@@ -28,22 +31,25 @@ export class JobTokens {
   }
 
   /** @param idToken has been verified @throws STORAGE */
-  async issue(idToken: string, expiresAt: Date): Promise<string> {
-    const claims = { idToken, iat: Math.floor(Date.now() / 1_000) };
+  async issue(idToken: string, name: string, expiresAt: Date): Promise<string> {
+    const at = Date.now();
+    const claims = { idToken, name, at, iat: Math.floor(at / 1_000) };
     return PREFIX + (await encrypt(claims, await this.readKey(), expiresAt.getTime()));
   }
 
   /** Returns what a job token stands for. `expiresAt` is in milliseconds since the epoch. @throws TOKEN_REFUSED, STORAGE */
-  async open(token: string): Promise<{ idToken: string; exchangedAt: Date; expiresAt: number }> {
+  async open(
+    token: string,
+  ): Promise<{ idToken: string; name: string | undefined; exchangedAt: Date; expiresAt: number }> {
     const key = await this.readKey();
-    const claims = await decrypt<{ idToken: string }>(token.slice(PREFIX.length), key).catch((error) => {
+    const claims = await decrypt<Claims>(token.slice(PREFIX.length), key).catch((error) => {
       if (!(error instanceof errors.JWTExpired))
         throw new LarderError('TOKEN_REFUSED', "this mirror has not issued the job's token");
       const hint = 'for longer jobs, an operator can raise access.jobTokens.lifetime';
       throw new LarderError('TOKEN_REFUSED', "the job's token has expired", { hint });
     });
-    const { idToken, iat = 0, exp = 0 } = claims;
-    return { idToken, exchangedAt: new Date(iat * 1_000), expiresAt: exp * 1_000 };
+    const { idToken, name, iat = 0, at = iat * 1_000, exp = 0 } = claims;
+    return { idToken, name, exchangedAt: new Date(at), expiresAt: exp * 1_000 };
   }
 
   /** Returns the key of all replicas, which the first of them creates. @throws STORAGE */

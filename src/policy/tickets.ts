@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { type Client, EVERYTHING } from './client.ts';
+import { type Client, EVERYTHING, type Exchange } from './client.ts';
 import type { Clients } from './clients.ts';
 import { createSecret, decrypt, encrypt, keyFile, keySchema } from './secrets.ts';
 
@@ -67,12 +67,12 @@ export class Tickets {
   }
 
   /** @throws STORAGE */
-  async issue({ name, id, token }: Client, path: string): Promise<string> {
+  async issue({ name, id, token, exchange }: Client, path: string): Promise<string> {
     const [secret = ''] = await this.readSecrets();
     const key = `${secret} ${id} ${path}`;
     const known = this.issued.get(key);
     if (known) return known;
-    const claims = { sub: name, aud: path, token, id: this.clients.find(id)?.id };
+    const claims = { sub: name, aud: path, token, exchange, id: this.clients.find(id)?.id };
     const ticket = await encrypt(claims, secret, Date.now() + this.lifetimeMs);
     this.issued.set(key, ticket);
     return ticket;
@@ -81,7 +81,9 @@ export class Tickets {
   /** Returns the client that got the ticket. @throws FORBIDDEN, STORAGE */
   async redeem(ticket: string, path: string): Promise<Client> {
     const decryptWithAny = (secrets: string[]) =>
-      Promise.any(secrets.map((secret) => decrypt<{ token?: string; id?: string }>(ticket, secret, path)));
+      Promise.any(
+        secrets.map((secret) => decrypt<{ token?: string; id?: string; exchange?: Exchange }>(ticket, secret, path)),
+      );
     const claims = await decryptWithAny(await this.readSecrets())
       .catch(async () => {
         await this.rotated.read(); // another replica may just have made a new key
@@ -92,9 +94,10 @@ export class Tickets {
           hint: 'links are good for a while only; run the command again',
         });
       });
-    const { sub: name = '', id, token } = claims;
+    const { sub: name = '', id, token, exchange } = claims;
     const client = id ? await this.clients.confirm(id) : { name, id: '', token, addresses: EVERYTHING };
-    if (!client) throw new LarderError('FORBIDDEN', 'the token that got this download link has been revoked');
+    if (!client || (exchange && (await this.clients.isRevoked(exchange))))
+      throw new LarderError('FORBIDDEN', 'the token that got this download link has been revoked');
     return { ...client, hasTicket: true };
   }
 

@@ -188,9 +188,12 @@ const github = z
     'set one of token, tokenFile and app',
   );
 
-/** What a client may do. Without addresses it may read all of them. */
+/** What a client may do. Without addresses it may read all of them. The role warm includes read. */
 export const rights = {
-  roles: z.array(z.enum(['read', 'admin', 'refresh'])).default(['read']),
+  roles: z
+    .array(z.enum(['read', 'admin', 'refresh', 'warm']))
+    .overwrite((roles) => (roles.includes('warm') && !roles.includes('read') ? ['read' as const, ...roles] : roles))
+    .default(['read']),
   addresses: z.array(z.string()).optional(),
 };
 

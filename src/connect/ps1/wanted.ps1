@@ -70,8 +70,19 @@ function Request-Tools($origin, $format, $text) {
   if ($answer.Status -eq 200) { Split-Lines $answer.Text } else { Add-Problem "${origin}: $($answer.Reason)" }
 }
 
-# Adds such lines to $Downloads. The first line for a program counts.
-function Add-Downloads($origin, $lines, $pluginDirectory = '') {
+# Whether a link on a relative path may lead out of a folder. Only links that lead downwards are followed.
+function Test-LeadsOut($folder, $relative, $links = 0) {
+  $name, $rest = $relative -split '[/\\]+', 2
+  $item = Get-Item -LiteralPath (Join-Path $folder $name) -Force -ErrorAction SilentlyContinue
+  if (-not $item -or -not $rest) { return $false }
+  if (-not $item.LinkType) { return Test-LeadsOut $item.FullName $rest $links }
+  $target = "$($item.Target)"
+  if ($links -gt 20 -or $target -match '^[/\\]|:|(^|[/\\])\.\.([/\\]|$)') { return $true }
+  Test-LeadsOut $folder "$target/$rest" ($links + 1)
+}
+
+# Adds such lines to $Downloads. The first line for a program counts. Plugins below $boundary may not leave it through a link.
+function Add-Downloads($origin, $lines, $pluginDirectory = '', $boundary = '') {
   foreach ($line in $lines) {
     $kind, $name, $rest = $line -split ' ', 3
     if ($kind -eq 'plugin-dir') { continue }
@@ -80,6 +91,11 @@ function Add-Downloads($origin, $lines, $pluginDirectory = '') {
     if (-not $Destinations.Add($destination)) { continue }
     if ($kind -eq 'note') { Write-Line "note: ${origin}: $rest"; continue }
     if ($kind -eq 'error') { Add-Problem "${origin}: $rest"; continue }
+    $isBelow = $kind -eq 'plugin' -and $boundary -and $destination.StartsWith($boundary)
+    if ($isBelow -and -not (Test-Exists $destination) -and (Test-LeadsOut $boundary $destination.Substring($boundary.Length))) {
+      Add-Problem "${origin}: a link leads $destination out of the directory. To let the set-up write there, set TFLINT_PLUGIN_DIR to an absolute path."
+      continue
+    }
     $version, $address = $rest -split ' '
     $located = if ($kind -eq 'cli') { Find-Cli $name $version } else { Find-Tool $address $version }
     if (-not $located) { continue }
@@ -132,13 +148,16 @@ function Read-TflintFiles($files, $namedFile, $here) {
     if (-not [IO.File]::Exists($file)) { throw "cannot read $file" }
     $format = if ($file -like '*.json') { '.tflint.json' } else { '.tflint.hcl' }
     $lines = @(Request-Tools $file $format (Read-WithoutSecrets $file))
-    $plugins = ''
+    $plugins = $boundary = ''
     if ($lines -like 'plugin *') {
       $folder = if ($file -eq $namedFile) { $here } else { [IO.Path]::GetDirectoryName($file) }
       $plugins = Get-PluginDirectory $file "$($lines -like 'plugin-dir *' -replace '^plugin-dir ')" $folder $default
       if (-not $plugins) { continue }
+      # The user has chosen these places, and the checkout has chosen any other.
+      $own = $default, (Join-Path $HOME '.tflint.d/plugins'), $env:TFLINT_PLUGIN_DIR
+      if ($plugins -notin $own) { $boundary = Join-Path ([IO.Path]::GetFullPath($folder)) '' }
     }
-    Add-Downloads $file $lines $plugins
+    Add-Downloads $file $lines $plugins $boundary
   }
 }
 

@@ -82,8 +82,17 @@ ask_for_tools() {
   [ "$status" = 200 ] || { problem "$1: $(reason)"; answer=; }
 }
 
+# Whether a new file would be outside of a directory, because of a link on its path. Arguments: the file, and the directory.
+leads_out() {
+  existing=${1%/*}
+  while [ ! -e "$existing" ] && [ ! -L "$existing" ] && [ -n "$existing" ]; do existing=${existing%/*}; done
+  existing=$(cd -P -- "$existing/" 2>/dev/null && pwd -P) || return 0
+  top=$(cd -P -- "$2/" && pwd -P)
+  case $existing/ in "${top%/}"/*) return 1 ;; esac
+}
+
 # Adds the lines in $answer to $downloads. The first line for a program counts.
-# Arguments: where they are from, and for plugins the directory in which tflint looks.
+# Arguments: where they are from, and for plugins the directory in which tflint looks and the one that they may not leave.
 add_downloads() {
   for line in $answer; do
     IFS=' ' read -r kind name rest <<LINE
@@ -96,6 +105,10 @@ LINE
     esac
     if is_listed "$destinations" "$destination"; then continue; fi
     destinations=$destinations$NEWLINE$destination
+    if [ "$kind" = plugin ] && [ -n "${3:-}" ] && [ ! -e "$destination" ] && leads_out "$destination" "$3"; then
+      problem "$1: a link leads $destination out of the directory. To let the set-up write there, set TFLINT_PLUGIN_DIR to an absolute path."
+      continue
+    fi
     case $kind in
       cli) locate_cli "$name" "$rest" || continue ;;
       tool | plugin) locate_tool "${rest#* }" "${rest%% *}" || continue ;;
@@ -134,7 +147,8 @@ list_tflint_files() {
     -o \( -name '.?*' -o -name node_modules \) -prune | sed 's|/\./|/|' | sort
 }
 
-# Sets $plugins to the directory in which tflint looks. Arguments: its configuration file, and its working directory.
+# Sets $plugins to the directory in which tflint looks, and $boundary to the working directory if $plugins is relative to that.
+# Arguments: tflint's configuration file, and its working directory.
 choose_plugin_directory() {
   plugins=$(printf '%s\n' "$answer" | sed -n 's/^plugin-dir //p')
   # shellcheck disable=SC2088 # as the file has it
@@ -147,7 +161,8 @@ choose_plugin_directory() {
       ;;
   esac
   if [ -z "$plugins" ] && [ -d "$2/.tflint.d/plugins" ]; then plugins=.tflint.d/plugins; fi
-  case $plugins in '') plugins=$default_plugins ;; /*) ;; *) plugins=$2/${plugins#./} ;; esac
+  boundary=
+  case $plugins in '') plugins=$default_plugins ;; /*) ;; *) plugins=$2/${plugins#./} boundary=$2 ;; esac
 }
 
 read_tflint_files() {
@@ -165,7 +180,7 @@ read_tflint_files() {
     ask_for_tools "$file" $format
     if [ "$file" = "$named_tflint_file" ]; then folder=$PWD; else folder=${file%/*}; fi
     if contains "$NEWLINE$answer" "${NEWLINE}plugin "; then choose_plugin_directory "$file" "$folder" || continue; fi
-    add_downloads "$file" "${plugins:-}"
+    add_downloads "$file" "${plugins:-}" "${boundary:-}"
   done
 }
 

@@ -1,6 +1,7 @@
 import type { Cli } from '../../address/cli.ts';
 import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../../address/tool.ts';
 import { hasCode } from '../../errors.ts';
+import type { Client } from '../../policy/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
 
@@ -34,6 +35,23 @@ export function findCliOrTool(name: string, config: Pick<Config, 'clis' | 'tools
   // Version managers usually name a tool after its repository.
   const namesakes = tools.listNamed().filter((tool) => tool.name === short);
   return findCli(short) ?? (namesakes.length === 1 ? namesakes[0] : undefined);
+}
+
+/**
+ * Returns the refusal for a client that has named a private tool without its owner, and may not read it. Unlike the
+ * policy's refusal, this one does not tell the address.
+ * @param program what `findCliOrTool` has found for the name
+ */
+export function explainHiddenOwner(
+  name: string,
+  program: Cli | Tool,
+  config: Pick<Config, 'tools'>,
+  { isAnonymous, isAdmin, addresses }: Client,
+): string | undefined {
+  if (!(program instanceof Tool) || REPOSITORY.test(name.toLowerCase())) return undefined;
+  const mayRead = isAdmin || (!isAnonymous && addresses.some((pattern) => pattern.matches(`${program}`)));
+  if (mayRead || !new ToolList(config.tools).isPrivate(`${program}`)) return undefined;
+  return `${name} needs a token that may read it; set LARDER_TOKEN`;
 }
 
 function findTool(text: string): Tool | undefined {

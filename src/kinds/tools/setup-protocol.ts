@@ -14,7 +14,7 @@ import { readToolFile } from '../../terraform/tools/read.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
 import { decodeText, printable } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
-import { findCliOrTool } from './programs.ts';
+import { explainHiddenOwner, findCliOrTool } from './programs.ts';
 
 const MAX_ENTRIES = 200;
 
@@ -59,7 +59,11 @@ export function setupTools(
     const file = isArgument ? readArgument(text) : await readToolFile({ path, text }, new Parser(backgroundParsers));
     refuseIfUnreadable(file);
     const open = openFor(clientOf(res));
-    const describe = (entry: ToolEntry) => describeEntry(entry, find(entry.name), open, isArgument);
+    const describe = async (entry: ToolEntry): Promise<string> => {
+      const program = find(entry.name);
+      const hidden = program && explainHiddenOwner(entry.name, program, config, clientOf(res));
+      return hidden ? `error ${program.name} ${hidden}` : describeEntry(entry, program, open, isArgument);
+    };
     const lines = [
       ...(file.pluginDirectory ? [`plugin-dir ${file.pluginDirectory}`] : []),
       ...file.notes.map((note) => `note ${encodeURIComponent(note)} ${note.replace(`${path}: `, '')}`),

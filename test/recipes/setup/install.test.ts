@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, inject } from 'vitest';
 import { GitHub, toolSettings } from '../../support/github.ts';
@@ -238,6 +238,25 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
       join(cache, pluginPath('0.2.0')),
     ];
     expect(expected.filter(existsSync)).toEqual(expected);
+  });
+
+  test('no plugin is written outside the checkout through a link', async () => {
+    const withDirectory = `config {\n  plugin_dir = "plugins"\n}\n${plugin()}`;
+    const machine = await create(shell, {
+      'a/.tflint.hcl': withDirectory,
+      'b/.tflint.hcl': plugin(),
+      'b/.tflint.d/plugins/by-hand': '',
+      'inside/.tflint.hcl': withDirectory,
+      'inside/real/by-hand': '',
+      '../outside/by-hand': '',
+    });
+    symlinkSync('../../outside', join(machine.project, 'a/plugins'));
+    symlinkSync(join(machine.root, 'outside'), join(machine.project, 'b/.tflint.d/plugins/github.com'));
+    symlinkSync('real', join(machine.project, 'inside/plugins'));
+    const { exitCode, output } = await machine.run(['setup --install .']);
+    expect(output.match(/\w+(?=\/\.tflint\.hcl: a link leads .* out of the directory)/g), output).toEqual(['a', 'b']);
+    expect(exitCode).toBe(1);
+    expect(readdirSync(join(machine.root, 'outside'))).toEqual(['by-hand']);
   });
 
   test('all that cannot be installed is named with its reason, and nothing is changed', async () => {

@@ -66,14 +66,16 @@ export class OwnModules {
   }
 
   /** Returns the repositories of own modules that have the path of a URL. A webhook may know its host by another name. */
-  findRepositories(url: URL): MirroredRepository[] {
-    const found = Array.from(this.templates.values(), (templates) => templates.findRepository(url) ?? []);
+  findRepositories(url: URL, isWanted: (namespace: string) => boolean): MirroredRepository[] {
+    const found = Array.from(this.templates, ([name, each]) => (isWanted(name) && each.findRepository(url)) || []);
     return found.flat().map((each) => this.open(each));
   }
 
   /** Lists the repositories that have all modules of a namespace. */
-  listMonorepos(): MirroredRepository[] {
-    return [...this.templates.values()].flatMap(({ monorepo }) => (monorepo ? this.open(monorepo) : []));
+  listMonorepos(isWanted: (namespace: string) => boolean): MirroredRepository[] {
+    return [...this.templates].flatMap(([name, { monorepo }]) =>
+      monorepo && isWanted(name) ? this.open(monorepo) : [],
+    );
   }
 
   /**

@@ -1,10 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { bulkhead } from 'cockatiel';
+import type { Request } from 'express';
 import * as z from 'zod';
 import { Module } from '../../../address/address.ts';
 import { unlessLate } from '../../../async.ts';
-import { ignoreNotFound, LarderError } from '../../../errors.ts';
+import { explain, ignoreNotFound, LarderError } from '../../../errors.ts';
+import { clientOf } from '../../../http/access.ts';
 import { type Route, route } from '../../../http/route.ts';
+import { type Client, EVERYTHING } from '../../../policy/client.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { Infer } from '../../../schemas.ts';
 import type { Timing } from '../../../timing.ts';
@@ -14,6 +17,8 @@ import type { OwnModules } from './own-modules.ts';
 /** GitHub and GitLab give a webhook 10 s. */
 const LONGEST_MS = 8_000;
 const AT_ONCE = 8;
+/** The headers with which GitLab, GitHub, Gitea, Forgejo and Bitbucket mark a webhook. */
+const WEBHOOK_HEADER = /^x-(?:(?:gitlab|github|gitea|forgejo)-event|event-key|gitlab-token)$/;
 
 const withUrls = z.looseObject({ clone_url: z.string().optional(), git_http_url: z.string().optional() });
 /** What matters in the webhooks of GitHub, GitLab, Gitea and Forgejo. Any other body counts as none. */
@@ -26,10 +31,13 @@ const eventSchema = z
   })
   .optional()
   .catch(undefined);
+type Event = z.output<typeof eventSchema>;
 
 const refreshedSchema = z.object({
   repositories: z.number().describe('How many are fetched again'),
-  isDone: z.boolean().describe('False when that takes more than 8 s, and goes on'),
+  modules: z.array(z.string()).describe('Whose tags are looked at: those named, and those known in the repositories'),
+  isDone: z.boolean().describe('False when that takes more than 8 s, and goes on; also with a failure'),
+  failure: z.string().optional().describe('Only for a webhook, in place of an error of the mirror or the git host'),
 });
 export type Refreshed = Infer<typeof refreshedSchema>;
 
@@ -51,6 +59,7 @@ export function refreshRoute(parts: RefreshParts): Route {
     summary: 'Look for new tags of own modules now: those named, those of the repository in a webhook, or else all',
     role: 'refresh',
     isChange: 'without body',
+    audited: ['modules', 'failure'],
     query: z.object({
       module: z
         .union([z.string(), z.array(z.string())])
@@ -59,36 +68,69 @@ export function refreshRoute(parts: RefreshParts): Route {
     }),
     body: eventSchema,
     answer: refreshedSchema,
-    handle: async ({ query, body }) => {
+    handle: async ({ query, body, req, res }) => {
       const { own, namespaces } = parts;
       if (!own)
         throw new LarderError('INVALID_REQUEST', 'this mirror makes no modules from git tags', {
           hint: 'see modules.namespaces',
         });
-      if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
+      const client = clientOf(res);
       const modules = [query.module ?? []].flat().map((text) => parseOwn(text, own, namespaces));
-      const named = modules.length > 0 ? modules.map((each) => own.originOf(each).repository) : findInEvent(own, body);
-      return named?.length === 0 ? { repositories: 0, isDone: true } : refresh(own, parts, modules, named);
+      const beyond = modules.find((module) => !mayRefresh(client, `${module}`));
+      if (beyond) throw new LarderError('FORBIDDEN', `${client.name} may not refresh ${beyond}`);
+      try {
+        if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
+        return await refresh(own, parts, await select(own, client, modules, body));
+      } catch (error) {
+        // GitLab turns a webhook off after a few errors, and then it stays off when the freeze or the outage is over.
+        if (!(error instanceof LarderError) || !isWebhook(req, body)) throw error;
+        const failure = explain(error);
+        return { repositories: 0, modules: modules.map(String), isDone: false, failure };
+      }
     },
   });
 }
 
-/**
- * Fetches repositories, and lists their known modules, which binds new versions and finds moved tags.
- * @param named undefined for all repositories
- */
-async function refresh(
-  own: OwnModules,
-  { list, timing }: RefreshParts,
-  modules: readonly Module[],
-  named: readonly MirroredRepository[] | undefined,
-): Promise<Refreshed> {
-  const addresses = named?.map(({ address }) => address);
-  await own.expire(addresses);
+/** What one request refreshes. */
+interface Selection {
+  /** The modules that the request names. */
+  readonly modules: readonly Module[];
+  /** The modules that have a bound version in the repositories. */
+  readonly known: readonly Module[];
+  readonly repositories: readonly MirroredRepository[];
+  /** Whether it is for all repositories, also for those of which no module is known yet. */
+  readonly isAll: boolean;
+}
+
+/** Chooses the repositories of the named modules, else of the webhook, else all; within the client's addresses. */
+async function select(own: OwnModules, client: Client, modules: readonly Module[], event: Event): Promise<Selection> {
+  if (modules.length === 0 && isAboutBranch(event)) return { modules, known: [], repositories: [], isAll: false };
+  const hasNamespace = (namespace: string): boolean => mayRefresh(client, `${own.hostname}/${namespace}/*/*`);
+  const allowed = (await own.listKnown()).filter(({ module }) => mayRefresh(client, `${module}`));
+  const ofKnown = allowed.map(({ repository }) => repository);
+  const url = URL.parse(event?.project?.git_http_url ?? event?.repository?.clone_url ?? '');
+  const choose = (): MirroredRepository[] => {
+    if (modules.length > 0) return modules.map((module) => own.originOf(module).repository);
+    if (!url) return [...own.listMonorepos(hasNamespace), ...ofKnown];
+    const pushed = own.findRepositories(url, () => true).map(({ address }) => address);
+    return [...own.findRepositories(url, hasNamespace), ...ofKnown.filter(({ address }) => pushed.includes(address))];
+  };
+  const repositories = new Map(choose().map((repository) => [repository.address, repository]));
+  return {
+    modules,
+    known: allowed.filter(({ repository }) => repositories.has(repository.address)).map(({ module }) => module),
+    repositories: [...repositories.values()],
+    isAll: modules.length === 0 && !url && mayRefresh(client, `${own.hostname}/*/*/*`),
+  };
+}
+
+/** Fetches repositories, and lists their known modules, which binds new versions and finds moved tags. */
+async function refresh(own: OwnModules, { list, timing }: RefreshParts, selection: Selection): Promise<Refreshed> {
+  const { modules, known, repositories, isAll } = selection;
+  const names = [...new Set([...modules, ...known].map(String))].sort();
+  if (repositories.length === 0 && !isAll) return { repositories: 0, modules: names, isDone: true };
+  await own.expire(isAll ? undefined : repositories.map(({ address }) => address));
   const hasSpread = delay(timing.allReplicasMs);
-  const known = (await own.listKnown()).filter(({ repository }) => addresses?.includes(repository.address) ?? true);
-  const all = named ?? [...own.listMonorepos(), ...known.map(({ repository }) => repository)];
-  const repositories = new Map(all.map((repository) => [repository.address, repository]));
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);
   const look = (module: Module): Promise<void> =>
     limit.execute(async () => {
@@ -96,22 +138,28 @@ async function refresh(
       await list(module);
     });
   const work = async (): Promise<true> => {
-    const fetches = Array.from(repositories.values(), (repository) => limit.execute(() => own.fetch(repository)));
+    const fetches = repositories.map((repository) => limit.execute(() => own.fetch(repository)));
     await Promise.allSettled(fetches);
     // A known module may have lost its last tag, which is no failure of this request.
-    const looks = [...modules.map(look), ...known.map(({ module }) => look(module).catch(ignoreNotFound))];
+    const looks = [...modules.map(look), ...known.map((module) => look(module).catch(ignoreNotFound))];
     await Promise.allSettled([...looks, hasSpread]);
     await Promise.all([...looks, ...fetches]); // only now, so that one failure keeps nothing else from being done
     return true;
   };
-  return { repositories: repositories.size, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
+  return { repositories: repositories.length, modules: names, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
 }
 
-/** Returns the repositories whose tags a webhook is about; undefined when the body does not tell. */
-function findInEvent(own: OwnModules, event: z.output<typeof eventSchema>): MirroredRepository[] | undefined {
-  if (event?.ref?.startsWith('refs/heads/') || event?.ref_type === 'branch') return [];
-  const url = URL.parse(event?.project?.git_http_url ?? event?.repository?.clone_url ?? '');
-  return url ? own.findRepositories(url) : undefined;
+/** @param address may have `*`, which only a `*` of the client's patterns fits */
+function mayRefresh({ isAdmin, refreshAddresses = [] }: Client, address: string): boolean {
+  return (isAdmin ? EVERYTHING : refreshAddresses).some((pattern) => pattern.matches(address));
+}
+
+function isAboutBranch(event: Event): boolean {
+  return event?.ref?.startsWith('refs/heads/') || event?.ref_type === 'branch';
+}
+
+function isWebhook({ headers }: Request, event: Event): boolean {
+  return Object.keys(headers).some((name) => WEBHOOK_HEADER.test(name)) || Boolean(event?.project ?? event?.repository);
 }
 
 /** @throws INVALID_ADDRESS, INVALID_REQUEST */
