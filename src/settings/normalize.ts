@@ -58,7 +58,8 @@ function normalizeMap(map: Tree, shapes: Shape[], path: PropertyKey[], context: 
 }
 
 function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], context: Context): unknown {
-  const placeholder = explainPlaceholder(String(path.at(-1)), written);
+  const isPath = shapes.some(({ format }) => format === 'path');
+  const placeholder = isPath ? undefined : explainPlaceholder(String(path.at(-1)), written);
   if (placeholder) context.fail(path, placeholder);
   else if (/\$\$|\$\{(?!\w+\})/.test(written))
     context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
@@ -66,7 +67,7 @@ function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], co
     if (context.env[name] === undefined) context.fail(path, `the environment variable ${name} is not set`);
     return context.env[name] ?? '';
   });
-  if (text !== '' && shapes.some(({ format }) => format === 'path')) return resolvePath(text, path, context);
+  if (text !== '' && isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
     return Number(text);
   if (allows(shapes, 'boolean') && /^(?:true|false)$/i.test(text)) return text.toLowerCase() === 'true';

@@ -2,7 +2,7 @@
 
 /** `$NAME` of shells, `$(NAME)` of Kubernetes, and forms such as `${NAME:-default}` or `${ NAME }`. */
 const PLACEHOLDER = /^\s*\$(?:([A-Za-z_]\w*)|\((\w+)\)|\{\s*(?:env[:.])?(\w+)[^}]*\})\s*$/;
-const SECRET_SETTING = /(?:token|secret|password|accessKey|accessKeyId|privateKey)$/i;
+const SECRET_SETTING = /(?:token|secret|password|key|keyId)$/i;
 const PASSWORD_IN_URL = /^[\w+]+:\/\/[^/@:]*:([^/]*)@/;
 
 /** Returns the name of the variable, if a text is nothing but a variable. */

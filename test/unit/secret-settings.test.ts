@@ -22,6 +22,8 @@ test.for([
   ['git.example.test.token', 'git: { git.example.test: { token: $SECRET } }'],
   ['git.example.test.token', 'modules: { git: { git.example.test: { token: $SECRET } } }'],
   ['tools.github.token', 'tools: { github: { token: $SECRET } }'],
+  ['github.token', 'github: { token: $SECRET }'],
+  ['github.app.key', 'github: { app: { id: 1, key: $SECRET } }'],
   ['s3.accessKeyId', 's3: { accessKeyId: $SECRET }'],
   ['s3.secretAccessKey', 's3: { secretAccessKey: $SECRET }'],
   ['redis.sentinel.password', 'redis: { sentinel: { password: $SECRET } }'],
