@@ -6,11 +6,11 @@ import { init } from '../support/terraform.ts';
 
 const test = testWith('terraform');
 
-const registry = await startRegistry();
-const larder = await startLarder({ registry });
 const path = '.terraform.lock.hcl';
 
 test('a lock file of one platform is completed for three, and the client accepts it as it is', async () => {
+  const registry = await startRegistry();
+  const larder = await startLarder({ registry });
   const providers = [registry.provider('hashicorp/one'), registry.provider('hashicorp/two')];
   const { lock, exitCode } = await init({ door: 'mirror', larder, providers });
   expect(exitCode).toBe(0);

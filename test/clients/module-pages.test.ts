@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { beforeAll, expect, inject } from 'vitest';
 import { moduleCall } from '../../src/connect/module-call.ts';
 import { FILES } from '../support/documented-module.ts';
-import { startLarder } from '../support/larder.ts';
+import { type Larder, startLarder } from '../support/larder.ts';
 import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { init } from '../support/terraform.ts';
@@ -14,7 +14,10 @@ const test = testWith('terraform', 'tofu');
 const registry = await startRegistry();
 const source = `${registry.serve('https://files.example.test/net.zip', zip(FILES))}//net`;
 const NET = registry.module('acme/net/aws', { '1.0.0': source });
-const larder = await startLarder({ registry });
+let larder: Larder;
+beforeAll(async () => {
+  larder = await startLarder({ registry });
+});
 const contentsOf = (directory) => larder.admin('GET', `/contents?address=${NET}&version=1.0.0&directory=${directory}`);
 
 test.for([inject('cli'), 'tofu'])('%s accepts the snippets of a module and of a submodule as they are', async (cli) => {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect } from 'vitest';
+import { beforeAll, describe, expect } from 'vitest';
 import { writeFiles } from '../support/freeze.ts';
 import { GIT_HOST, MONOREPO, readRecipe } from '../support/own-modules.ts';
 import { CLIS, startWithReleases } from '../support/own-modules-clients.ts';
@@ -8,17 +8,22 @@ import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('terraform', 'tofu', 'terragrunt');
 
-const { registry, repositories, larder, startSecond, release, configure, run, install } = await startWithReleases();
-release('1.2.0');
+let world: Awaited<ReturnType<typeof startWithReleases>>;
+beforeAll(async () => {
+  world = await startWithReleases();
+  world.release('1.2.0');
+});
 
 describe('Terragrunt', () => {
-  const [, recipe, wrapper] = readRecipe('Clients', { 'larder.corp.example': larder.name });
+  const readClients = () => readRecipe('Clients', { 'larder.corp.example': world.larder.name });
   const [settings] = readRecipe('Clients', { 'larder.corp.example': '127.0.0.1' }); // it leaves out the port
   const plan = (unit, exitCode = 0) =>
-    run(['terragrunt', 'plan', '-no-color'], unit, larder.name, { settings, exitCode });
+    world.run(['terragrunt', 'plan', '-no-color'], unit, world.larder.name, { settings, exitCode });
   const call = (source) => `module "m" { source = "${source}" }\noutput "release" { value = module.m.release }`;
 
   test('loses what a tfr:// module calls outside of its directory, which gaps foresees and a module block avoids', async () => {
+    const { larder } = world;
+    const [, recipe, wrapper] = readClients();
     const unit = writeFiles({ 'terragrunt.hcl': recipe.replace('worker', 'queue') });
     expect(await plan(unit, 1)).toContain('Unreadable module directory');
     const foreseen = /terragrunt.hcl.* Terragrunt keeps only modules\/queue .*\.\.\/labels.*module block/;
@@ -34,6 +39,8 @@ describe('Terragrunt', () => {
   });
 
   test('gets a tfr:// module that has a link to each module that it reaches', async () => {
+    const { larder, repositories } = world;
+    const [, recipe] = readClients();
     const files = {
       'modules/worker/main.tf': call('./role'),
       'modules/worker/role': '-> ../role',
@@ -50,6 +57,7 @@ describe('Terragrunt', () => {
 
 // The last one, because it stops the mirror.
 test('init succeeds with the git host stopped, and in a sealed mirror with another name after export and import', async () => {
+  const { registry, larder, startSecond, release, configure, run, install } = world;
   release('1.3.0');
   await larder.admin('POST', '/refresh');
   const directory = configure(larder.name);

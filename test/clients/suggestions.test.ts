@@ -11,11 +11,11 @@ registry.serve(`${API}/-/widget/versions`, { id: 'terraform-providers/widget', m
 registry.serve(`${API}/-/gadget/versions`, { id: 'acme/gadget', versions: [{ version: '1.0.0' }] });
 registry.serve(`${API}/-/secret/versions`, { id: 'other/secret' });
 const hosts = { 'registry.terraform.io': { exclude: ['other'] } };
-const larder = await startLarder({ registry, config: { upstreams: { hosts } } });
 
 testWith('terraform')(
   'the CLI suggests the provider that a missing one stands for, if the mirror offers it',
   async () => {
+    const larder = await startLarder({ registry, config: { upstreams: { hosts } } });
     const providers = ['widget', 'gadget', 'secret', 'unknown'].map((type) => `hashicorp/${type}`);
     const { exitCode, output } = await init({ door: 'host', larder, providers });
     expect(exitCode).toBe(1);

@@ -1,7 +1,7 @@
 /** The real clients judge generated configurations. `FREEZE_RUNS` and `FREEZE_SEED` choose how many and which. */
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, expect, inject } from 'vitest';
+import { afterAll, beforeAll, expect, inject } from 'vitest';
 import { DEFAULT_HOSTS } from '../../../src/terraform/sources.ts';
 import {
   freeze,
@@ -15,7 +15,7 @@ import {
   VERSIONS,
   writeFiles,
 } from '../../support/freeze.ts';
-import { startLarder } from '../../support/larder.ts';
+import { type Larder, startLarder } from '../../support/larder.ts';
 import { testWith } from '../../support/resources.ts';
 
 const test = testWith('terraform', 'tofu');
@@ -82,7 +82,10 @@ const configurations = fc.record({
 });
 
 const { registry, repositories, config } = await startUpstreams();
-const larder = await startLarder({ registry, config });
+let larder: Larder;
+beforeAll(async () => {
+  larder = await startLarder({ registry, config });
+});
 let published = 0;
 
 /** Returns the files of a module and of its local children, and publishes the other children. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { expect, inject } from 'vitest';
+import { beforeAll, expect, inject } from 'vitest';
 import {
   call,
   copyInput,
@@ -16,7 +16,7 @@ import {
   versioned,
   writeFiles,
 } from '../../support/freeze.ts';
-import { startLarder } from '../../support/larder.ts';
+import { type Larder, startLarder } from '../../support/larder.ts';
 import { testWith } from '../../support/resources.ts';
 
 const test = testWith('terraform', 'tofu', 'terragrunt');
@@ -41,7 +41,10 @@ repositories.commit(
 );
 repositories.commit('acme/super.git', { 'main.tf': random, scripts: `submodule ${GIT}/acme/leaf.git ${leaf}` }, 'v1');
 publishModule(registry, 'acme/built/aws', { '2.0.0': { 'main.tf': '' }, '2.1.0+b1': { 'main.tf': '' } });
-const larder = await startLarder({ registry, config });
+let larder: Larder;
+beforeAll(async () => {
+  larder = await startLarder({ registry, config });
+});
 
 interface Case {
   /** By default those in `inputs`. */

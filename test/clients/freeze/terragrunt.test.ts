@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { beforeAll, expect, onTestFinished } from 'vitest';
 import {
   freeze,
   GIT,
@@ -11,14 +11,17 @@ import {
   startUpstreams,
   writeFiles,
 } from '../../support/freeze.ts';
-import { startLarder } from '../../support/larder.ts';
+import { type Larder, startLarder } from '../../support/larder.ts';
 import { temporaryDirectory, testWith } from '../../support/resources.ts';
 import { generate, INCLUDE, STACK, source, unit } from '../../support/terragrunt.ts';
 
 const test = testWith('terragrunt', 'tofu');
 
 const { registry, repositories, config } = await startUpstreams();
-const larder = await startLarder({ registry, config });
+let larder: Larder;
+beforeAll(async () => {
+  larder = await startLarder({ registry, config });
+});
 
 test('three units are warmed, exported, imported into a sealed mirror, and initialized there', async () => {
   const directory = writeFiles({

@@ -3,16 +3,15 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { startChain, TOKEN } from '../../support/chain.ts';
 import { writeFiles } from '../../support/freeze.ts';
-import { startLarder } from '../../support/larder.ts';
+import { type Larder, startLarder } from '../../support/larder.ts';
 import { testWith } from '../../support/resources.ts';
 import { init } from '../../support/terraform.ts';
 
 const test = testWith('terraform');
 const ca = join(inject('identity'), 'ca.pem');
-const { registry, inner, publish, downloadsOf } = await startChain(startLarder);
 
 /** Runs `init` through the inner mirror, with the settings of docs/clients.md. */
-function initInside(files: Record<string, string>): ReturnType<typeof init> {
+function initInside(inner: Larder, files: Record<string, string>): ReturnType<typeof init> {
   const hosts = ['registry.terraform.io', 'registry.opentofu.org'];
   const gitConfig = `[url "${inner.url}/git/github.com/"]\n  insteadOf = https://github.com/
 [http "${inner.url}/"]\n  sslCAInfo = ${ca}\n  extraHeader = Authorization: Bearer ${TOKEN}\n`;
@@ -27,8 +26,9 @@ function initInside(files: Record<string, string>): ReturnType<typeof init> {
 }
 
 test('init gets through two mirrors what it gets directly, and origins send each archive once', async () => {
+  const { registry, inner, publish, downloadsOf } = await startChain(startLarder);
   const files = publish('acme');
-  const runs = await Promise.all([initInside(files), initInside(files)]);
+  const runs = await Promise.all([initInside(inner, files), initInside(inner, files)]);
   for (const { exitCode, output } of runs) expect(exitCode, output).toBe(0);
   expect(downloadsOf('/acme/')).toEqual(['net', 'one', 'two']);
   expect(registry.requests.filter(({ authorization }) => authorization)).toEqual([]);
