@@ -1,3 +1,5 @@
+import { describeConnectionError } from './connection-errors.ts';
+
 /**
  * Everything that can go wrong, by code. Absent, unreachable, refused and invalid are four different things: old
  * answers may stand in while an upstream is in trouble, but not for what does not exist or is wrong.
@@ -41,6 +43,8 @@ export interface FailedAnswer {
 export interface FailedConnection {
   /** The code of Node.js, such as `ECONNREFUSED`; for an error without one, its message. */
   readonly reason: string;
+  /** What has happened and at which step, for a message. */
+  readonly description?: string;
   readonly isTimeout: boolean;
   /** Whether the connection ended at the egress proxy, before it reached the host. */
   readonly isAtProxy: boolean;
@@ -116,8 +120,8 @@ export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, 'NOT_FOUND')) throw error;
 }
 
-/** Returns the message of an error, and what the reader can do about it. */
+/** Returns the message of an error, and what the reader can do about it. Puts Node's errors of connections into words. */
 export function explain(error: unknown): string {
   const { message, hint } = error as LarderError;
-  return hint ? `${message}; ${hint}` : message;
+  return hint ? `${message}; ${hint}` : (describeConnectionError(error) ?? message);
 }

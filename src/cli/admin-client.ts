@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import { request } from 'undici';
+import { atStep, describeConnectionError, isUnknownAuthority } from '../connection-errors.ts';
 import type { Environment } from '../environment.ts';
 import { type ErrorCode, LarderError } from '../errors.ts';
 import type { Method } from '../transfer/admin-api.ts';
@@ -64,16 +65,13 @@ export class Server {
     }).catch((error) => {
       // The errors about the egress proxy, and about the variable that names it, have the right hint already.
       if (error instanceof LarderError && (!error.connection || error.connection.isAtProxy)) throw error;
-      const { code, message } = (error instanceof LarderError && error.cause) || error;
-      const hint = /^UNABLE_TO|SELF_SIGNED/.test(code)
-        ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE"
-        : undefined;
-      throw new LarderError(
-        'UPSTREAM_UNREACHABLE',
-        `${this.url} does not answer: ${typeof code === 'string' ? code : message}`,
-        { hint },
-      );
+      const { reason = '', description = describeConnectionError(atStep('request', error)) } = error.connection ?? {};
+      const hint = isUnknownAuthority(reason) ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE" : undefined;
+      throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} does not answer: ${description ?? error.message}`, {
+        hint,
+      });
     });
+    response.body.prependListener('error', (error) => atStep('body', error));
     const { statusCode } = response;
     if (statusCode < 300 || statusCode === 304) return response;
     if (statusCode < 400) {
@@ -98,7 +96,9 @@ export class Server {
       headers,
       body: value === undefined ? null : JSON.stringify(value),
     });
-    return body.json().catch(() => {
+    return body.json().catch((error) => {
+      const broken = describeConnectionError(error);
+      if (broken) throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} has not finished its answer: ${broken}`);
       throw new LarderError('UPSTREAM_INVALID', `${this.url} does not answer ${path} with JSON; is it a mirror?`);
     }) as Promise<T>;
   }

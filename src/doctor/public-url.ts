@@ -9,6 +9,7 @@ import { connect, isIP } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import * as z from 'zod';
+import { atStep, isUnknownAuthority } from '../connection-errors.ts';
 import { LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import type { Config } from '../settings/schema.ts';
@@ -21,7 +22,6 @@ import { hostOf } from '../upstream/proxy.ts';
 
 const REQUEST_MS = 10_000;
 const MAX_ANSWER_CHARACTERS = 64 * 1024;
-const UNKNOWN_AUTHORITY = /UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/;
 
 /**
  * `doctor` writes a file with a random name into the store, and asks for that name at `publicUrl`. Only a replica with
@@ -152,7 +152,7 @@ async function sendProbe(options: Options, publicUrl: string): Promise<ProbeAnsw
     if (!arrival && !(await isListening(config.listen)))
       return { notChecked: `no server runs here on port ${config.listen.port}; start it, and run doctor again` };
     if (!connection) throw error;
-    if (UNKNOWN_AUTHORITY.test(connection.reason))
+    if (isUnknownAuthority(connection.reason))
       return { notChecked: `${message}; name the CA of its certificate in SSL_CERT_FILE to have it checked` };
     if (connection.isAtProxy) return { notChecked: `${message}; add ${url.hostname} to NO_PROXY to have it checked` };
     const hint = 'check publicUrl, its DNS name and certificate, listen.host, and that this machine may connect to it';
@@ -199,7 +199,7 @@ async function offersHttp2(connections: Connections, url: URL): Promise<boolean>
     );
     return secured.alpnProtocol === 'h2';
   } catch (error) {
-    throw unreachable(connections.network, url, error);
+    throw unreachable(connections.network, url, atStep('handshake', error));
   } finally {
     socket.destroy();
   }
@@ -221,7 +221,7 @@ async function get(options: Options, url: URL): Promise<Answer> {
     }
     return { response, text, network };
   } catch (error) {
-    throw unreachable(network, url, error);
+    throw unreachable(network, url, atStep('request', error));
   }
 }
 

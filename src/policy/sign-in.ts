@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import type * as oidc from 'openid-client';
 import { fetch } from 'undici';
+import { atStep } from '../connection-errors.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import { type Config, readToken } from '../settings/schema.ts';
@@ -191,7 +192,7 @@ export class SignIn {
   private readonly fetch: oidc.CustomFetch = async (url, options) => {
     const { dispatcher } = this.client.connectionsOf(namedHost(url, this.config));
     const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {
-      throw unreachable(this.client.network, new URL(url), error.cause ?? error);
+      throw unreachable(this.client.network, new URL(url), atStep('request', error.cause ?? error));
     });
     return answer as Response;
   };

@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import util from 'node:util';
 import { createGunzip } from 'node:zlib';
 import type { Request, Response } from 'express';
+import { atStep } from '../connection-errors.ts';
 import { LarderError } from '../errors.ts';
 import { unreachable } from '../upstream/failures.ts';
 import type { PreparedRequest } from '../upstream/http-client.ts';
@@ -50,7 +51,7 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
       },
     });
     proxy(bareRequest(req), res, reject);
-  }).catch((error) => Promise.reject(unreachable(network, url, error)));
+  }).catch((error) => Promise.reject(unreachable(network, url, atStep('request', error))));
 }
 
 /** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { AgentOptions, Agent as HttpAgent } from 'node:http';
 import type { Agent as HttpsAgent } from 'node:https';
 import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/client-s3';
+import { describeConnectionError, isUnknownAuthority } from '../connection-errors.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
 
@@ -34,7 +35,6 @@ const AUTHORITY_HINT = 'name the CA of the bucket, or of your proxy, in NODE_EXT
 const GENERAL_HINT = 'check s3 in the configuration, and the credentials for it';
 const NETWORK_HINT = 'check that the bucket is up, and the network on the way to it, s3.endpoint included';
 const NO_ANSWER = /^(?:no answer within|its answer stalled|E(?:CONN\w+|TIMEDOUT|\w+UNREACH|NOTFOUND|AI_AGAIN|PIPE)$)/;
-const UNKNOWN_AUTHORITY = /^UNABLE_TO_|SELF_SIGNED/;
 
 /** Creates the client. What the settings leave out, the SDK finds by itself. */
 export function createBucketClient(settings: BucketSettings, maxAttempts: number): S3 {
@@ -79,9 +79,11 @@ export function bucketError(bucket: string, cause: unknown): LarderError {
   const status = statusOf(cause);
   const reason = Code ?? code ?? (status ? `status ${status}` : message);
   const isDown = NO_ANSWER.test(reason) || name === 'TimeoutError' || (status ?? 0) >= 500;
-  const otherHint = UNKNOWN_AUTHORITY.test(reason) ? AUTHORITY_HINT : GENERAL_HINT;
+  const otherHint = isUnknownAuthority(reason) ? AUTHORITY_HINT : GENERAL_HINT;
   const hint = HINTS[reason] ?? (isDown ? NETWORK_HINT : otherHint);
-  return new LarderError('STORAGE', `the bucket ${bucket} failed: ${reason}`, { cause, hint });
+  // The SDK also names an error TimeoutError whose own message says more.
+  const said = (code && !Code && describeConnectionError(cause)) || reason;
+  return new LarderError('STORAGE', `the bucket ${bucket} failed: ${said}`, { cause, hint });
 }
 
 /** Returns the region for a server other than Amazon's. Most of them ignore it, but the SDK needs one. */

@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
+import { atStep, describeConnectionError } from '../connection-errors.ts';
 import type { Config } from '../settings/schema.ts';
 
 export type RedisSettings = Config['redis'] & {
@@ -34,8 +35,10 @@ async function connectToNode(
   life: AbortController,
 ): Promise<RedisClientType> {
   const client = createClient({ ...options, socket: { ...options.socket, ...withServerName(node) } });
-  client.on('error', (error) => life.abort(error));
+  let isConnected = false;
+  client.on('error', (error) => life.abort(isConnected ? error : atStep('connect', error)));
   await client.connect();
+  isConnected = true;
   atEnd(life, () => client.isOpen && client.destroy());
   return client as RedisClientType;
 }
@@ -113,10 +116,11 @@ async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisN
   return master;
 }
 
-/** Returns the message of an error, or its code: when all addresses of a host refuse, there is no message. */
-export function reasonOf(error: unknown): string | undefined {
-  const { message, code } = error as NodeJS.ErrnoException;
-  return message || code;
+/** Says why a connection has failed, and to which of the servers if Node.js tells. */
+export function reasonOf(error: unknown): string {
+  const { message, address, port } = error as Error & { address?: string; port?: number };
+  const description = describeConnectionError(error);
+  return description ? `${description}${address ? ` at ${address}:${port}` : ''}` : message;
 }
 
 async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSettings): Promise<RedisClientOptions> {

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, type SecureContext, type TLSSocket } from 'node:tls';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
+import { atStep, type ConnectionStep } from '../connection-errors.ts';
 import { lookUp } from './address-guard.ts';
 import { dial } from './dial.ts';
 import { unreachable } from './failures.ts';
@@ -58,15 +59,17 @@ export class Connections {
     const proxy = this.network.proxyFor(url);
     const signal = AbortSignal.timeout(timeoutMs);
     let socket: Socket | undefined;
+    let step: ConnectionStep = 'connect';
     try {
       if (!proxy) return await dial(await lookUp(url, privateNetwork), portOf(url), signal);
       socket = await dial(await lookUp(proxy, true), portOf(proxy), signal);
       if (proxy.protocol === 'https:') socket = await this.secure(proxy, socket);
+      step = 'tunnel';
       await openTunnel(socket, proxy, url, timeoutMs);
       return socket;
     } catch (error) {
       socket?.destroy();
-      throw unreachable(this.network, url, error, proxy);
+      throw unreachable(this.network, url, atStep(step, error), proxy);
     }
   }
 
@@ -75,18 +78,20 @@ export class Connections {
     const target = { protocol: 'https:', host: url.host, hostname: hostOf(url), port: url.port, httpSocket: socket };
     return new Promise((resolve, reject) => {
       this.handshake ??= buildConnector({ ...this.trust(), timeout: this.options.timeoutMs });
-      this.handshake(target, (error, secured) => (error ? reject(error) : resolve(secured as TLSSocket)));
+      this.handshake(target, (error, secured) =>
+        error ? reject(atStep('handshake', error)) : resolve(secured as TLSSocket),
+      );
     });
   }
 
   /** Opens a connection for an agent of `node:http`, with TLS if the URL asks for it. @throws as `open` */
   async openForAgent(url: URL, servername = ''): Promise<Duplex> {
     const raw = await this.open(url);
-    if (url.protocol !== 'https:') return raw;
+    if (url.protocol !== 'https:') return watchSteps(raw, 'request');
     // Node.js 26 drops a new socket that has unread bytes, even those of the handshake. A stream hides them.
     const socket = Duplex.from({ readable: raw, writable: raw });
     const options: ConnectionOptions = { socket, host: hostOf(url), servername, ...this.trust() };
-    const secured = connectTls(options).once('close', () => raw.destroy());
+    const secured = watchSteps(connectTls(options), 'handshake').once('close', () => raw.destroy());
     // An agent calls these, so that an idle connection does not keep the process running.
     return Object.assign(secured, { ref: () => raw.ref(), unref: () => raw.unref() });
   }
@@ -120,4 +125,16 @@ export class Connections {
     };
     return Object.assign(agent, { createConnection });
   }
+}
+
+/** Notes on each error of a socket which step it has reached. Node.js reports a reset alike at all steps. */
+export function watchSteps<S extends Duplex>(socket: S, first: ConnectionStep): S {
+  let step = first;
+  socket.once('connect', () => {
+    step = 'encrypted' in socket ? 'handshake' : 'request';
+  });
+  socket.once('secureConnect', () => {
+    step = 'request';
+  });
+  return socket.prependListener('error', (error) => atStep(step, error));
 }

@@ -1,3 +1,4 @@
+import { describeConnectionError } from '../connection-errors.ts';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
@@ -22,7 +23,7 @@ const SAID_BY_LARDER = [
 
 const NEEDS_PROXY = 'if this machine needs an egress proxy, set HTTPS_PROXY';
 const HOST_HINTS = [
-  [/ALTNAME/, 'its certificate is for other names; check the name, and what DNS or the proxy makes of it'],
+  [/ALTNAME/, 'check the name, and what DNS or the proxy makes of it'],
   [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, 'have its certificate renewed, or check the clock of this machine'],
   [/ALERT_(?:CERTIFICATE|BAD_CERTIFICATE|UNKNOWN_CA)/, 'set clientCertificate for its registry to one that it accepts'],
   [/CERT|SIGNATURE/, 'set ca for its registry, git host or issuer to the CA that it, or your proxy, uses'],
@@ -48,14 +49,16 @@ interface WrongAnswer extends Refusal {
  * @param proxy the egress proxy, if the connection ended there
  */
 export function unreachable(network: Network, url: URL, error: unknown, proxy?: URL): LarderError {
-  if (error instanceof LarderError) return error;
-  const { code, message, cause } = error as NodeJS.ErrnoException;
-  if (code === 'ABORT_ERR' && cause) return unreachable(network, url, cause, proxy);
+  const thrown = error as NodeJS.ErrnoException;
+  const source = (thrown.code === 'ABORT_ERR' && thrown.cause) || error; // the reason of the signal
+  if (source instanceof LarderError) return source;
+  const { code, message } = source as NodeJS.ErrnoException;
   const reason = typeof code === 'string' ? code : message; // a timeout has the code 23
+  const description = describeConnectionError(error) ?? reason;
   const [, hint] = (proxy ? PROXY_HINTS : HOST_HINTS).find(([pattern]) => pattern.test(reason)) ?? [];
-  const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${reason}`;
+  const said = `${url.host} cannot be reached${proxy ? ` through the proxy ${proxy.host}` : ''}: ${description}`;
   const hasProxy = hint === NEEDS_PROXY && network.proxyFor(url) !== undefined;
-  const connection = { reason, isTimeout: /timed?out/i.test(reason), isAtProxy: proxy !== undefined };
+  const connection = { reason, description, isTimeout: /timed?out/i.test(reason), isAtProxy: proxy !== undefined };
   const details = { cause: error, connection, isHostDown: true, hint: hasProxy ? undefined : hint };
   return new LarderError('UPSTREAM_UNREACHABLE', said, details);
 }

@@ -2,7 +2,7 @@ import { type AgentOptions, type ClientRequest, Agent as HttpAgent } from 'node:
 import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import { isIPv6, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { Connections } from './connections.ts';
+import { Connections, watchSteps } from './connections.ts';
 import type { Network } from './network.ts';
 import { hostOf, portOf } from './proxy.ts';
 import { loginIn } from './tunnel.ts';
@@ -36,7 +36,11 @@ export function createLibraryAgents(
 function followProxy(agent: HttpAgent, protocol: string, connections: Connections): void {
   const hooks = agent as unknown as AgentHooks;
   const addRequest = hooks.addRequest.bind(agent);
-  const connectDirectly = hooks.createConnection.bind(agent);
+  const createConnection = hooks.createConnection.bind(agent);
+  const connectDirectly = (options: RequestOptions, done: Done): Duplex | undefined => {
+    const socket = createConnection(options, done);
+    return socket && watchSteps(socket, 'connect');
+  };
   const originOf = ({ host, port }: RequestOptions): URL =>
     new URL(`${protocol}//${isIPv6(`${host}`) ? `[${host}]` : host}:${port}`);
   /** Most proxies open tunnels to port 443 only, so they get plain HTTP requests as they are. */

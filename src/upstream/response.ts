@@ -1,6 +1,7 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
+import { atStep } from '../connection-errors.ts';
 import { LarderError } from '../errors.ts';
 import { unreachable } from './failures.ts';
 import type { Network } from './network.ts';
@@ -34,7 +35,8 @@ export async function* chunksOf(response: Response, stallMs = STALL_MS): AsyncGe
     const chunks = atMinimumRate(response, stallMs);
     yield* isPacked(response) ? pipeline(chunks, createGunzip(), () => {}) : chunks;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'Z_DATA_ERROR') throw unreachable(network, url, error);
+    if ((error as NodeJS.ErrnoException).code !== 'Z_DATA_ERROR')
+      throw unreachable(network, url, atStep('body', error));
     const message = `${url.host} sends ${network.secrets.safePath(url)} with "Content-Encoding: gzip", but it is no valid gzip`;
     const hint = 'have that header removed from the file, or from the proxy that adds it';
     throw new LarderError('UPSTREAM_INVALID', message, { hint });

@@ -113,5 +113,5 @@ test('a command reaches its server through the proxy, unless NO_PROXY names it',
     HTTPS_PROXY,
     NO_PROXY: '0.0.0.0',
   });
-  expect(direct.output).toContain('does not answer: ERR_TLS_CERT_ALTNAME_INVALID');
+  expect(direct.output).toContain('does not answer: its certificate is for other names (ERR_TLS_CERT_ALTNAME_INVALID)');
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 /** Each part may import from those before it. */
 const PARTS =
-  `installation timing environment errors text json async remember priority logger metrics background address schemas paging terraform settings
+  `installation timing environment connection-errors errors text json async remember priority logger metrics background address schemas paging terraform settings
   connect storage cache upstream policy activity jobs mirror http transfer kinds protocols inventory needs doctor admin ui upgrade
   worker workers base app cli main`.split(/\s+/);
 

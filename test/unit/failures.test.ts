@@ -27,9 +27,19 @@ test.each([
 
 test('a failed connection is described by its cause, whatever the name of the host says', () => {
   const refused = unreachable(network, url, { code: 'ECONNREFUSED' });
-  expect(refused.connection).toEqual({ reason: 'ECONNREFUSED', isTimeout: false, isAtProxy: false });
+  expect(refused.connection).toEqual({
+    reason: 'ECONNREFUSED',
+    description: 'the connection was refused (ECONNREFUSED)',
+    isTimeout: false,
+    isAtProxy: false,
+  });
   const silent = unreachable(network, url, { code: 'ETIMEDOUT' }, new URL('http://proxy.example.test'));
-  expect(silent.connection).toEqual({ reason: 'ETIMEDOUT', isTimeout: true, isAtProxy: true });
+  expect(silent.connection).toEqual({
+    reason: 'ETIMEDOUT',
+    description: 'timeout (ETIMEDOUT)',
+    isTimeout: true,
+    isAtProxy: true,
+  });
 });
 
 test('an error that wraps another one keeps its fields', () => {

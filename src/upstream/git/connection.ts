@@ -12,10 +12,6 @@ export interface Connection {
   readonly target: URL;
   readonly host: GitHost;
   readonly authorization: string | undefined;
-  /** Drops credentials that the host has answered with 401. Returns whether new ones can be had. */
-  readonly renew?: () => boolean;
-  /** Set when the repository is public, and the credentials only raise the host's limit. */
-  readonly isPublic?: true;
   /** For requests that the mirror sends itself. */
   readonly upstream: Upstream;
 }

@@ -1,4 +1,4 @@
-/** Chooses the credentials that git sends to a host. */
+import { withTimeout } from '../../async.ts';
 import { hasCode, type LarderError } from '../../errors.ts';
 import { readToken } from '../../settings/schema.ts';
 import { GITHUB_HOST } from '../github-credential.ts';
@@ -11,53 +11,102 @@ const GITHUB_USER = 'x-access-token';
 /** `/OWNER/NAME`, so that GitHub cannot take git's requests to be about another repository than the one that was checked. */
 const GITHUB_REPOSITORY = /^https:\/\/github\.com\/[\w.-]+\/[\w.-]+\/?$/;
 const ADVERTISEMENT = 'application/x-git-upload-pack-advertisement';
+/** How long GitHub may take to show that a repository is public. */
+const CHECK_MS = 7_000;
 
-export type Login = Pick<Connection, 'authorization' | 'renew'>;
-type Destination = Pick<Connection, 'target' | 'host' | 'upstream'>;
-
-/** Returns the credentials of a host that also open its private repositories. @throws what reading a token throws */
-export async function findPrivateLogin(
-  client: UpstreamClient,
-  name: string,
-  { target, host }: Destination,
-): Promise<Login> {
-  if (host.private && target.host === GITHUB_HOST) return findGitHubLogin(client);
-  const token = await readToken(host, name);
-  return { authorization: token && basicLogin(host.username ?? 'git', token) };
+/** Who is asked for a repository, before the credentials are chosen. */
+export interface Destination extends Pick<Connection, 'target' | 'host' | 'upstream'> {
+  /** The host in the address of the repository. */
+  readonly name: string;
+  /** Whether the credentials of that host may open a private repository. */
+  readonly mayUseCredentials: boolean;
 }
 
-/** Whether there are credentials that would raise GitHub's limit for a repository, if that is public. */
-export function mayRaiseLimit(client: UpstreamClient, { target, host }: Destination): boolean {
-  const hasCredentials = Boolean(host.token || host.tokenFile) || client.github.isSet;
-  return hasCredentials && !host.url && GITHUB_REPOSITORY.test(target.href);
+interface Login {
+  readonly authorization: string | undefined;
+  /** Drops credentials that the host has answered with 401. Returns whether new ones can be had. */
+  readonly renew?: () => boolean;
+  /** Set when the repository is public, and the credentials only raise the host's limit. */
+  readonly isPublic?: true;
 }
+
+const ANONYMOUS: Login = { authorization: undefined };
 
 /**
- * Returns credentials for a repository at GitHub, if GitHub lists its refs without them. They then open nothing, and only
- * raise the limit. A redirect does not count, because its target is asked about by itself.
- * @returns undefined unless the repository is public; the error when the credentials cannot be had
- * @throws UPSTREAM_UNREACHABLE, SEALED
+ * Chooses the credentials that git sends during one fetch. A repository that may not be opened with credentials still gets
+ * those for GitHub if GitHub lists its refs without them. They then open nothing, and only raise the limit.
  */
-export async function findPublicLogin(
-  client: UpstreamClient,
-  destination: Destination,
-  signal: AbortSignal,
-): Promise<Login | LarderError | undefined> {
-  const { target, host, upstream } = destination;
-  const url = new URL(`${target.href.replace(/\/$/, '')}/info/refs?service=git-upload-pack`);
-  const headers = { 'git-protocol': 'version=2' }; // its answer is short
-  const answer = await client.sendOnce(upstream, url, { headers, authorization: undefined, signal });
-  if (answer?.headers['content-type'] !== ADVERTISEMENT) return undefined;
-  const finding =
-    host.token || host.tokenFile ? findPrivateLogin(client, GITHUB_HOST, destination) : findGitHubLogin(client);
-  return finding.catch((error) => {
-    if (hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) return error;
-    throw error;
-  });
-}
+export class Logins {
+  /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
+  private readonly failures = new Map<string, LarderError>();
 
-async function findGitHubLogin({ github }: UpstreamClient): Promise<Login> {
-  const token = await github.token();
-  if (!token) return { authorization: undefined };
-  return { authorization: basicLogin(GITHUB_USER, token), renew: () => github.renew(token) };
+  constructor(private readonly client: UpstreamClient) {}
+
+  /**
+   * Calls a function with a connection. Calls it once more when the host has refused the credentials: with new ones if they
+   * may have expired, and else without any if the repository is public or an IP allow list is the reason.
+   */
+  async use<T>(
+    destination: Destination,
+    signal: AbortSignal,
+    work: (connection: Connection) => Promise<T>,
+    mayRenew = true,
+  ): Promise<T> {
+    const { authorization, renew, isPublic } = await this.choose(destination, signal);
+    try {
+      return await work({ ...destination, authorization });
+    } catch (error) {
+      if (!authorization || !hasCode(error, 'UPSTREAM_REFUSED')) throw error;
+      if (mayRenew && error.answer?.status === 401 && renew?.()) return this.use(destination, signal, work, false);
+      if (!isPublic && error.answer?.meaning !== 'IP allow list') throw error;
+      this.failures.set(destination.target.href, error);
+      return work({ ...destination, authorization: undefined }).catch((second) => {
+        // A private repository wants a login, and the first error says why it has refused that.
+        throw !isPublic && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
+      });
+    }
+  }
+
+  /** Says why a repository is asked for without the credentials for GitHub, if they have failed. */
+  findFailure(target: URL): LarderError | undefined {
+    return this.failures.get(target.href);
+  }
+
+  private async choose(destination: Destination, signal: AbortSignal): Promise<Login> {
+    const { target, host, mayUseCredentials } = destination;
+    const hasToken = Boolean(host.token || host.tokenFile);
+    if (mayUseCredentials && hasToken) return this.withHostToken(destination);
+    const isAtGitHub = target.host === GITHUB_HOST && !host.url;
+    if (!isAtGitHub || !(hasToken || this.client.github.isSet)) return ANONYMOUS;
+    if (mayUseCredentials && host.private) return this.withGitHubCredential();
+    if (this.failures.has(target.href)) return ANONYMOUS;
+    try {
+      if (!(await this.isPublic(destination, withTimeout(signal, CHECK_MS)))) return ANONYMOUS;
+      return { ...(await (hasToken ? this.withHostToken(destination) : this.withGitHubCredential())), isPublic: true };
+    } catch (error) {
+      if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID')) throw error;
+      this.failures.set(target.href, error);
+      return ANONYMOUS;
+    }
+  }
+
+  /** A redirect does not count, because its target is checked by itself. */
+  private async isPublic({ target, upstream }: Destination, signal: AbortSignal): Promise<boolean> {
+    if (!GITHUB_REPOSITORY.test(target.href)) return false;
+    const url = new URL(`${target.href.replace(/\/$/, '')}/info/refs?service=git-upload-pack`);
+    const headers = { 'git-protocol': 'version=2' }; // its answer is short
+    const answer = await this.client.sendOnce(upstream, url, { headers, authorization: undefined, signal });
+    return answer?.headers['content-type'] === ADVERTISEMENT;
+  }
+
+  private async withHostToken({ name, host }: Destination): Promise<Login> {
+    const token = await readToken(host, name);
+    return token ? { authorization: basicLogin(host.username ?? 'git', token) } : ANONYMOUS;
+  }
+
+  private async withGitHubCredential(): Promise<Login> {
+    const { github } = this.client;
+    const token = await github.token();
+    return token ? { authorization: basicLogin(GITHUB_USER, token), renew: () => github.renew(token) } : ANONYMOUS;
+  }
 }

@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../async.ts';
-import { explain, hasCode, LarderError } from '../../errors.ts';
+import { explain, LarderError } from '../../errors.ts';
 import { storing } from '../../storage/files.ts';
 import { GITHUB_HOST } from '../github-credential.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
@@ -12,7 +12,7 @@ import { readAuthorities, readCertificates } from '../trust.ts';
 import type { Upstream } from '../upstream.ts';
 import { type Connection, environmentOf, type GitHost } from './connection.ts';
 import { isAnonymousLimit, readFailure } from './failures.ts';
-import { findPrivateLogin, findPublicLogin, mayRaiseLimit } from './login.ts';
+import { type Destination, Logins } from './login.ts';
 import { requestRefs } from './ls-refs.ts';
 import { GitError, runGit } from './process.ts';
 import { readTrace, TRACING, type TracedAnswer } from './trace.ts';
@@ -50,24 +50,18 @@ interface WatchOptions {
   readonly withoutGit?: (connection: Connection, signal: AbortSignal) => Promise<string | undefined>;
 }
 
-/** Who is asked for a repository, before the credentials are chosen. */
-interface Destination extends Pick<Connection, 'target' | 'host' | 'upstream'> {
-  /** The host in the address of the repository. */
-  readonly name: string;
-  readonly mayUseCredentials: boolean;
-}
-
 /** A repository at its host. Git itself follows no redirect: each hop is admitted here and gets its own credentials. */
 export class Remote {
-  /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
-  private readonly loginFailures = new Map<string, LarderError>();
+  private readonly logins: Logins;
 
   /** @param ref what is wanted, for error messages */
   constructor(
     private url: URL,
     readonly options: RemoteOptions,
     private readonly ref = 'HEAD',
-  ) {}
+  ) {
+    this.logins = new Logins(options.client);
+  }
 
   /**
    * Runs git in a local repository, with this one as `origin`.
@@ -122,7 +116,7 @@ export class Remote {
       if (isDownload) await this.options.beforeDownload?.(this.url, directory);
       const restarting = new AbortController();
       const attempt = (until: AbortSignal): Promise<string | URL> =>
-        this.withLogin(
+        this.logins.use(
           destination,
           until,
           async (connection) =>
@@ -163,7 +157,7 @@ export class Remote {
     );
     try {
       const args = ['ls-remote', 'origin', 'HEAD'];
-      await this.withLogin(destination, signal, (connection) => this.runOnce(connection, signal, scratch, args));
+      await this.logins.use(destination, signal, (connection) => this.runOnce(connection, signal, scratch, args));
     } finally {
       if (wasRemoved) await rmdir(scratch).catch(() => {});
     }
@@ -202,13 +196,9 @@ export class Remote {
       throw this.invalid('is empty or is not a git repository');
   }
 
-  /**
-   * Calls a function with a connection to the repository. Calls it once more when the host has refused the credentials: with
-   * new ones if they may have expired, and else without any if the repository is public or an IP allow list is the reason.
-   * @throws as `run`
-   */
+  /** Calls a function with a connection to the repository, as `Logins.use` does. @throws as `run` */
   async connect<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
-    return this.withLogin(await this.locate(), this.options.signal, work);
+    return this.logins.use(await this.locate(), this.options.signal, work);
   }
 
   /** Chooses the target, and has it admitted. */
@@ -222,42 +212,6 @@ export class Remote {
     const upstream = gitUpstream(client.network.variables, url.host, host, rights);
     await client.admitProgram(upstream, target);
     return { name: url.host, target, host, upstream, mayUseCredentials: rights.withheld === undefined };
-  }
-
-  private async withLogin<T>(
-    destination: Destination,
-    signal: AbortSignal,
-    work: (connection: Connection) => Promise<T>,
-    mayRenew = true,
-  ): Promise<T> {
-    const connection = await this.logIn(destination, signal);
-    try {
-      return await work(connection);
-    } catch (error) {
-      if (!hasCode(error, 'UPSTREAM_REFUSED')) throw error;
-      if (mayRenew && error.answer?.status === 401 && connection.renew?.())
-        return this.withLogin(destination, signal, work, false);
-      const isNotAllowedHere = connection.authorization && error.answer?.meaning === 'IP allow list';
-      if (!connection.isPublic && !isNotAllowedHere) throw error;
-      this.loginFailures.set(destination.target.href, error);
-      return work({ ...destination, authorization: undefined }).catch((second) => {
-        // A private repository wants a login, and the first error says why it has refused that.
-        throw !connection.isPublic && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
-      });
-    }
-  }
-
-  private async logIn(destination: Destination, signal: AbortSignal): Promise<Connection> {
-    const { client } = this.options;
-    const { name, target, mayUseCredentials } = destination;
-    const login = mayUseCredentials ? await findPrivateLogin(client, name, destination) : undefined;
-    if (login?.authorization) return { ...destination, ...login };
-    const anonymous = { ...destination, authorization: undefined };
-    if (!mayRaiseLimit(client, destination) || this.loginFailures.has(target.href)) return anonymous;
-    const found = await findPublicLogin(client, destination, withTimeout(signal, SILENT_GIT_MS));
-    if (!(found instanceof LarderError)) return found ? { ...destination, ...found, isPublic: true } : anonymous;
-    this.loginFailures.set(target.href, found);
-    return anonymous;
   }
 
   toString(): string {
@@ -296,7 +250,7 @@ export class Remote {
       return new LarderError(paused.code, `${failed}: ${isPassedOn(refusal) ? reason : paused.message}`, paused);
     }
     if (target.host === GITHUB_HOST && !authorization && isAnonymousLimit(messages, answers)) {
-      const failure = this.loginFailures.get(target.href);
+      const failure = this.logins.findFailure(target);
       const hint = failure
         ? `the credentials for GitHub did not help: ${explain(failure)}`
         : 'set github.token or github.app; they raise the limit, and open no private repository';

@@ -20,7 +20,7 @@ export function readTrace(stderr: string): { messages: string; answers: TracedAn
   for (const line of stderr.split('\n')) {
     const [, traced] = TRACE_LINE.exec(line) ?? [];
     if (traced === undefined) {
-      messages.push(line);
+      if (!/authorization: /i.test(line)) messages.push(line); // the trace may have begun in the middle of a line
       continue;
     }
     method = /^=> Send header: ([A-Z]+) \S+ HTTP\//.exec(traced)?.[1] ?? method;
