@@ -127,7 +127,7 @@ test('fifty archives go through a store that holds twenty; pinned and used ones 
       const warmed = await larder.command(['warm', '--provider', `${providers[3]}`]);
       expect(warmed.output).toContain('\n1 present\n');
     }
-    if (index === 25) expect([1, 2, 3].map(isStored)).toEqual([true, false, true]);
+    if (index === 25) expect([1, 2, 3].filter(isStored)).toEqual([1, 3]);
     expect(sizeOf(join(larder.data, 'providers'))).toBeLessThanOrEqual(limit);
   }
   expect(isStored(0)).toBe(true);
