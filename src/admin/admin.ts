@@ -24,12 +24,12 @@ function refuseMethod(allowed: string): RequestHandler {
   };
 }
 
-function respond({ run, isChange, audited = [], answer, status }: Route): RequestHandler {
+function respond({ run, isChange, answer, status }: Route): RequestHandler {
   return async (req, res) => {
     const value = await run({ query: req.query, body: req.body, req, res });
     if (isChange && res.statusCode < 400) {
-      const fields = Object.entries(value ?? {}).filter(([name]) => name === 'job' || audited.includes(name));
-      const details = { body: isChange === true ? req.body : undefined, ...Object.fromEntries(fields) };
+      const { job } = (value ?? {}) as { job?: string };
+      const details = { body: isChange === true ? req.body : undefined, job, ...res.locals['audited'] };
       req.app.locals.audit.recordChange(req, clientOf(res), details);
     }
     if (!isJson(answer) || res.writableEnded) return;

@@ -18,8 +18,6 @@ export const statusCommand = serverCommand<ServerOptions>(
       lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble;
     const rows = [
       ...warnings.map((warning) => ['warning', warning]),
-      ...(store.announcement ? [['note', store.announcement]] : []),
-      ...(store.id ? [['store ID', store.id]] : []),
       ['sealed', sealed ? 'yes' : 'no'],
       [
         'stored',
@@ -27,6 +25,8 @@ export const statusCommand = serverCommand<ServerOptions>(
       ],
       ...registries.map((host) => [host.hostname, describeTrouble(host)]),
       ...otherHosts.map((host) => [`${host.hostname} (${host.serves})`, describeTrouble(host)]),
+      ...(store.announcement ? [['note', store.announcement]] : []),
+      ...(store.id ? [['store ID', store.id]] : []),
     ];
     return { value, rows };
   },

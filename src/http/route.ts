@@ -25,11 +25,9 @@ export interface Route {
   readonly status?: number;
   /**
    * Whether it changes what clients get or what is stored. Such requests are written to the audit log, with their body
-   * unless that is large or has the files of users.
+   * unless that is large or has the files of users. A handler adds to that line with `addToAudit`.
    */
   readonly isChange?: boolean | 'without body';
-  /** The fields of the answer that the audit log gets too. */
-  readonly audited?: readonly string[];
   /** Whether `run` gets the body as bytes, whatever its type is. */
   readonly takesBytes?: boolean;
   /** Checks the query and the body, and returns the answer. */
@@ -78,6 +76,11 @@ export function route<Path extends string, Query extends z.ZodObject, Body exten
     return handle({ params, query, body, req, res, isHeld });
   };
   return { ...declared, run };
+}
+
+/** Adds fields to the line that the audit log gets for this request. */
+export function addToAudit(res: Response, fields: object): void {
+  res.locals['audited'] = { ...res.locals['audited'], ...fields };
 }
 
 export function isJson(content: Payload | undefined): content is z.ZodType {

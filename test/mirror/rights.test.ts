@@ -151,10 +151,15 @@ describe('the role refresh', () => {
       403,
     );
     expect((await ask('POST /admin/refresh', token, push(MONOREPO))).json()).toMatchObject({ repositories: 0 });
-    expect((await ask('POST /admin/refresh?module=platform/net/aws', token)).json()).toMatchObject({ modules });
-    expect((await ask('POST /admin/refresh', token)).json()).toEqual({ repositories: 1, modules, isDone: true });
+    expect((await ask('POST /admin/refresh?module=platform/net/aws', token)).json()).toMatchObject({ repositories: 1 });
+    expect((await ask('POST /admin/refresh', token)).json()).toEqual({ repositories: 1, isDone: true });
     expect(registry.count(MONOREPO)).toBe(0);
-    await expectAudited({ client: 'hook', path: '/admin/refresh', modules });
+    await expectAudited({
+      client: 'hook',
+      path: '/admin/refresh',
+      modules,
+      repositories: [`${GIT_HOST}/platform/terraform-aws-net`],
+    });
   });
 
   test('is enough for a person to sign in, refresh and sign out, in a file that earlier releases read', async () => {

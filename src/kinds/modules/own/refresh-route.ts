@@ -6,7 +6,7 @@ import { Module } from '../../../address/address.ts';
 import { unlessLate } from '../../../async.ts';
 import { explain, ignoreNotFound, LarderError } from '../../../errors.ts';
 import { clientOf } from '../../../http/access.ts';
-import { type Route, route } from '../../../http/route.ts';
+import { addToAudit, type Route, route } from '../../../http/route.ts';
 import { type Client, EVERYTHING } from '../../../policy/client.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { Infer } from '../../../schemas.ts';
@@ -35,7 +35,6 @@ type Event = z.output<typeof eventSchema>;
 
 const refreshedSchema = z.object({
   repositories: z.number().describe('How many are fetched again'),
-  modules: z.array(z.string()).describe('Whose tags are looked at: those named, and those known in the repositories'),
   isDone: z.boolean().describe('False when that takes more than 8 s, and goes on; also with a failure'),
   failure: z.string().optional().describe('Only for a webhook, in place of an error of the mirror or the git host'),
 });
@@ -59,7 +58,6 @@ export function refreshRoute(parts: RefreshParts): Route {
     summary: 'Look for new tags of own modules now: those named, those of the repository in a webhook, or else all',
     role: 'refresh',
     isChange: 'without body',
-    audited: ['modules', 'failure'],
     query: z.object({
       module: z
         .union([z.string(), z.array(z.string())])
@@ -80,12 +78,18 @@ export function refreshRoute(parts: RefreshParts): Route {
       if (beyond) throw new LarderError('FORBIDDEN', `${client.name} may not refresh ${beyond}`);
       try {
         if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
-        return await refresh(own, parts, await select(own, client, modules, body));
+        const selection = await select(own, client, modules, body);
+        addToAudit(res, {
+          modules: [...new Set([...modules, ...selection.known].map(String))].sort(),
+          repositories: selection.repositories.map(({ address }) => address),
+        });
+        return await refresh(own, parts, selection);
       } catch (error) {
         // GitLab turns a webhook off after a few errors, and then it stays off when the freeze or the outage is over.
         if (!(error instanceof LarderError) || !isWebhook(req, body)) throw error;
         const failure = explain(error);
-        return { repositories: 0, modules: modules.map(String), isDone: false, failure };
+        addToAudit(res, { failure });
+        return { repositories: 0, isDone: false, failure };
       }
     },
   });
@@ -127,8 +131,7 @@ async function select(own: OwnModules, client: Client, modules: readonly Module[
 /** Fetches repositories, and lists their known modules, which binds new versions and finds moved tags. */
 async function refresh(own: OwnModules, { list, timing }: RefreshParts, selection: Selection): Promise<Refreshed> {
   const { modules, known, repositories, isAll } = selection;
-  const names = [...new Set([...modules, ...known].map(String))].sort();
-  if (repositories.length === 0 && !isAll) return { repositories: 0, modules: names, isDone: true };
+  if (repositories.length === 0 && !isAll) return { repositories: 0, isDone: true };
   await own.expire(isAll ? undefined : repositories.map(({ address }) => address));
   const hasSpread = delay(timing.allReplicasMs);
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);
@@ -146,7 +149,7 @@ async function refresh(own: OwnModules, { list, timing }: RefreshParts, selectio
     await Promise.all([...looks, ...fetches]); // only now, so that one failure keeps nothing else from being done
     return true;
   };
-  return { repositories: repositories.length, modules: names, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
+  return { repositories: repositories.length, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
 }
 
 /** @param address may have `*`, which only a `*` of the client's patterns fits */
