@@ -336,7 +336,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     traffic,
     usage,
     failures,
-    mismatches: artifacts.mismatches,
+    disputes: artifacts.disputes,
     issued,
     jobNames: issuers.jobNames,
     tickets,

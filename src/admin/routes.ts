@@ -2,7 +2,7 @@ import type { Failures } from '../activity/failures.ts';
 import type { Traffic } from '../activity/traffic.ts';
 import type { Usage } from '../activity/usage.ts';
 import type { Background } from '../background.ts';
-import type { Mismatches } from '../cache/mismatches.ts';
+import type { Disputes } from '../cache/disputes.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
 import { readStatus } from '../doctor/status.ts';
 import type { Access } from '../http/access.ts';
@@ -48,7 +48,7 @@ interface AdminParts {
   readonly traffic: Traffic;
   readonly usage: Usage;
   readonly failures: Failures;
-  readonly mismatches: Mismatches;
+  readonly disputes: Disputes;
   readonly issued: IssuedTokens;
   readonly jobNames: JobNames;
   readonly tickets: Tickets;
@@ -64,7 +64,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
   const { config, files, background, seal, workers } = base;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
-    ...(await parts.mismatches.describe()),
+    ...(await parts.disputes.describe()),
     ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
   const getStatus = () => readStatus(inventory, traffic, base, listWarnings);

@@ -114,6 +114,11 @@ export class MetadataCache {
     this.absent.clear();
   }
 
+  /** Returns a cached answer, however old it is. Asks no upstream. */
+  async findCached<T>(key: string): Promise<T | undefined> {
+    return (await this.documents.get<Answer<T>>(key))?.value;
+  }
+
   /** Returns when any replica has last fetched an answer, in milliseconds since the epoch; 0 when there is none. */
   async findFetchedAt(key: string): Promise<number> {
     return (await this.documents.get<Answer<unknown>>(key, 0))?.fetchedAt ?? 0;

@@ -8,6 +8,9 @@ import type { Catalog } from '../storage/catalog.ts';
 import { type Chunks, computeSha256, type Files, type OpenFile } from '../storage/files.ts';
 import { type Entry, splitPath } from '../storage/listing.ts';
 
+/** An `h1:` hash is the shortest. A hash file with less has been emptied or cut, and is written again. */
+const MIN_HASH_BYTES = 47;
+
 /** Where an artifact is in the store, and what the store says about it. */
 export interface Place {
   readonly path: string;
@@ -66,7 +69,8 @@ export class StoredArtifacts {
 
   /** @throws STORAGE; INTEGRITY when its record and its hash file disagree */
   async find({ path, hashPath, recordedSha256, isInDoubt, findDispute }: Place): Promise<Stored | undefined> {
-    const [entry, hash] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
+    const [entry, hashFile] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
+    const hash = hashFile && hashFile.size >= MIN_HASH_BYTES ? hashFile : undefined;
     const sha256 = entry?.size && (await recordedSha256());
     if (!entry || !sha256) return undefined;
     const stored = { ...entry, path, sha256, hasHash: hash !== undefined, findDispute };

@@ -110,7 +110,7 @@ export class FirstReleases<R> {
         if (!(await this.fitsHashFile(path, actual))) return undefined;
         const message = `${record} gives the SHA-256 ${recorded}, but ${this.describeStored(path, actual)}`;
         const hint = `to keep the stored file, restore the record from a backup or remove it; to fetch the version again, run ${this.purgeCommand(version)}`;
-        return new LarderError('INTEGRITY', message, { hint });
+        return this.parts.artifacts.disputes.note(path, record, new LarderError('INTEGRITY', message, { hint }));
       },
     };
   }
@@ -118,7 +118,13 @@ export class FirstReleases<R> {
   /** Returns the error for two records that disagree. @param message names both */
   protected dispute(version: Version, message: string): LarderError {
     const hint = `to accept what is published now, run ${this.purgeCommand(version)}`;
-    return new LarderError('INTEGRITY', message, { hint });
+    return this.reportRecord(version, new LarderError('INTEGRITY', message, { hint }));
+  }
+
+  /** Lets `status` repeat an error about the record of a version. */
+  private reportRecord(version: Version, error: LarderError): LarderError {
+    const record = this.form.recordOf(version);
+    return this.parts.artifacts.disputes.note(record, record, error);
   }
 
   /** Returns the command that forgets the first bytes of a version. */
@@ -164,7 +170,7 @@ export class FirstReleases<R> {
       if (actual === sha256 || hash?.includes(sha256)) isConfirmed = true;
       else if (await this.fitsHashFile(path, actual))
         return { objection: `the release now gives the SHA-256 ${sha256}, while ${this.describeStored(path, actual)}` };
-      else if (remains !== undefined)
+      else if (remains !== undefined && file.size !== 0)
         return { objection: `the release now gives the SHA-256 ${sha256}, while ${path} has ${actual}` };
     }
     const text = JSON.stringify(release);
@@ -183,6 +189,7 @@ export class FirstReleases<R> {
 
   private damaged(version: Version, reason: string, condition = 'damaged'): LarderError {
     const hint = `restore the record from a backup, or run ${this.purgeCommand(version)} to accept what is published now`;
-    return new LarderError('INTEGRITY', `${this.form.recordOf(version)} is ${condition}, and ${reason}`, { hint });
+    const message = `${this.form.recordOf(version)} is ${condition}, and ${reason}`;
+    return this.reportRecord(version, new LarderError('INTEGRITY', message, { hint }));
   }
 }

@@ -287,7 +287,7 @@ export abstract class Mirrored<
       const written = isNew ? await store.withoutOutage(store.readRecord(record, schema)) : undefined;
       return written && isComplete(written) ? written : load(cached);
     };
-    const reading = this.view.metadata.read(`release ${this.directory} ${version}`, maxAgeMs, loadOnce, {
+    const reading = this.view.metadata.read(this.releaseKey(version), maxAgeMs, loadOnce, {
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
@@ -295,6 +295,11 @@ export abstract class Mirrored<
       hosts: this.releaseHosts,
     });
     return reading.catch((error) => store.rethrow(error));
+  }
+
+  /** Returns the key under which the metadata cache has a copy of the record of a version. */
+  protected releaseKey(version: Version): string {
+    return `release ${this.directory} ${version}`;
   }
 
   /** Like `listStored`, but empty during an outage of the store. */

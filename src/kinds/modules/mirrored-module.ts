@@ -261,7 +261,11 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
    * @throws INTEGRITY when the record is damaged, or disagrees with the binding; STORAGE
    */
   private async findStored(version: Version): Promise<StoredRelease | undefined> {
-    const stored = await this.stored.find(version);
+    const stored = await this.stored.find(version).catch(async (error) => {
+      if (!hasCode(error, 'INTEGRITY')) throw error;
+      await this.stored.restoreRecord(version, await this.view.metadata.findCached(this.releaseKey(version)));
+      return this.stored.find(version);
+    });
     if (!stored) return undefined;
     // Clients go on getting the stored bytes while the bindings cannot be read. Operators get the error.
     const isForClient = this.view.client !== undefined && this.view.client !== OPERATOR;

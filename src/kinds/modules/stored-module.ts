@@ -2,10 +2,11 @@ import { posix } from 'node:path';
 import type { Module } from '../../address/address.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
+import { parseDisposable } from '../../json.ts';
 import type { StoreParts } from '../../mirror/request-store.ts';
 import { computeSha256, type Files } from '../../storage/files.ts';
 import { moduleLayout, packagePath, recordName } from './layout.ts';
-import { type ExportedVersion, type ModuleRelease, SHA256 } from './record.ts';
+import { type ExportedVersion, type ModuleRelease, moduleReleaseSchema, SHA256 } from './record.ts';
 import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
 
 export interface StoredModuleParts extends StoreParts {
@@ -36,6 +37,17 @@ export class StoredModule {
       if (stored && (release.twinSha256 ?? stored.sha256) === stored.sha256)
         return { ...release, sha256: stored.sha256 };
     }
+  }
+
+  /**
+   * Replaces a damaged record by its copy from the metadata cache, if the store has the package that the copy names. Not
+   * for an own module: its copy may be of another commit than its package.
+   */
+  async restoreRecord(version: Version, copy: ModuleRelease | undefined): Promise<void> {
+    const { catalog } = this.parts;
+    const record = this.recordOf(version);
+    if (!copy || copy.location.binding || parseDisposable(moduleReleaseSchema, await catalog.readText(record))) return;
+    if (await catalog.find(this.placeOf(copy.package).path)) await catalog.writeText(record, JSON.stringify(copy));
   }
 
   /** Lists the versions whose packages are stored. */

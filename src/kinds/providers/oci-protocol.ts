@@ -8,7 +8,7 @@ import { clientOf } from '../../http/access.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Files } from '../../storage/files.ts';
-import { ociDirectory, ociPath } from './layout.ts';
+import { ociPath } from './layout.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
@@ -33,15 +33,20 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   const router = Router();
   /** Holds the files that could not be written, so that clients are served while the store is full or down. */
   const unwritten = new LRUCache<string, string>({ max: 10_000 });
+  /** The indexes whose files this process has found intact or has written, by path. */
+  const published = new LRUCache<string, true>({ max: 10_000 });
 
   /** Reads what a digest stands for. @throws NOT_FOUND, STORAGE */
   const find = async (provider: MirroredProvider, path: string): Promise<string> => {
     const file = ociPath(provider.address, path);
     const text = /^\w+\/sha256:[0-9a-f]{64}$/.test(path) && (unwritten.get(file) ?? (await files.readText(file)));
-    if (text && (path.startsWith('blobs/') || path === `manifests/${digestOf(text)}`)) return text;
+    if (text && (path.startsWith('blobs/') ? text.endsWith('.zip') : path === `manifests/${digestOf(text)}`))
+      return text;
     if (typeof text === 'string') {
-      const hint = `an operator can remove ${ociDirectory(provider.address)}, which is made again`;
-      throw new LarderError('STORAGE', `${file} is damaged`, { hint });
+      published.clear();
+      throw new LarderError('STORAGE', `${file} is damaged`, {
+        hint: 'try again: a request for its tag writes it anew',
+      });
     }
     throw new LarderError('NOT_FOUND', `${provider.address} has no ${path.slice(0, 100)}`);
   };
@@ -60,11 +65,18 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   /** Stores the index of a version and all that it refers to. Returns the index. */
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
+    const indexFile = ociPath(provider.address, index[0]);
     const write = ([path, text]: Entry) => files.writeText(ociPath(provider.address, path), text);
+    const mend = async (entry: Entry): Promise<void> => {
+      if ((await files.readText(ociPath(provider.address, entry[0]))) !== entry[1]) await write(entry);
+    };
     try {
-      if ((await files.size(ociPath(provider.address, index[0]))) !== undefined) return index[1];
-      await Promise.all(others.map(write));
-      await write(index); // last, because a stored index means that all other files are stored
+      const isStored = (await files.size(indexFile)) !== undefined;
+      if (isStored && published.has(indexFile)) return index[1];
+      const store = isStored ? mend : write;
+      await Promise.all(others.map(store));
+      await store(index); // last, because a stored index means that all other files are stored
+      published.set(indexFile, true);
     } catch {
       for (const [path, text] of [index, ...others]) unwritten.set(ociPath(provider.address, path), text);
     }

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import { Turns } from '../../async.ts';
@@ -14,6 +14,7 @@ import { withLock } from '../../storage/file-lock.ts';
 import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storageError } from '../../storage/files.ts';
 import type { Redis } from '../../storage/redis.ts';
 import { checkBundle, fingerprint, listRefs, readBundle, writeBundle } from '../../upstream/git/bundle.ts';
+import { findDamage } from '../../upstream/git/damage.ts';
 import { GitError, runGit } from '../../upstream/git/process.ts';
 import { cloneNameOf, pathOfClone } from './address.ts';
 import { bundlePath, repositoryLayout } from './layout.ts';
@@ -50,6 +51,8 @@ interface Store {
 export class Clones {
   /** Lets only one operation at a time work on the clone of an address. */
   private readonly turns = new Turns();
+  /** The addresses whose clones this process has examined or created. */
+  private readonly examined = new Set<string>();
 
   /** @param root the directory of the clones */
   constructor(
@@ -85,8 +88,27 @@ export class Clones {
 
   /** Creates, updates or removes the clone, so that it has what the store has. @throws INTEGRITY */
   async restore(address: string): Promise<void> {
+    if (!this.examined.has(address) && existsSync(this.directoryOf(address)))
+      await this.inTurn(address, () => this.setAsideIfDamaged(address));
     const [bundle, note] = await Promise.all([this.findBundle(address), this.readNote(address)]);
     if (bundle !== note?.bundle) await this.inTurn(address, () => this.load(address));
+  }
+
+  /** A crash may have emptied files of a clone. Without the clone, the store or the host provides a new one. */
+  private async setAsideIfDamaged(address: string): Promise<void> {
+    const directory = this.directoryOf(address);
+    if (this.examined.has(address) || !existsSync(directory)) return;
+    const damage = await findDamage(directory);
+    if (damage) {
+      await this.store.requireData?.();
+      // It is kept, because it may have commits that neither the store nor the host has.
+      const aside = join(dirname(directory), 'damaged', basename(directory));
+      await rm(aside, { recursive: true, force: true });
+      await mkdir(dirname(aside), { recursive: true });
+      await rename(directory, aside);
+      this.logger.warn('a local clone is damaged, and is made again', { repository: address, damage, movedTo: aside });
+    }
+    this.examined.add(address);
   }
 
   /** Returns whether the store has all that the clone has. Waits for no fetch. */
@@ -275,6 +297,7 @@ export class Clones {
         if (!existsSync(directory)) throw error;
         return change(directory); // a replica on the same disk has created the clone meanwhile
       });
+      this.examined.add(address);
       return result;
     } finally {
       await rm(place, { recursive: true, force: true });

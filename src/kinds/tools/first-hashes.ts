@@ -1,6 +1,7 @@
 /** The SHA-256 of the first bytes of each file for which nobody has published one. Only a purge removes it. */
 import type { Tool } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
+import type { ArtifactCache } from '../../cache/artifact-cache.ts';
 import { LarderError } from '../../errors.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
@@ -12,6 +13,7 @@ const SHA256 = /^[0-9a-f]{64}$/;
 interface Store {
   readonly catalog: Catalog;
   readonly files: Files;
+  readonly artifacts: ArtifactCache;
 }
 
 /** A file that has been fetched or imported. */
@@ -26,7 +28,7 @@ export interface Arrived {
  * @throws INTEGRITY, STORAGE
  */
 export async function readFirstHash(
-  { catalog }: Store,
+  { catalog, artifacts }: Store,
   tool: Tool,
   version: Version,
   name: string,
@@ -42,7 +44,7 @@ export async function readFirstHash(
   }
   if (text === undefined) return undefined;
   const hint = `restore it, or run larder purge '${tool} ${version}' to accept whatever GitHub has now`;
-  throw new LarderError('INTEGRITY', `${path} is damaged`, { hint });
+  throw artifacts.disputes.note(path, path, new LarderError('INTEGRITY', `${path} is damaged`, { hint }));
 }
 
 /** Like `readFirstHash` for a file that is not expected to have one, so the store is asked only if it lists one. */
