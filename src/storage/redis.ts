@@ -14,6 +14,7 @@ const CONNECT_MS = 10_000;
 const RECONNECT_AFTER_MS = 500;
 /** How long the others wait when a process with a lease is killed. */
 const LEASE_MS = 10_000;
+const LEASE_POLL_MS = 200;
 
 /** Extends a lease if this process still has it; 0 ms ends it. */
 const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end`;
@@ -65,6 +66,23 @@ export class Redis {
       clearInterval(renewing);
       return extend(0);
     };
+  }
+
+  /**
+   * Waits for a lease. Returns what ends it; undefined when another process still has it after so many milliseconds.
+   * @param isDone ends the wait early, when the other process has done the work
+   */
+  async waitForLease(
+    name: string,
+    longestMs: number,
+    { signal, isDone }: { signal?: AbortSignal; isDone?: () => Promise<boolean> } = {},
+  ): ReturnType<Redis['lease']> {
+    const deadline = performance.now() + longestMs;
+    for (;;) {
+      const endLease = await this.lease(name);
+      if (endLease || performance.now() > deadline || (await isDone?.())) return endLease;
+      await delay(LEASE_POLL_MS, undefined, { signal });
+    }
   }
 
   close(): void {

@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import { Turns } from '../../async.ts';
 import type { ArtifactCache } from '../../cache/artifact-cache.ts';
@@ -339,10 +338,8 @@ export class Clones {
     const { redis, files } = this.store;
     const work = (): Promise<void> => withLock(files, bundlePath(address), locked, OTHER_REPLICA_MS);
     if (!redis) return work();
-    for (const deadline = performance.now() + OTHER_REPLICA_MS; performance.now() < deadline; await delay(200)) {
-      const endLease = await redis.lease(bundlePath(address));
-      if (endLease) return work().finally(endLease);
-    }
+    const endLease = await redis.waitForLease(bundlePath(address), OTHER_REPLICA_MS);
+    if (endLease) return work().finally(endLease);
     throw new LarderError('STORAGE', `another replica is still storing ${address}`, { hint: 'try again' });
   }
 
