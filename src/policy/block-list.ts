@@ -4,8 +4,14 @@ import { comparable, Pattern } from '../address/pattern.ts';
 import { wildcardSource } from '../address/wildcards.ts';
 import { textAcceptedBy } from '../storage/state.ts';
 
-/** A block that has passed more mirrors than this is going round in a circle. */
-export const MAX_HOPS = 16;
+/** A few mirrors in a row may be copies of one store. */
+const MAX_REPEATED_STORES = 8;
+
+/** Whether a block goes round in a circle of mirrors that no longer recognize their own IDs. A long chain is no circle. */
+export function isCircling(via: readonly string[]): boolean {
+  const stores = new Set(via.map((mirror) => mirror.split('-')[0]));
+  return via.length - stores.size > MAX_REPEATED_STORES;
+}
 
 const line = (longest: number): z.ZodString =>
   z

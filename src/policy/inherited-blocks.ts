@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
 import type { Infer } from '../schemas.ts';
 import type { State, StateFile } from '../storage/state.ts';
-import { type BlockList, MAX_HOPS, overlap, type PassedBlock, passedBlockSchema, spell } from './block-list.ts';
+import { type BlockList, isCircling, overlap, type PassedBlock, passedBlockSchema, spell } from './block-list.ts';
 
 /** An export that is dated later than this, in milliseconds from now, was written with a wrong clock. */
 const LARGEST_SKEW_MS = 86_400_000;
@@ -130,7 +130,7 @@ export class InheritedBlocks {
   private merge(before: readonly InheritedBlock[], { blocks, addresses }: BlockList): InheritedBlock[] {
     const lifted = new Set(before.filter(({ isLifted }) => isLifted).map(keyOf));
     const taken = blocks
-      .filter(({ via }) => !via.includes(this.mirror) && via.length <= MAX_HOPS)
+      .filter(({ via }) => !via.includes(this.mirror) && !isCircling(via))
       .map((block): InheritedBlock => (lifted.has(keyOf(block)) ? { ...block, isLifted: true } : block));
     // A list has only blocks of addresses that this mirror's token may read. Earlier blocks of other addresses stay.
     const told = addresses?.map((text) => new Pattern(text));

@@ -1,6 +1,11 @@
 import type { Key, Subkey } from 'openpgp';
 import { LarderError } from '../errors.ts';
 
+/** Of a signature, and of the keys together. Both come from a publisher, and are read in the main thread. */
+const MAX_BYTES = 2 ** 20;
+/** Each hashes all of SHA256SUMS. A release has one or two. */
+const MAX_SIGNATURES = 8;
+
 /** The primary key behind a signature. */
 export interface Signer {
   readonly fingerprint: string;
@@ -23,6 +28,8 @@ export async function verifySignature(
   const { config, createMessage, enums, readKeys, readSignature } = await import('openpgp'); // loaded late, for a faster start
   const withSha1 = { ...config, rejectMessageHashAlgorithms: new Set([enums.hash.md5, enums.hash.ripemd]) };
   try {
+    if (signature.length > MAX_BYTES || armoredKeys.join('').length > MAX_BYTES)
+      throw new Error('it or its keys have more than 1 MiB');
     const text = signature.toString('latin1').trimStart();
     const isArmored = text.startsWith('-----BEGIN');
     const { packets } = await (isArmored
@@ -31,25 +38,26 @@ export async function verifySignature(
     const read = await Promise.allSettled(armoredKeys.map((armoredKeys) => readKeys({ armoredKeys })));
     const keys = read.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
     const [signed = {}] = (await createMessage({ binary: shasums })).packets;
-    // The library's own `verify` refuses expired keys, and those that were prolonged after the release.
-    const attempts = packets.flatMap((packet) =>
-      keys.flatMap((key) =>
-        key.getKeys(packet.issuerKeyID).map(async (signer) => {
-          await checkSigner(key, signer);
-          await packet.verify(
-            signer.keyPacket,
-            packet.signatureType ?? 0,
-            signed,
-            packet.created ?? undefined,
-            true,
-            withSha1,
-          );
-          return { fingerprint: key.getFingerprint().toUpperCase(), name: key.getUserIDs()[0] ?? '' };
-        }),
-      ),
+    if (packets.length > MAX_SIGNATURES) throw new Error(`its file has more than ${MAX_SIGNATURES} signatures`);
+    const candidates = packets.flatMap((packet) =>
+      keys.flatMap((key) => key.getKeys(packet.issuerKeyID).map((signer) => ({ packet, key, signer }))),
     );
-    if (attempts.length === 0)
+    if (candidates.length === 0)
       throw new Error('it was made with none of the keys that the registry or the settings give');
+    if (candidates.length > MAX_SIGNATURES) throw new Error(`more than ${MAX_SIGNATURES} keys claim to have made it`);
+    // The library's own `verify` refuses expired keys, and those that were prolonged after the release.
+    const attempts = candidates.map(async ({ packet, key, signer }) => {
+      await checkSigner(key, signer);
+      await packet.verify(
+        signer.keyPacket,
+        packet.signatureType ?? 0,
+        signed,
+        packet.created ?? undefined,
+        true,
+        withSha1,
+      );
+      return { fingerprint: key.getFingerprint().toUpperCase(), name: key.getUserIDs()[0] ?? '' };
+    });
     return await Promise.any(attempts);
   } catch (error) {
     const [cause] = error instanceof AggregateError ? error.errors : [error];

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { startInProcess } from '../support/in-process.ts';
-import { startRegistry, wrongBit } from '../support/registry.ts';
+import { sign, startRegistry, wrongBit } from '../support/registry.ts';
 
 const registry = await startRegistry();
 const github = new GitHub(registry);
@@ -97,4 +97,22 @@ test('a download that was damaged on its way leaves status when the next one suc
   expect(await listWarnings()).toContain('flipped_1.0.0_linux_amd64.zip should have the SHA-256');
   await expect.poll(async () => (await larder.get(path)).status).toBe(200);
   expect(await listWarnings()).not.toContain('flipped');
+});
+
+test('a checksum file past the limit makes a file "not verified", and the log names the limit', async () => {
+  await github.release('acme/long', 'v1.0.0', { a: 'program', SHA256SUMS: ' '.repeat(300_000) }, { digests: false });
+  const { headers } = await larder.get('/tools/github.com/acme/long/releases/download/v1.0.0/a');
+  expect(headers['larder-verified-by']).toBe('none');
+  expect(larder.output()).toContain('could not be verified, because SHA256SUMS was not read: the limit is 64');
+});
+
+test.for<[number, string]>([
+  [9, 'its file has more than 8 signatures'],
+  [5_000, 'it or its keys have more than 1 MiB'],
+])('a signature that is repeated %i times is refused', async ([times, reason]) => {
+  const provider = registry.provider(`acme/signed${times}`, { platforms });
+  const signature = Buffer.concat(Array(times).fill(await sign('anything')));
+  const name = `terraform-provider-signed${times}_1.0.0_SHA256SUMS.sig`;
+  registry.serve(`https://files.example.test/${provider}/1.0.0/${name}`, signature);
+  expect(await textOf(`/providers/${provider}/1.0.0.json`)).toMatch(new RegExp(`^502 .*${reason}`));
 });

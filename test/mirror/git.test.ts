@@ -136,18 +136,20 @@ test('the log says why a mirror is old, without the token', async () => {
   for (const secret of ['git-token', btoa('git:git-token')]) expect(larder.output()).not.toContain(secret);
 });
 
-test('a damaged mirror is an error and a gap', async () => {
+test('a damaged mirror is an error and a gap, until the next start sets it aside', async () => {
   const larder = await startInProcess({ registry, config });
   repositories.commit('acme/damaged.git', { 'main.tf': '' });
   await listRefs(larder, 'damaged');
   rmSync(join(larder.data, 'git/github.com/acme%2Fdamaged.git/HEAD'));
   await git(larder.data, 'init'); // which git must not take for the mirror
-  await larder.restart();
   const { status, body } = await listRefs(larder, 'damaged');
   expect(status).toBe(500);
   expect(`${body}`).toContain('git cannot read the mirror');
   await expect.poll(() => larder.output()).toMatch(/git cannot read the mirror .*not a git repository/);
   expect(await findGaps(larder, 'github.com/acme/damaged')).toHaveLength(1);
+  await larder.restart();
+  expect((await listRefs(larder, 'damaged')).status).toBe(200);
+  expect(readFileSync(join(larder.data, 'git/github.com/damaged/acme%2Fdamaged.git/config'), 'utf8')).toContain('bare');
   expect((await git(larder.data, 'for-each-ref')).output).toBe('');
 });
 

@@ -83,7 +83,7 @@ test('damage that changes neither size nor time ends one download, and is repair
   const { bytes } = provider.archive();
   write(pathOf(provider), Buffer.alloc(bytes.length));
   utimesSync(join(larder.data, pathOf(provider)), 1, 1);
-  write(`${pathOf(provider)}.h1`, 'h1:damaged');
+  write(`${pathOf(provider)}.h1`, 'h1:damaged'.padEnd(47, '!'));
   expect(`${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`).not.toContain('h1:');
   await expect(larder.get(pathOf(provider))).rejects.toThrow();
   expect((await larder.get(pathOf(provider))).body.equals(bytes)).toBe(true);

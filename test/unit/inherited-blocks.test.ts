@@ -140,3 +140,16 @@ test('only a list lifts the block of an outer mirror, and another program is lef
   await expect(follower.follow('a.test')).rejects.toThrow('does not answer with a list of blocks');
   expect(inner.covers()).toBe(true);
 });
+
+test('a block holds at the end of a chain of any length, and ends in a circle', async () => {
+  const [outer, inner] = await Promise.all([open('outer'), open('inner')]);
+  await outer.add([BAD], 'malware', 'ops');
+  const arrive = (via: string[]) => {
+    const list = outer.exported();
+    return inner.inherited.takeFromExport({ ...list, blocks: list.blocks.map((block) => ({ ...block, via })) });
+  };
+  await arrive(Array.from({ length: 40 }, (_, index) => `store${index}-here`));
+  expect(inner.covers()).toBe(true);
+  await arrive(Array.from({ length: 17 }, (_, index) => `store${index % 2}-pod${index}`));
+  expect(inner.covers()).toBe(false);
+});

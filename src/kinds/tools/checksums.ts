@@ -32,6 +32,8 @@ export class Checksums {
     private readonly checks: ToolChecks,
     private readonly lists: ReadonlyMap<string, ReadonlyMap<string, string>>,
     readonly signer: Signer | undefined,
+    /** The checksum files that are past a limit. */
+    private readonly unread: readonly string[],
   ) {}
 
   /**
@@ -41,7 +43,10 @@ export class Checksums {
    */
   static async read(subject: string, { files }: Release, checks: ToolChecks): Promise<Checksums> {
     const all = files.filter(({ name, content }) => content !== undefined && isWanted(name, checks));
+    const unread = files.filter((file) => !all.includes(file) && isWanted(file.name, checks)).map(({ name }) => name);
     if (all.length === 0 && (checks.key || checks.checksums)) {
+      if (unread.length > 0)
+        throw new LarderError('INTEGRITY', `${subject} cannot be verified: ${pastLimit(unread[0])}`);
       const hint =
         'see key and checksums of its entry in tools.releases, which can be limited to some versions; after a change of checksums, purge this version';
       throw new LarderError('INTEGRITY', `${subject} has no ${checks.checksums ?? 'checksum file'}`, { hint });
@@ -49,7 +54,7 @@ export class Checksums {
     const { signed = all, signer } = checks.key ? await selectSigned(subject, all, files, checks.key) : {};
     // Reversed, so that the line that came first counts.
     const lists = new Map(signed.map((list) => [list.name, new Map(parseChecksums(list).reverse())]));
-    return new Checksums(subject, checks, lists, signer);
+    return new Checksums(subject, checks, lists, signer, unread);
   }
 
   /** Returns the SHA-256 that is listed for a file. */
@@ -72,13 +77,26 @@ export class Checksums {
     return file.sha256 ? 'digest' : 'none';
   }
 
+  /** Says why no checksum is known for a file. */
+  explainMissing(name: string): string {
+    // `other.zip.sha256` cannot list it.
+    const list = this.unread.find((list) => list.startsWith(`${name}.`) || !/\.sha256$/i.test(list));
+    return list ? pastLimit(list) : 'its release has no checksum for it';
+  }
+
   /** Returns INTEGRITY for a file that has less proof than the settings demand. */
   refusal({ name }: ReleaseFile, proof: Proof): LarderError | undefined {
     const { key, checksums } = this.checks;
     if (!(key || checksums) || proof === 'signature' || proof === 'checksums') return undefined;
     const message = `the ${key ? 'signed ' : ''}checksums of ${this.subject} do not list these bytes of ${name}`;
-    return new LarderError('INTEGRITY', message, { hint: 'its entry in tools.releases demands that' });
+    return new LarderError('INTEGRITY', message, {
+      hint: `its entry in tools.releases demands that${this.unread.length > 0 ? `; ${pastLimit(this.unread[0])}` : ''}`,
+    });
   }
+}
+
+function pastLimit(list: string | undefined): string {
+  return `${list} was not read: the limit is ${MAX_DOCUMENTS} checksum files and signatures of 256 KiB each`;
 }
 
 /** Returns the checksum files of a release and their signatures, the shortest names first. */

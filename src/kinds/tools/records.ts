@@ -5,7 +5,7 @@ import type { LarderError } from '../../errors.ts';
 import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { splitPath } from '../../storage/listing.ts';
-import { Checksums, type Proof } from './checksums.ts';
+import { Checksums } from './checksums.ts';
 import { type Arrived, findFirstHash, keepFirstHash, readFirstHash } from './first-hashes.ts';
 import { assetPath, firstHashPath, parseAssetName, recordPath, toolLayout } from './layout.ts';
 import { mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
@@ -75,13 +75,12 @@ export class ReleaseRecords extends FirstReleases<Release> {
   }
 
   /** Is called for each file that has arrived. @throws INTEGRITY, STORAGE */
-  async accept(version: Version, file: ReleaseFile, proof: Proof, arrived: Arrived): Promise<void> {
+  async accept(version: Version, file: ReleaseFile, checksums: Checksums, arrived: Arrived): Promise<void> {
     if (!file.sha256) await keepFirstHash(this.parts, this.tool, version, file, arrived);
+    const proof = checksums.proofOf(file, arrived.sha256);
     if (proof !== 'none' && proof !== 'digest') return;
-    const message =
-      proof === 'none'
-        ? 'a file could not be verified, because its release has no checksum for it'
-        : "a file was compared only with GitHub's digest, because its release has no checksum for it";
+    const verdict = proof === 'none' ? 'could not be verified' : "was compared only with GitHub's digest";
+    const message = `a file ${verdict}, because ${checksums.explainMissing(file.name)}`;
     this.parts.logger.warn(message, { release: `${this.tool} ${version}`, file: file.name, sha256: arrived.sha256 });
   }
 

@@ -111,7 +111,7 @@ async function readPages(
   const newest = selectListed(tool, firstPage);
   const movedTo = firstPage[0] ? movesIn(tool, firstPage[0]) : [];
   const facts = { validator: validatorOf(urlOf(1), first.headers), pageSize, movedTo };
-  const [, last = '1'] = /[?&]page=(\d+)[^>]*>; *rel="last"/.exec(`${first.headers['link']}`) ?? [];
+  const [, last = '1'] = /[?&]page=(\d{1,9})[^>]{0,1000}>; *rel="last"/.exec(`${first.headers['link']}`) ?? [];
   const maxPages = ((github.isLarder ? 2 : 1) * MAX_RELEASES) / pageSize;
   const pages = Math.min(Number(last), maxPages);
   const overlap = known?.versions.findIndex(({ published }) => published === newest.at(-1)?.published) ?? -1;
