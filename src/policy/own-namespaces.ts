@@ -123,9 +123,16 @@ export class OwnNamespaces {
       .map((address) => new Pattern(`${address} ${pattern.constraints}`.trim()));
   }
 
-  /** Whether own namespaces have or ever had this hostname. */
-  hasHadName(hostname: string): boolean {
-    return [...this.listNames(), ...this.history.names].some((name) => name.hostname === hostname);
+  /** Lists the namespaces that are no longer in the settings and had the same modules as this one, the latest first. */
+  listEarlier(namespace: string): string[] {
+    const source = this.namespaces.get(namespace)?.source;
+    const earlier = this.history.names.filter((name) => name.source === source && !this.namespaces.has(name.namespace));
+    return source ? [...new Set(earlier.map((name) => name.namespace).reverse())] : [];
+  }
+
+  /** Whether a pattern fits a hostname that own namespaces have or ever had. */
+  fitsAnyHostname(pattern: Pattern): boolean {
+    return [...this.listNames(), ...this.history.names].some(({ hostname }) => pattern.matchesHost(hostname));
   }
 
   /**

@@ -33,7 +33,7 @@ export class Policy {
     if (!ownNamespaces.hostname) return [];
     return this.blocks
       .listStrays()
-      .filter(({ parts: [hostname = ''] }) => !ownNamespaces.hasHadName(hostname))
+      .filter((pattern) => !ownNamespaces.fitsAnyHostname(pattern))
       .map(
         ({ text, parts }) =>
           `the block ${text} has no effect, because ${parts[0]} is not mirrored here; if it is meant for own modules, block them under their present name, and remove it`,

@@ -66,7 +66,7 @@ export class Modules implements Kind {
   constructor(parts: SharedParts, repositories: Repositories) {
     const { hostname, namespaces } = parts.config.modules;
     const hasOwn = hostname !== null && Object.values(namespaces).some(({ repository }) => repository !== undefined);
-    const bindings = new Bindings(parts.stateStore);
+    const bindings = new Bindings(parts.stateStore, (namespace) => parts.ownNamespaces.listEarlier(namespace));
     const carried = new CarriedBindings(bindings, parts.ownNamespaces);
     this.own = hasOwn ? new OwnModules(parts, repositories, bindings, hostname) : undefined;
     this.stored = new StoredPackages(parts.catalog, parts.files, this.own ? [this.own, carried] : [carried]);

@@ -91,17 +91,29 @@ export class Bindings {
   /** What `readAll` has read, by file. */
   private known = new Map<string, { stamp: string; bound: Bound }>();
 
-  constructor(private readonly store: StateStore) {}
+  /** @param listEarlier returns the names that a namespace has had before, the latest first */
+  constructor(
+    private readonly store: StateStore,
+    private readonly listEarlier: (namespace: string) => readonly string[] = () => [],
+  ) {}
 
+  /** A module without a file has the bindings that it had under an earlier name of its namespace. */
   async read(module: string): Promise<Bound> {
-    const file = bindingsPath(module);
-    return parse(file, await this.store.readText(file));
+    const [namespace = '', ...rest] = module.split('/');
+    for (const each of [namespace, ...this.listEarlier(namespace)]) {
+      const file = bindingsPath([each, ...rest].join('/'));
+      const text = await this.store.readText(file);
+      if (text !== undefined) return parse(file, text);
+    }
+    return {};
   }
 
   /** Changes the bindings that are stored now, while no other replica does. Returns the new ones. */
   async update(module: string, change: (bound: Bound) => Bound): Promise<Bound> {
     const file = bindingsPath(module);
-    const changeText = (text: string | undefined): string => JSON.stringify(change(parse(file, text)));
+    const inherited = await this.read(module);
+    const changeText = (text: string | undefined): string =>
+      JSON.stringify(change(text === undefined ? inherited : parse(file, text)));
     const text = await this.store.write((files) => updateText(files, file, changeText));
     this.known.delete(file);
     return parse(file, text);
@@ -138,8 +150,8 @@ export class Bindings {
   }
 }
 
-function parse(file: string, text: string | undefined): Bound {
-  return text === undefined ? {} : parseStored(file, boundSchema, text, DAMAGED_HINT);
+function parse(file: string, text: string): Bound {
+  return parseStored(file, boundSchema, text, DAMAGED_HINT);
 }
 
 export function bindingsPath(module: string): string {
