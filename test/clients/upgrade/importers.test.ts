@@ -1,0 +1,89 @@
+/** Gives an export of today to the real commands and servers of 0.3 and 0.4, which are built from the git history. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, inject, test, vi } from 'vitest';
+import { type Entry, GIT_HOST, OWN_HOST, REGISTRY, startBorders, TOKEN } from '../../support/borders.ts';
+import { LARDER_ADMIN_TOKEN, type Larder, MAIN, startLarder } from '../../support/larder.ts';
+import { start as startProgram, temporaryDirectory } from '../../support/resources.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const COMMITS = { '0.3': 'aad8d83', '0.4': '2f9c735' };
+const hasHistory = Object.values(COMMITS).every(
+  (commit) => spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0,
+);
+if (!hasHistory && process.env['CI'])
+  throw new Error('CI is set, so no test may be skipped; run git fetch --unshallow');
+
+/** Returns the path of the program. Today's packages include all that the earlier releases need. */
+function build(commit: string): string {
+  const directory = temporaryDirectory();
+  const input = execFileSync('git', ['archive', commit, '--', '.', ':!test'], { cwd: ROOT, maxBuffer: 2 ** 28 });
+  execFileSync('tar', ['-x'], { cwd: directory, input });
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  execFileSync(process.execPath, ['build.js'], { cwd: directory });
+  return join(directory, 'dist/main.js');
+}
+
+describe.runIf(hasHistory)('an export with private content', () => {
+  const programs = { today: MAIN };
+  const exported = temporaryDirectory();
+  let world: Awaited<ReturnType<typeof startBorders>>;
+  let [own, tool]: Entry[] = [];
+
+  beforeAll(async () => {
+    for (const [release, commit] of Object.entries(COMMITS)) programs[release] = build(commit);
+    world = await startBorders();
+    [own, tool] = world.entries.filter(({ addresses }) => addresses.secret);
+    const first = await world.start(world.settingsOfFirst());
+    const second = await world.start(world.settingsOfInner({ first: first.url }));
+    for (const { fetch, addresses } of world.entries)
+      for (const address of [addresses.kept, addresses.secret ?? []].flat()) await fetch(second, address, TOKEN);
+    await vi.waitFor(async () => expect(await second.admin('GET', '/inventory')).toHaveLength(7), 15_000);
+    expect(await second.command(['export', exported])).toMatchObject({ exitCode: 0 });
+  });
+
+  function startServer(release: string, isCareless: boolean): Promise<Larder> {
+    const { access, sealed, ...others } = world.settingsOfInner({ isCareless });
+    const upstreams = { hosts: { [REGISTRY]: {}, [OWN_HOST]: {} } };
+    const config = { access, sealed, upstreams, git: { [GIT_HOST]: {} }, ...(release !== '0.3' && others) };
+    return startLarder({ registry: world.registry, main: programs[release], config });
+  }
+
+  async function runImport(release: string, server: Larder) {
+    const ca = join(inject('identity'), 'ca.pem');
+    const env = { HOME: temporaryDirectory(), LARDER_TOKEN: LARDER_ADMIN_TOKEN };
+    const args = [programs[release], 'import', exported, '--trust', '--server', server.url, '--ca', ca];
+    const { exited, output } = startProgram(process.execPath, args, { env });
+    return { exitCode: await exited, output: output() };
+  }
+
+  test.for([
+    { command: '0.3', server: '0.3' },
+    { command: '0.4', server: '0.3' },
+    { command: 'today', server: '0.3' },
+    { command: '0.3', server: '0.4' },
+    { command: '0.4', server: '0.4' },
+    { command: 'today', server: '0.4' },
+    { command: '0.3', server: 'today' },
+    { command: '0.4', server: 'today' },
+  ])('is refused by the command of $command with the server of $server, and the rest is taken', async (releases) => {
+    const server = await startServer(releases.server, true);
+    const { exitCode, output } = await runImport(releases.command, server);
+    expect(exitCode, output).toBe(1);
+    expect(output).toContain(own.addresses.secret);
+    expect(JSON.stringify(await server.admin('GET', '/inventory'))).not.toContain('secret');
+    const hasTools = releases.command !== '0.3' && releases.server !== '0.3';
+    for (const entry of world.entries.filter((each) => hasTools || each !== tool))
+      expect(await entry.fetch(server, entry.addresses.kept), entry.name).toBe('first');
+  });
+
+  test("is taken whole by a server of 0.4 that keeps it private, with today's command", async () => {
+    const server = await startServer('0.4', false);
+    expect(await runImport('today', server)).toMatchObject({ exitCode: 0 });
+    for (const { fetch, addresses } of [own, tool]) {
+      await expect(fetch(server, addresses.secret)).rejects.toThrow(/^401 /);
+      expect(await fetch(server, addresses.secret, TOKEN)).toBe('first');
+    }
+  });
+});
