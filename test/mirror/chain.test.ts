@@ -8,7 +8,7 @@ import { movedTo } from '../support/git-host.ts';
 import { startInProcess } from '../support/in-process.ts';
 import type { Larder } from '../support/larder.ts';
 import { startProxy } from '../support/proxy.ts';
-import { wrongBit } from '../support/registry.ts';
+import { startRegistry, wrongBit } from '../support/registry.ts';
 import { atEnd, freePort } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
 
@@ -143,6 +143,7 @@ test('the inner mirror shows neither its token nor the links of the outer one', 
 });
 
 test('services stand for the discovery document of a repository manager', async () => {
+  const registry = await startRegistry(); // the chain's mirrors keep asking theirs
   const provider = registry.provider('nexus.example.test/acme/managed');
   const archive = registry.serve('https://nexus.example.test/managed.zip', zip({ 'main.tf': '' }));
   registry.module('nexus.example.test/acme/managed/aws', { '1.0.0': archive });
