@@ -146,7 +146,7 @@ describe.for(ENTRIES)('$name', (entry) => {
     expect((await sample.fetch(larder)).includes(sample.content), 'it has the published content').toBe(true);
   const findFile = async (): Promise<string> => {
     const { files } = await mirror.admin('POST', '/purge', { patterns: [name], dryRun: true });
-    expect(files).toHaveLength(1);
+    expect(files, files.join()).toHaveLength(1);
     return files[0];
   };
   const purgeSource = async () => sample.source && mirror.admin('POST', '/purge', { patterns: [sample.source] });
@@ -241,6 +241,7 @@ describe.for(ENTRIES)('$name', (entry) => {
     await mirror.admin('POST', '/purge', { patterns: [name] });
     const missing = [{ subject: { kind, address: sample.address }, code: 'SEALED' }];
     expect(await findGaps()).toMatchObject({ missing, problems: [] });
+    atEnd(() => mirror.admin('POST', '/purge', { patterns: [name] })); // warm may store more files than the sample's
     const warm = await mirror.command(['warm', option, '--platform=linux_amd64', '--client=terraform']);
     expect(warm).toMatchObject({ exitCode: 0 });
     expect(await findGaps()).toMatchObject({ missing: [], problems: [] });

@@ -128,7 +128,13 @@ const ROWS = [...Object.values(DOORS).flatMap(Object.values).filter(Boolean), AT
 test('the table has a row for every route of every protocol', () => {
   const config = loadConfig(undefined, {});
   config.clis['releases.hashicorp.com'].products = ['packer'];
-  const kinds = createKinds({ config, catalog: {}, scratch: '', createLocalCache() {} });
+  const kinds = createKinds({
+    config,
+    catalog: {},
+    upstreamClient: { github: {} },
+    scratch: '',
+    createLocalCache() {},
+  });
   const mounted = Object.entries(listProtocols({ kinds })).flatMap(([door, { stack }]) =>
     stack.flatMap(({ route }) => [route?.path].flat().map((path) => `${door} ${path}`)),
   );
