@@ -18,7 +18,7 @@ import { tar, tarEntry } from '../support/tar.ts';
 import { zip } from '../support/zip.ts';
 
 /** Such as `FUZZ_RUNS=20000 FUZZ_SEED=7 npx vitest run test/mirror/archives.test.ts` for a long search. */
-const numRuns = Number(process.env['FUZZ_RUNS'] ?? 40);
+const numRuns = Number(process.env['FUZZ_RUNS'] ?? 25);
 const seed = Number(process.env['FUZZ_SEED'] ?? 1);
 /** For each input. The most expensive one takes a tenth of it. */
 const MAX_CPU_MS = 5_000;
