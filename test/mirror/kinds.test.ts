@@ -117,10 +117,11 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
     kind: 'tool',
     async publish() {
       const content = randomBytes(SIZE);
-      await github.tool('terragrunt', '1.0.6', { program: content });
+      // Later versions have archives too, so that `warm` would store more than one file.
+      await github.tool('terragrunt', '0.93.5', { program: content });
       const address = 'github.com/gruntwork-io/terragrunt';
-      const fetch = (larder) => download(larder, `/tools/${address}/releases/download/v1.0.6/terragrunt_linux_amd64`);
-      return { address, version: '1.0.6', fetch, content };
+      const fetch = (larder) => download(larder, `/tools/${address}/releases/download/v0.93.5/terragrunt_linux_amd64`);
+      return { address, version: '0.93.5', fetch, content };
     },
   },
 ];
