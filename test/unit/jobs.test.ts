@@ -69,3 +69,15 @@ test('a job of 0.3, whose items have only names, is shown and can be retried', a
   expect(warm).toHaveBeenCalledOnce();
   expect(await jobs.get('1')).toMatchObject({ name: items[0].item, state: 'done' });
 });
+
+test('clients have at most 16 running jobs, and operators any number', async () => {
+  const { jobs, warm } = open();
+  warm.mockImplementation(() => new Promise((resolve) => setTimeout(resolve, 5_000)));
+  const startAsClient = () => jobs.start('warm', {}, { startedBy: { name: 'ci', addresses: ['*'] } });
+  for (let count = 0; count < 16; count += 1) await startAsClient();
+  await expect(startAsClient()).rejects.toThrow('at the limit of 16');
+  await jobs.start('warm', {});
+  await vi.advanceTimersByTimeAsync(7_000);
+  await startAsClient();
+  expect(await jobs.list()).toHaveLength(18);
+});
