@@ -88,6 +88,20 @@ export const cases: Case[] = [
       return publishModule(world, serve(world, 'page', page));
     },
   },
+  {
+    name: 'padding behind a zip',
+    publish: (world) => publishModule(world, serve(world, 'net.zip', Buffer.concat([PLAIN, Buffer.alloc(10_000)]))),
+  },
+  {
+    ...byScript('70 MB of zeros behind a tar', '{ tar -c main.tf; head -c 70000000 /dev/zero; } | gzip -1'),
+    differs: 'is past one of the',
+    reason: /belong to no file/,
+  },
+  {
+    ...byScript('text behind gzip', 'tar -cz main.tf; echo text'),
+    differs: 'text behind the end of a `.tar.gz`',
+    reason: /no archive, or a damaged one/,
+  },
   byScript('a named pipe', 'mkfifo pipe; tar -cz main.tf pipe'),
   { ...byScript('a name with ..', 'tar -czP --transform s,^,../, main.tf'), direct: 'fails' },
   {
