@@ -340,7 +340,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       freshMs: this.parts.freshness.packages,
       load: async (cached) => {
         const release = await this.records.fetch(version, cached, () => this.askForRelease(version));
-        return { ...release, movedTo: [...this.rules.movedTo, ...this.origin.movedTo] };
+        const movedTo = [...this.rules.movedTo, ...this.origin.movedTo];
+        return movedTo.length > 0 ? { ...release, movedTo } : release;
       },
       // An old release counts as complete, or requests for a file that it never had would use up GitHub's rate limit.
       isComplete: (release) =>
