@@ -61,7 +61,9 @@ test.for([
 
 test('an address at which nothing answers fails only while a server runs', async () => {
   const publicUrl = `https://localhost:${await freePort()}`;
-  expect((await doctorWith({ publicUrl })).output).toMatch(/^failed .* answer .*ECONNREFUSED; check publicUrl/m);
+  expect((await doctorWith({ publicUrl })).output).toMatch(
+    /^failed .* answer .*the connection was refused \(ECONNREFUSED\); check publicUrl/m,
+  );
   const { exitCode, output } = await doctorWith({ publicUrl, listen: { port: await freePort() } });
   expect(exitCode, output).toBe(0);
   expect(output).toMatch(/^not checked .* answer +no server runs here/m);

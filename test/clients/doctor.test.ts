@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
+import { GITHUB_TOKEN, GitHub } from '../support/github.ts';
 import { BuiltLarder, startLarder } from '../support/larder.ts';
 import { publishIssuer } from '../support/oidc.ts';
 import { startRedis } from '../support/redis.ts';
@@ -20,6 +21,7 @@ for (const cli of ['terraform', 'tofu']) await registry.cli(cli, ['1.0.0']);
 registry.on(` ${HOST}/v1/`, (req, res, next) =>
   req.headers.authorization === 'Bearer right-secret' ? next() : res.writeHead(401).end(),
 );
+new GitHub(registry);
 const repositories = new GitRepositories();
 atEnd(() => repositories.remove());
 repositories.commit('acme/net.git', { 'main.tf': '' }, 'v1');
@@ -35,6 +37,7 @@ const RIGHT = {
   publicUrl: 'https://larder.example.test',
   clis: { 'releases.hashicorp.com': { ca }, 'get.opentofu.org': { ca } },
   git: { 'git.example.test': { ca } },
+  github: { token: GITHUB_TOKEN, ca },
   redis: { url: redis.url },
   s3: s3.settings,
   access: { issuers: [trust({ issuer }), trust({ issuer: 'offline', keysFile })] },

@@ -66,7 +66,6 @@ test('while the rate limit is used up, a new version in a fresh list does not di
   github.remaining = 0;
   atEnd(() => Object.assign(github, { remaining: Number.POSITIVE_INFINITY }));
   expect((await larder.get('/tools/api.github.com/repos/acme/other/releases')).status).toBe(503);
-  // GitHub still answers probes, so the host soon counts as healthy.
-  await expect.poll(() => readWarnings(larder), { timeout: 30_000 }).not.toContain('answered 403');
+  expect(await readWarnings(larder)).toContain('the rate limit of api.github.com is used up');
   expect(await install(larder, 'acme/limited')).toBe('1.0.0');
 });
