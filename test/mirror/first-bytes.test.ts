@@ -92,13 +92,17 @@ describe.for(Object.entries(KINDS))('the record of a %s', ([, publish]) => {
     expect(JSON.parse(`${read(first.record)}`)).toEqual(record);
   });
 
-  test('is fetched or imported again when the stored file confirms the release', async () => {
+  test('is fetched or imported again only when a stored file confirms the release', async () => {
     const [fetched, imported] = [await publish('fetched', 'first'), await publish('imported', 'first')];
-    for (const sample of [fetched, imported]) {
+    const evicted = await publish('evicted', 'first');
+    for (const sample of [fetched, imported, evicted]) {
       await store(sample);
       cut(sample.record);
     }
+    await larder.admin('POST', '/purge', { patterns: [evicted.address], unused: '0s' });
+    await publish('evicted', 'later');
     await restartWithoutCache();
+    expect(`${(await larder.get(evicted.url)).body}`).toMatch(/is damaged, and no stored file .*larder purge/);
     expect(await larder.get(fetched.url)).toMatchObject({ status: 200, body: fetched.bytes });
 
     const directory = await exportFromOther(imported);
@@ -127,16 +131,6 @@ describe.for(Object.entries(KINDS))('the record of a %s', ([, publish]) => {
     await larder.admin('POST', '/purge', { patterns: [`${first.address} 1.0.0`] });
     expect(await larder.get(first.url)).toMatchObject({ status: 200, body: later.bytes });
     await expect.poll(() => existsSync(join(larder.data, later.hashFile))).toBe(true);
-  });
-
-  test('is not replaced when it is cut and no file is left to confirm the release', async () => {
-    const first = await publish('evicted', 'first');
-    await store(first);
-    await larder.admin('POST', '/purge', { patterns: [first.address], unused: '0s' });
-    cut(first.record);
-    await publish('evicted', 'later');
-    await restartWithoutCache();
-    expect(`${(await larder.get(first.url)).body}`).toMatch(/is damaged, and no stored file .*larder purge/);
   });
 
   test.for(['replace', 'replaceAll'])('with a wrong digit (%s) does not cost the intact file', async (method) => {

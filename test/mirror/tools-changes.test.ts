@@ -168,7 +168,6 @@ describe('a repository that has moved', () => {
     github.move('acme/old', 'corp/new');
     await store(larder, 'acme/old', ['1.0.0', '1.0.1']);
     await carry('acme/old');
-    await restartWithoutCache();
     await seal(larder);
     for (const mirror of [larder, closed]) {
       await block(mirror, 'corp/new 1.0.1');
