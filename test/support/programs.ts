@@ -23,6 +23,7 @@ export const PROGRAMS = {
   mise: conda('mise'),
   nginx: apt('nginx-light'),
   openssl: apt('openssl'),
+  'original-awk': apt('original-awk'),
   pwsh: conda('powershell'),
   'redis-server': apt('redis-server'),
   renovate: 'npm install --global renovate',

@@ -7,6 +7,8 @@ $Bytes = [Text.Encoding]::GetEncoding('iso-8859-1')
 function Get-Changes { Split-Lines (Read-Text (Get-OwnPath changes.jsonl)) | ForEach-Object { $_ | ConvertFrom-Json } }
 
 function Add-Change($kind, $path, $before = $null) {
+  if (-not $Job) { Save-State file (Get-OwnPath changes.jsonl) }
+  Save-State $kind $path
   if ($Job -or (Get-Changes | Where-Object { $_.kind -eq $kind -and $_.path -ceq $path })) { return }
   $line = ConvertTo-Json -Compress ([ordered]@{ kind = $kind; path = "$path"; before = $before })
   [IO.File]::AppendAllText((Get-OwnPath changes.jsonl), "$line`n")
@@ -54,12 +56,13 @@ function Remove-GitBlock($file) {
 
 # Writes the files in the script's own directory, and sets the variables for this process.
 function Write-OwnFiles($variables) {
+  if (-not (Test-Exists $Directory)) { Save-State directory $Directory }
   New-PrivateDirectory $Directory
   Write-Own (Get-OwnPath url) $Url
   Write-Own (Get-OwnPath direct) ($Direct -join "`n")
   Write-Own (Get-OwnPath gitconfig) (Get-GitConfiguration)
   $script = (Get-VariablesScript $variables) -join "`n"
-  Write-Own (Get-OwnPath env.ps1) $script
+  Write-Own (Get-OwnPath env.ps1) "$([char]0xFEFF)$script" # Windows PowerShell reads UTF-8 only after a byte order mark
   if ($Authority) {
     Write-Own (Get-OwnPath ca.pem) $Authority
     Write-Own (Get-OwnPath ca-source) (Find-SystemBundle)
@@ -69,7 +72,7 @@ function Write-OwnFiles($variables) {
     Write-Own (Get-OwnPath token) $Token
     Write-Own (Get-OwnPath netrc) "machine $($MirrorHosts[-1]) login token password $Token"
   } else {
-    'token', 'netrc' | ForEach-Object { [IO.File]::Delete((Get-OwnPath $_)) }
+    'token', 'netrc' | ForEach-Object { Save-State file (Get-OwnPath $_); [IO.File]::Delete((Get-OwnPath $_)) }
   }
   foreach ($name in $variables.Keys) { Add-Change variable $name (Get-UserVariable $name) }
   & ([scriptblock]::Create($script))

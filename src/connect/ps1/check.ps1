@@ -1,6 +1,30 @@
 # The check
 
-$Remedy = 'Run the set-up, and open a new window after it.'
+# Ends the check when the mirror is down, because every client would fail for that one reason.
+function Test-Mirror {
+  $failure = try { (Invoke-Mirror "$Url/healthz").Status | Where-Object { $_ -ge 500 } | ForEach-Object { "status $_" } } catch { @(Split-Lines $_)[0] }
+  $wayOut = if (Test-Exists (Get-OwnPath changes.jsonl)) { ', or disconnect this machine with -Undo' }
+  if ($failure) { throw "the mirror at $Url does not answer ($failure). Start it$wayOut" }
+}
+
+# Reports a variable that lacks the value of the set-up. In a session that has not read the variables, all are one problem.
+function Add-VariableProblem($cause, $text) {
+  $command = ". $(Format-ForPowerShell (Get-OwnPath env.ps1))"
+  if ($env:LARDER_SETUP -eq $Directory) { Add-ProblemOf $cause "$text Run this last: $command" }
+  elseif (Test-Exists (Get-OwnPath env.ps1)) { Add-ProblemOf setup "$text This shell has not read the variables of the set-up. Run: $command" }
+  else { Add-ProblemOf setup "$text Run the set-up, and open a new window after it." }
+}
+
+# Returns whether the variables whose names match a pattern are as the set-up has set them.
+function Test-Variables($client, $pattern) {
+  $changed = @(foreach ($line in $MirrorVariables -cmatch $pattern) {
+    $name, $value = $line -split '=', 2
+    if ([Environment]::GetEnvironmentVariable($name) -cne $value) { $name }
+  }) -join ', '
+  if ($changed) { Add-VariableProblem $client "$client may go past the mirror, because these variables are not as the set-up sets them: $changed." }
+  -not $changed
+}
+
 function Get-Consequence { if ($NeedsToken -or $Token) { ', and sends it your token for the mirror' } }
 
 function Find-HclFiles($folder) {
@@ -30,7 +54,7 @@ function Test-Terragrunt {
   if (-not (Find-Program terragrunt)) { return }
   $root = "https://$env:TG_TF_DEFAULT_REGISTRY_HOST/.well-known/terraform.json"
   if ($MirrorHosts + $MirrorAliases -notcontains $env:TG_TF_DEFAULT_REGISTRY_HOST) {
-    Add-Problem "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$(Get-Consequence). $Remedy"
+    Add-VariableProblem terragrunt "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$(Get-Consequence)."
   } elseif ($Url -match '://.*/' -and -not (Invoke-Mirror $root).Text.Contains("$Url/registry/")) {
     Write-Line "warning: tfr:/// sources fail until an operator leads $root to the mirror"
   }
@@ -38,11 +62,7 @@ function Test-Terragrunt {
 }
 
 function Test-Tenv {
-  if (-not (Find-Program tenv)) { return }
-  foreach ($line in $MirrorVariables -notlike 'TG_TF_*') {
-    $name, $value = $line -split '=', 2
-    if ([Environment]::GetEnvironmentVariable($name) -cne $value) { Add-Problem "$name is not as the set-up has set it, so tenv may go past the mirror. $Remedy" }
-  }
+  if (-not (Find-Program tenv) -or -not (Test-Variables tenv '^(TFENV_|TOFUENV_|TG_(?!TF_))')) { return }
 }
 
 # Runs a client in the scratch directory, and returns its output.
@@ -65,32 +85,42 @@ function Test-Answer($output, $number, $request, $registry, $hint) {
     $Confirmed.Add($request)
     Write-Line "ok: $request reached the mirror"
   } elseif ($output -notmatch "0\.$CheckMark\.$number(?!\d)") {
-    Add-Problem "$request did not reach the mirror. $hint`n$(Format-Indented $output)"
+    Add-Unreached $output $request $hint
   } elseif ($registry -and $TokenRegistries -notcontains $registry) {
     Write-Line "warning: $request reached the mirror without a valid token. $registry needs its own: log in there."
   } elseif ([Environment]::GetEnvironmentVariable($variable)) {
-    Add-Problem "$request reached the mirror without a valid token. $variable is set, and overrides all files."
+    Add-ProblemOf $variable "$request reached the mirror without a valid token. $variable is set, and overrides all files."
   } else {
     $WithoutToken.Add($request)
   }
 }
 
+function Add-Unreached($output, $request, $hint) {
+  $bundle = Get-OwnPath ca-bundle.pem
+  if (-not $hint -and $UsesBundle -and $env:SSL_CERT_FILE -ne $bundle -and $output.Contains('certificate')) {
+    Add-VariableProblem authority "$request did not reach the mirror, whose CA is not trusted: SSL_CERT_FILE does not name $bundle."
+  } else {
+    Add-ProblemOf "unreached $hint" "$request did not reach the mirror. $hint`n$(Format-Indented $output)"
+  }
+}
+
 function Test-Cli($cli) {
-  $before = $Problems.Count
+  $isMisled = $false
   # A client whose files lead elsewhere is not run: it would send the token there.
   foreach ($registry in $Registries) {
     $file = Find-CliFile $cli "host$(Format-ForHcl $registry)"
     if ($file -and (Read-WithoutComments $file).Contains((Format-ForHcl "$Url/registry/$registry/v1/modules/"))) { continue }
+    $isMisled = $true
     if (Get-CliOverride) {
       $variable = if ($env:TF_CLI_CONFIG_FILE) { 'TF_CLI_CONFIG_FILE' } else { 'TERRAFORM_CONFIG' }
-      Add-Problem "$cli reads only $(Get-CliOverride), because $variable is set, and that file does not lead $registry to the mirror. Unset the variable, or use -Job."
+      Add-ProblemOf override "$cli reads only $(Get-CliOverride), because $variable is set, and that file does not lead $registry to the mirror. Unset the variable, or use -Job."
     } elseif ($file) {
-      Add-Problem "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
+      Add-ProblemOf "$registry in $file" "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
     } else {
-      Add-Problem "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
+      Add-ProblemOf setup "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
     }
   }
-  if ($Problems.Count -ne $before) { return }
+  if ($isMisled) { return }
 
   $file = Find-CliFile $cli provider_installation
   $main = Join-Path $Scratch 'main.tf'
@@ -112,7 +142,8 @@ function Test-Cli($cli) {
 function Test-Git($name) {
   foreach ($spelling in "https://$name/", "ssh://git@$name/", "git@${name}:") {
     if ((Invoke-Client git 'ls-remote', '--get-url', "$spelling$CheckNamespace/n1") -ceq "$Url/git/$name/$CheckNamespace/n1") { continue }
-    Add-Problem "git does not lead $spelling to the mirror. If an insteadOf of yours goes first, remove it, or use -Direct $name. $Remedy"
+    $cause = if (Test-Exists (Get-OwnPath gitconfig)) { "git $name" } else { 'setup' }
+    Add-ProblemOf $cause "git does not lead $spelling to the mirror. If an insteadOf of yours goes first, remove it, or use -Direct $name. Otherwise run the set-up."
     return
   }
   $hint = if ($env:GIT_SSL_CAINFO) { 'GIT_SSL_CAINFO is set, and overrides the CA of the set-up.' }

@@ -95,9 +95,9 @@ function Test-Installed {
     if (-not (Test-Exists $path) -or (Get-Sha256 $path) -cne $digest) {
       Add-Problem "$path is missing, or has changed since it was installed. Remove it, and run the set-up with -Install."
     } elseif ((Test-Below $path bin) -and (Find-Program $name) -ne $path) {
-      Add-Problem "PATH does not lead $name to $path. Run $(Get-OwnPath env.ps1) last."
+      Add-VariableProblem PATH "PATH does not lead $name to $path."
     } elseif ((Test-Below $path tflint-plugins) -and $env:TFLINT_PLUGIN_DIR -ne (Get-OwnPath tflint-plugins)) {
-      Add-Problem "tflint does not find $name, because TFLINT_PLUGIN_DIR is not $(Get-OwnPath tflint-plugins). Run $(Get-OwnPath env.ps1) last."
+      Add-VariableProblem tflint "tflint does not find $name, because TFLINT_PLUGIN_DIR is not $(Get-OwnPath tflint-plugins)."
     }
   }
 }

@@ -22,6 +22,10 @@ It throws when it fails, because exit would close the window in which iex runs i
 [CmdletBinding(PositionalBinding = $false)]
 param([switch]$DryRun, [switch]$Check, [switch]$NoCheck, [switch]$Undo, [string[]]$Direct = @(), [string]$Job = '', [string[]]$Install = @())
 
+# The user's session may have other options. These hold only within this block.
+Set-StrictMode -Off
+$PSDefaultParameterValues = @{}
+$WhatIfPreference = $false
 $ErrorActionPreference = 'Stop'
 $PSNativeCommandUseErrorActionPreference = $false
 
@@ -49,6 +53,7 @@ $CheckMark = '@CHECK_MARK@'
 
 . $PSScriptRoot/token.ps1
 . $PSScriptRoot/files.ps1
+. $PSScriptRoot/rollback.ps1
 . $PSScriptRoot/changes.ps1
 . $PSScriptRoot/wanted.ps1
 . $PSScriptRoot/install.ps1
@@ -65,6 +70,7 @@ $Directory = Join-Path $HOME '.larder-setup'
 if ($Check -and $env:LARDER_SETUP) { $Directory = $env:LARDER_SETUP }
 if ($Job) { $Directory = $ExecutionContext.SessionState.Path.GetUnresolvedProviderPathFromPSPath($Job) }
 $Problems = New-Object 'Collections.Generic.List[string]'
+$Causes = New-Object 'Collections.Generic.HashSet[string]'
 $Token = ''
 $Downloads = New-Object 'Collections.Generic.List[object]'
 
@@ -82,7 +88,9 @@ $Scratch = Join-Path ([IO.Path]::GetTempPath()) "larder-$([Guid]::NewGuid())"
 New-PrivateDirectory $Scratch
 try {
   if ($Authority) { Write-Text (Join-Path $Scratch 'ca-bundle.pem') "$(Read-Text (Find-SystemBundle))`n$Authority`n" }
+  $RevocationOption = @(Get-RevocationOption)
   if ($Check) {
+    Test-Mirror
     if ((Test-Exists (Get-OwnPath url)) -and -not (Test-Exists (Get-OwnPath token))) { $GitHosts = @(Get-GitHostsWithoutToken) }
     Test-Setup
     return
@@ -97,6 +105,7 @@ try {
   if ($Install) { Find-Downloads }
   if ($Job) { Install-ForJob } else { Install-ForUser }
   foreach ($download in $Downloads) { Install-Download $download }
+  if ($Job) { $Saved.Clear() } # the job has the variables now, so their files have to stay
   foreach ($registry in $UnknownRegistries) {
     Write-Line "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
   }
@@ -106,8 +115,11 @@ try {
   }
   if ($DryRun) { return }
   if (-not $NoCheck) { Test-Setup }
+  if ($Problems.Count) { throw 'not everything could be set up' }
+  $Saved.Clear()
   if (-not $Job) { Write-Line "To take it all back: & ([scriptblock]::Create((Get-Content -Raw $(Format-ForPowerShell (Get-OwnPath setup.ps1))))) -Undo" }
 } finally {
+  Restore-State
   Remove-Item -LiteralPath $Scratch -Recurse -Force
 }
 } @args

@@ -3,6 +3,8 @@
 # Names of files and the output of clients stay text: no control characters, and no commands for a CI system's log.
 function Write-Line($text) { Write-Host ($text -replace '[\x00-\x08\x0b-\x1f\x7f]' -replace '(?m)^\s*:(?=:)|#(?=#\w*\[)', '$& ') }
 function Add-Problem($text) { Write-Line "problem: $text"; $Problems.Add($text) }
+# Reports only the first problem of each cause.
+function Add-ProblemOf($cause, $text) { if ($Causes.Add($cause)) { Add-Problem $text } }
 function Split-Lines($text) { "$text" -split '\r?\n' | Where-Object { $_ } }
 function Format-Indented($text) { (Split-Lines $text | Select-Object -Last 12 | ForEach-Object { "    $_" }) -join "`n" }
 

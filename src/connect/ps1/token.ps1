@@ -1,13 +1,21 @@
 # Requests and the token
 
+# Windows' curl fails when it cannot fetch a list of revoked certificates, as in a closed network. With this option it
+# still refuses a certificate that is known to be revoked. curl has the option since 7.70.
+function Get-RevocationOption {
+  if ($Authority) { return '--ssl-no-revoke' } # the mirror's own CA publishes no revocations
+  $null = Invoke-Program curl '-q', '--ssl-revoke-best-effort', '--version'
+  if (-not $LASTEXITCODE) { '--ssl-revoke-best-effort' }
+}
+
 # Asks with curl, which can trust a CA that the system does not know yet. The token is in a private file, not in an argument.
 # Saves the answer as a file, and returns its status.
 function Save-Answer($address, $bearer, $options, $path) {
   $settings = Join-Path $Scratch 'curlrc'
   Write-Text $path ''
   Write-Text $settings $(if ($bearer) { "header = `"Authorization: Bearer $bearer`"`n" })
-  $options = @('-q', '-sS', '--globoff', '--connect-timeout', '15', '--max-time', '60', '--config', $settings) + $options
-  if ($Authority) { $options += '--cacert', (Join-Path $Scratch 'ca-bundle.pem'), '--ssl-no-revoke' } # it publishes no revocations
+  $options = @('-q', '-sS', '--globoff', '--connect-timeout', '15', '--max-time', '60', '--config', $settings) + $RevocationOption + $options
+  if ($Authority) { $options += '--cacert', (Join-Path $Scratch 'ca-bundle.pem') }
   $status = Invoke-Program curl ($options + @('-o', $path, '-w', '%{http_code}', $address))
   if ($LASTEXITCODE) { throw "cannot reach ${address}: $status" }
   [int]$status

@@ -1,6 +1,8 @@
 # Changes. Each is recorded before it is made, so that --undo also works after an interruption.
 
 record() {
+  [ -n "$is_job" ] || save_state file "$directory/changes"
+  save_state "$1" "$2"
   [ -z "$is_job" ] || return 0
   grep -Fqx -- "$1 $2" "$directory/changes" 2>/dev/null || printf '%s %s\n' "$1" "$2" >>"$directory/changes"
 }
@@ -57,7 +59,7 @@ remove_block() {
 }
 
 write_own_files() {
-  [ -n "$is_dry" ] || mkdir -p "$directory"
+  if [ -z "$is_dry" ] && [ ! -d "$directory" ]; then save_state directory "$directory" && mkdir "$directory"; fi
   write "$directory/url" "$URL"
   write "$directory/direct" "$direct"
   write "$directory/gitconfig" "$(print_git_configuration)"
@@ -71,7 +73,7 @@ write_own_files() {
     write "$directory/token" "$token"
     write "$directory/netrc" "machine ${MIRROR_HOSTS##*"$NEWLINE"} login token password $token"
   elif [ -z "$is_dry" ]; then
-    rm -f "$directory/token" "$directory/netrc"
+    for file in "$directory/token" "$directory/netrc"; do save_state file "$file"; rm -f "$file"; done
   fi
 }
 

@@ -1,5 +1,39 @@
 # The check
 
+# Ends the check when the mirror is down, because every client would fail for that one reason.
+check_mirror() {
+  if status=$(request -o "$scratch/answer" -w '%{http_code}' "$URL/healthz" 2>"$scratch/error"); then
+    case $status in 5??) failure="status $status" ;; *) return 0 ;; esac
+  else
+    failure=$(sed -n 1p "$scratch/error")
+  fi
+  way_out=
+  if [ -f "$directory/changes" ]; then way_out=", or disconnect this machine: sh $(quote_for_sh "$directory/setup.sh") --undo"; fi
+  fail "the mirror at $URL does not answer ($failure). Start it$way_out"
+}
+
+# Reports a variable that lacks the value of the set-up. In a shell that has not read the variables, all are one problem.
+# Arguments: a name for the cause, and the message.
+variable_problem() {
+  if [ "${LARDER_SETUP:-}" = "$directory" ]; then problem_of "$1" "$2 Run this last: . $env_file"
+  elif [ -f "$directory/env" ]; then problem_of setup "$2 This shell has not read the variables of the set-up. Open a new shell, or run: . $env_file"
+  else problem_of setup "$2 Run the set-up, and open a new shell after it."; fi
+}
+
+# Fails unless the variables with some prefixes are as the set-up has set them. Arguments: their client, and the prefixes.
+check_variables() {
+  client=$1 changed=''
+  shift
+  for variable in $VARIABLES; do
+    for prefix; do
+      case $variable in "$prefix"*) is_listed "$(env)" "$variable" || changed=$changed${changed:+, }${variable%%=*} ;; esac
+    done
+  done
+  [ -n "$changed" ] || return 0
+  variable_problem "$client" "$client may go past the mirror, because these variables are not as the set-up sets them: $changed."
+  return 1
+}
+
 # Names what makes Terragrunt ask a registry itself. It then sends the token that the CLIs have for that registry.
 check_terragrunt_bypasses() {
   consequence=${NEEDS_TOKEN:-$token}
@@ -27,7 +61,7 @@ check_terragrunt_bypasses() {
 check_terragrunt() {
   has terragrunt || return 0
   if ! is_listed "$MIRROR_HOSTS$NEWLINE$MIRROR_ALIASES" "${TG_TF_DEFAULT_REGISTRY_HOST:-none}"; then
-    problem "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$consequence. $remedy"
+    variable_problem terragrunt "TG_TF_DEFAULT_REGISTRY_HOST is not the mirror, so for tfr:/// Terragrunt asks another registry$consequence."
   elif contains "${URL#*://}" /; then
     root=https://$TG_TF_DEFAULT_REGISTRY_HOST/.well-known/terraform.json
     contains "$(request -f "$root" 2>/dev/null || :)" "$URL/registry/" ||
@@ -38,10 +72,7 @@ check_terragrunt() {
 
 check_tenv() {
   has tenv || return 0
-  for variable in $VARIABLES; do
-    case $variable in TG_TF_*) continue ;; esac
-    is_listed "$(env)" "$variable" || problem "${variable%%=*} is not as the set-up has set it, so tenv may go past the mirror. $remedy"
-  done
+  check_variables tenv TFENV_ TOFUENV_ TG_REMOTE TG_INSTALL_ TG_LIST_ || return 0
 }
 
 # Runs a client in the scratch directory, and sets $output.
@@ -58,35 +89,45 @@ judge() {
     confirmed=$((confirmed + 1))
     say "ok: $2 reached the mirror"
   elif ! printf '%s\n' "$output" | grep -Eq "0\.$CHECK_MARK\.$1([^0-9]|\$)"; then
-    problem "$2 did not reach the mirror. $4$NEWLINE$(indent "$output" | tail -n 12)"
+    report_unreached "$2" "$4"
   elif is_listed "$REGISTRIES" "$3" && ! is_listed "$TOKEN_REGISTRIES" "$3"; then
     say "warning: $2 reached the mirror without a valid token. $3 needs its own: log in there."
   elif [ -n "$3" ] && contains "$NEWLINE$(env)" "$NEWLINE$(print_token_variable "$3")="; then
-    problem "$2 reached the mirror without a valid token. $(print_token_variable "$3") is set, and overrides all files."
+    problem_of "token of $3" "$2 reached the mirror without a valid token. $(print_token_variable "$3") is set, and overrides all files."
   else
     without_token=$without_token$2$NEWLINE
+  fi
+}
+
+# Arguments: the client's request in words, and a hint.
+report_unreached() {
+  if [ -z "$2" ] && [ -n "$AUTHORITY" ] && [ "$system" != darwin ] && [ "${SSL_CERT_FILE:-}" != "$directory/ca-bundle.pem" ] &&
+    contains "$output" certificate; then
+    variable_problem authority "$1 did not reach the mirror, whose CA is not trusted: SSL_CERT_FILE does not name $directory/ca-bundle.pem."
+  else
+    problem_of "${2:-unreached}" "$1 did not reach the mirror. $2$NEWLINE$(indent "$output" | tail -n 12)"
   fi
 }
 
 print_token_variable() { printf 'TF_TOKEN_%s' "$1" | sed 's/-/__/g; s/\./_/g'; }
 
 check_cli() {
-  cli=$1
-  before=$problems
+  cli=$1 is_misled=''
   # A client whose files lead elsewhere is not run: it would send the token there.
   for registry in $REGISTRIES; do
     file=$(find_cli_file "$cli" "host$(quote_for_hcl "$registry")")
     if [ -n "$file" ] && contains "$(print_without_comments "$file")" "$(quote_for_hcl "$URL/registry/$registry/v1/modules/")"; then continue; fi
+    is_misled=yes
     if [ -n "${TF_CLI_CONFIG_FILE:-${TERRAFORM_CONFIG:-}}" ]; then
       variable=${TF_CLI_CONFIG_FILE:+TF_CLI_CONFIG_FILE}
-      problem "$cli reads only ${TF_CLI_CONFIG_FILE:-$TERRAFORM_CONFIG}, because ${variable:-TERRAFORM_CONFIG} is set, and that file does not lead $registry to the mirror. Unset the variable, or use --job."
+      problem_of override "$cli reads only ${TF_CLI_CONFIG_FILE:-$TERRAFORM_CONFIG}, because ${variable:-TERRAFORM_CONFIG} is set, and that file does not lead $registry to the mirror. Unset the variable, or use --job."
     elif [ -n "$file" ]; then
-      problem "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
+      problem_of "$registry in $file" "for $cli, the host block in $file leads $registry elsewhere, with any token for that name. Remove the block."
     else
-      problem "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
+      problem_of setup "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
     fi
   done
-  [ "$problems" = "$before" ] || return 0
+  [ -z "$is_misled" ] || return 0
 
   file=$(find_cli_file "$cli" provider_installation)
   for kind in modules providers; do
@@ -115,17 +156,16 @@ check_cli() {
 check_git() {
   for host in $GIT_HOSTS; do
     if is_listed "$direct" "$host"; then continue; fi
-    before=$problems
     for spelling in "https://$host/" "ssh://git@$host/" "git@$host:"; do
       run_client git ls-remote --get-url "$spelling$CHECK_NAMESPACE/n1"
       if [ "$output" = "$URL/git/$host/$CHECK_NAMESPACE/n1" ]; then continue; fi
       # Only the files are named, because a URL in git's configuration may have a password.
       run_client git config --show-origin --get-regexp '^url\..*\.insteadof$'
       files=$(printf '%s\n' "$output" | grep -F " $spelling" | cut -f1 | grep -Fv "$directory/gitconfig" | sort -u || :)
-      problem "git does not lead $spelling to the mirror. ${files:+An insteadOf in ${files#file:} goes first. Remove it, or use --direct $host. }${files:+$NEWLINE}$remedy"
-      break
+      if [ -n "$files" ]; then problem "git does not lead $spelling to the mirror. An insteadOf in ${files#file:} goes first. Remove it, or use --direct $host."
+      else problem_of setup "git does not lead $spelling to the mirror. Run the set-up."; fi
+      continue 2
     done
-    [ "$problems" = "$before" ] || continue
     run_client git ls-remote "https://$host/$CHECK_NAMESPACE/n1"
     judge 1 "git's request for $host" '' "${GIT_SSL_CAINFO:+GIT_SSL_CAINFO is set, and overrides the CA of the set-up.}"
   done
@@ -134,14 +174,10 @@ check_git() {
 check() {
   mkdir "$scratch/check"
   confirmed=0 without_token=''
-  remedy="Run the set-up, and open a new shell after it."
   check_terragrunt_bypasses
   check_terragrunt
   check_tenv
   check_installed
-  if [ -n "$AUTHORITY" ] && [ "$system" != darwin ] && [ "${SSL_CERT_FILE:-}" != "$directory/ca-bundle.pem" ]; then
-    say "note: SSL_CERT_FILE does not name $directory/ca-bundle.pem, so the system has to trust the mirror's CA"
-  fi
   if [ -e "$HOME/.terraform.d" ]; then had_folder=yes; else had_folder=''; fi
   for program in tofu terraform; do if has $program; then check_cli $program; fi; done
   # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
@@ -152,7 +188,7 @@ check() {
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then
     problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/, or sign in with: tofu login REGISTRY}.$NEWLINE$(indent "$without_token")"
   fi
-  [ "$problems" = 0 ] || fail "the check has found problems: $problems"
+  [ "$problems" = 0 ] || { roll_back; fail "the check has found problems: $problems"; }
   if [ -n "$without_token" ]; then
     say "The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:"
     for registry in $TOKEN_REGISTRIES; do say "  tofu login $registry"; done

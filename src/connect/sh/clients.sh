@@ -39,7 +39,7 @@ print_as_hcl() {
         } else if (isLabelled && depth <= 2) {
           if (item ~ /^"/) printf "\n%s %s", type, item
           else if (depth == 2 && (item == "{" || item == "}")) printf " %s", item
-        } else if (depth > 1 || (depth == 1 && item != ",")) printf " %s", item == ":" ? "=" : item
+        } else if (depth > 1 || (depth == 1 && item != ",")) printf " %s", (item == ":" ? "=" : item)
         if (item == "{" || item == "[") depth++
         last = item
       }

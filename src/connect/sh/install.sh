@@ -121,9 +121,9 @@ check_installed() {
     if [ ! -x "$path" ] || [ "$(print_sha256 "$path")" != "${entry%% *}" ]; then
       problem "$path is missing, or has changed since it was installed. Remove it, and run the set-up with --install."
     elif [ "$path" = "$directory/bin/$name" ] && [ "$(command -v "$name" || :)" != "$path" ]; then
-      problem "PATH does not lead $name to $path. Read $directory/env last."
+      variable_problem PATH "PATH does not lead $name to $path."
     elif contains "$path" "$directory/tflint-plugins/" && [ "${TFLINT_PLUGIN_DIR:-}" != "$directory/tflint-plugins" ]; then
-      problem "tflint does not find $name, because TFLINT_PLUGIN_DIR is not $directory/tflint-plugins. Read $directory/env last."
+      variable_problem tflint "tflint does not find $name, because TFLINT_PLUGIN_DIR is not $directory/tflint-plugins."
     fi
   done
 }

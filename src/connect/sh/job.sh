@@ -6,7 +6,7 @@ set_up_job() {
   done
   announce "write the configuration and the variables into $directory" '' || return 0
   earlier=$(print_job_configuration)
-  mkdir -p "$directory"
+  make_directory "$directory"
   write "$directory/before.tfrc" "$earlier"
   write_own_files
   write "$directory/larder.tfrc" "$earlier$NEWLINE$(print_cli_configuration)"

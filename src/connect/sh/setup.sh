@@ -23,7 +23,8 @@ USAGE
 }
 
 set -efu
-set +x # a trace would show the token
+set +axC # the user's options: an export or a trace would show the token, and noclobber would keep scratch files
+unset CDPATH GREP_OPTIONS TAR_OPTIONS UNZIP UNZIPOPT
 
 # The mirror fills these in. Lists have one item on each line.
 URL='@URL@'
@@ -55,6 +56,7 @@ END='# Larder: end'
 . ./token.sh
 . ./clients.sh
 . ./files.sh
+. ./rollback.sh
 . ./changes.sh
 . ./job.sh
 . ./wanted.sh
@@ -64,6 +66,7 @@ END='# Larder: end'
 # The options, and what they ask for
 
 action=setup is_dry='' is_job='' is_github='' skips_check='' install='' downloads='' direct='' token='' terminal='' problems=0
+rollback='' saved_paths='' saved_count=0 causes=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
 while [ $# -gt 0 ]; do
@@ -107,7 +110,7 @@ if [ "$(cat "$directory/url" 2>/dev/null || :)" = "$URL" ]; then
 fi
 
 scratch=$(mktemp -d)
-trap 'rm -rf "$scratch"; [ -z "$terminal" ] || stty "$terminal" </dev/tty' EXIT
+trap 'roll_back; rm -rf "$scratch"; [ -z "$terminal" ] || stty "$terminal" </dev/tty' EXIT
 trap 'exit 130' HUP INT TERM
 if [ -n "$AUTHORITY" ]; then
   system_bundle=$(find_system_bundle)
@@ -116,6 +119,7 @@ if [ -n "$AUTHORITY" ]; then
 fi
 
 if [ "$action" = check ]; then
+  check_mirror
   if [ -f "$directory/url" ] && [ ! -f "$directory/token" ]; then leave_git_alone_without_token; fi
   check
   exit
@@ -134,7 +138,10 @@ fi
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 install_downloads
-if [ -n "$is_job" ] && [ -z "$is_dry" ]; then hand_over_variables; fi
+if [ -n "$is_job" ] && [ -z "$is_dry" ]; then
+  hand_over_variables
+  rollback= # the job has the variables now, so their files have to stay
+fi
 for registry in $UNKNOWN_REGISTRIES; do
   say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
 done
@@ -149,7 +156,8 @@ if [ -z "$skips_check" ]; then
   . "$directory/env"
   check
 fi
+[ "$problems" = 0 ] || exit 1
+rollback=
 [ -n "$is_job" ] || say "Open a new shell, or run: . $env_file${NEWLINE}To take it all back: sh $(quote_for_sh "$directory/setup.sh") --undo"
-[ "$problems" = 0 ]
-exit
+exit 0
 }

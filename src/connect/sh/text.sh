@@ -4,6 +4,8 @@
 say() { printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' | sed 's/^\([[:space:]]*:\):/\1 :/; s/##\([a-z]*\[\)/# #\1/g' >&2; }
 fail() { say "error: $*"; exit 1; }
 problem() { say "problem: $*"; problems=$((problems + 1)); }
+# Reports only the first problem of each cause. Arguments: a name for the cause, and the message.
+problem_of() { is_listed "$causes" "$1" || { causes=$causes$NEWLINE$1; problem "$2"; }; }
 has() { command -v "$1" >/dev/null 2>&1; }
 contains() { case $1 in *"$2"*) return 0 ;; esac; return 1; }
 is_listed() { contains "$NEWLINE$1$NEWLINE" "$NEWLINE$2$NEWLINE"; }

@@ -190,7 +190,7 @@ describe('what cannot be made safe', async () => {
     expect(readFileSync(join(machine.home, '.larder-setup/url'), 'utf8')).toBe(`${larder.url}\n`);
     await larder.stop();
     const { exitCode, output } = await check();
-    expect(output).toContain("tofu's request for modules of registry.opentofu.org did not reach the mirror");
-    expect([exitCode, output.includes('ok:')]).toEqual([1, false]);
+    expect(output).toMatch(/^error: the mirror at \S+ does not answer \(curl: .*--undo\n$/);
+    expect(exitCode).toBe(1);
   });
 });

@@ -312,7 +312,7 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
       const commands = ['setup --job ../job --no-check', '. ../job/env', 'tenv'];
       const variables = (await machine.run(commands, { PATH })).output.match(/^TG_REMOTE.*/gm);
       const { output } = await machine.run(['setup --check'], { PATH });
-      return [variables, output.includes('TG_REMOTE is not as the set-up has set it')];
+      return [variables, /not as the set-up sets them: .*TG_REMOTE/.test(output)];
     };
     expect(await printVariables(larder)).toEqual([
       [`TG_REMOTE=${larder.url}/tools/github.com`, `TG_REMOTE_PASSWORD=${TOKEN}`, 'TG_REMOTE_USER=token'],

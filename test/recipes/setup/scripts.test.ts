@@ -28,7 +28,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'curl', 'dash', 'busybox', 'shellcheck', 'nginx');
+const test = testWith('terraform', 'tofu', 'curl', 'dash', 'busybox', 'shellcheck', 'nginx', 'original-awk');
 const larder = await startMirror({ access: WITH_TOKENS });
 const script = `${(await larder.get('/setup.sh')).body}`;
 const WITH_TOKEN = { LARDER_TOKEN: TOKEN };
@@ -51,7 +51,8 @@ describe('setup.sh', () => {
 
   test.for(['dash', 'bash', 'busybox'])('with %s: a dry run, two runs and --undo', async (shell) => {
     const programs = ['curl', 'git', 'tofu', 'bash'];
-    const PATH = shell === 'busybox' ? createBusyBoxPath(programs) : `${createPath(programs)}:/usr/bin:/bin`;
+    const ofMacOS = shell === 'bash' ? { awk: 'exec original-awk "$@"' } : {};
+    const PATH = shell === 'busybox' ? createBusyBoxPath(programs) : `${createPath(programs, ofMacOS)}:/usr/bin:/bin`;
     const machine = withScript(HOMES.used, { PATH });
     const run = (options: string, variables = {}) =>
       machine.run(`${shell === 'busybox' ? 'sh' : shell} -s -- ${options} <../setup.sh`, variables);
@@ -205,6 +206,7 @@ describe('setup.sh', () => {
         'mkdir',
         'rm',
         'mv',
+        'cp',
       ]),
       ...WITH_TOKEN,
     };
