@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { CACHES, TOOL_FILES } from '../terraform/file-kinds.ts';
 import { quoteForSh } from '../text.ts';
 import { quoteForPowerShell } from './quote.ts';
 import {
@@ -16,18 +17,7 @@ import {
 /** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
 export const CHECK_NAMESPACE = 'larder-setup-check';
 
-/** The files that `--install DIRECTORY` reads. Of two in one directory that name the same tool, the first counts. */
-const VERSION_FILES = [
-  '.terraform-version',
-  '.opentofu-version',
-  '.terragrunt-version',
-  '.tflint-version',
-  '.packer-version',
-  'mise.local.toml',
-  '.mise.toml',
-  'mise.toml',
-  '.tool-versions',
-];
+const { tflint: TFLINT_FILES, ...VERSION_FILES } = TOOL_FILES;
 
 /** How each language includes a file, and writes a string in which nothing has a meaning. */
 const LANGUAGES = {
@@ -74,7 +64,9 @@ export function fillTemplate(template: string, language: Language, connection: C
     GIT_REWRITES: gitRewrites(connection),
     GIT_SECTION: gitSection(connection),
     VARIABLES: Object.entries(variables(connection)).map(([name, value]) => `${name}=${value}`),
-    VERSION_FILES,
+    VERSION_FILES: Object.values(VERSION_FILES).flat(),
+    TFLINT_FILES,
+    CACHES,
     CHECK_NAMESPACE,
     CHECK_MARK: `${checkMark(url)}`,
   };

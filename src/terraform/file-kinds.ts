@@ -1,12 +1,48 @@
+import { escapeRegExp } from '../address/wildcards.ts';
+
+/** The names of mise's files without their endings, the one that takes precedence first. */
+const MISE_NAMES = [
+  '.mise',
+  'mise',
+  '.rtx',
+  'mise/config',
+  '.mise/config',
+  '.config/mise',
+  '.config/mise/mise',
+  '.config/mise/config',
+];
+const MISE_VARIANTS = ['.*.local', '.*', '.local', ''].flatMap((variant) => MISE_NAMES.map((name) => name + variant));
+
+/**
+ * The files that name programs, for the commands and for both set-up scripts. Of two version files in one directory that
+ * name the same program, the scripts take the first. In mise's files, `.*.` stands for the name of an environment.
+ */
+export const TOOL_FILES = {
+  cliVersion: ['.terraform-version', '.opentofu-version'],
+  toolVersion: [
+    ...['terragrunt', 'tflint', 'packer', 'terramate', 'atmos'].map((name) => `.${name}-version`),
+    '.tfswitchrc',
+    '.tgswitchrc',
+  ],
+  mise: [
+    ...MISE_VARIANTS.map((name) => `${name}.toml`),
+    ...['mise', '.mise', '.config/mise'].map((directory) => `${directory}/conf.d/*.toml`),
+    ...MISE_VARIANTS.map((name) => `${name}.lock`),
+  ],
+  toolVersions: ['.tool-versions'],
+  // Other names than `.tflint.hcl` are given to `--config`.
+  tflint: ['', '.*', '_*', '-*'].flatMap((variant) => [`.tflint${variant}.hcl`, `.tflint${variant}.json`]),
+};
+
 /** What a file says about the needs of a job, by its name. The first pattern that matches counts. */
 const KINDS = [
   ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
-  ['cliVersion', /^\.(?:terraform|opentofu)-version$/],
-  ['toolVersion', /^\.(?:terragrunt|tflint|packer)-version$/],
-  ['toolVersions', /^\.tool-versions$/],
-  ['mise', /^\.?mise(?:\.[\w.-]+)?\.(?:toml|lock)$/], // also `mise.local.toml` and `mise.ENVIRONMENT.toml`
-  ['tflint', /^\.tflint(?:[._-].*)?\.(?:hcl|json)$/], // other names than `.tflint.hcl` are given to `--config`
+  ['cliVersion', matchAny(TOOL_FILES.cliVersion)],
+  ['toolVersion', matchAny(TOOL_FILES.toolVersion)],
+  ['toolVersions', matchAny(TOOL_FILES.toolVersions)],
+  ['mise', matchAny(TOOL_FILES.mise)],
+  ['tflint', matchAny(TOOL_FILES.tflint)],
   ['repository', /^\.git$/], // an empty entry that marks the top of a repository
   ['module', /\.(?:tf|tofu)(?:\.json)?$/],
   ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
@@ -25,15 +61,19 @@ export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion'
 
 export const LOCK_FILE = '.terraform.lock.hcl';
 
-/** The files of mise that only their directory tells from those of other programs. */
-const IN_MISE_DIRECTORY = /(?:^|\/)\.?mise\/(?:config(?:\.[\w.-]+)?\.(?:toml|lock)|conf\.d\/[^/]+\.toml)$/;
-
 /** Directories that hold what tools have fetched. */
-const CACHES = new Set(['.git', '.terraform', '.terragrunt-cache', '.external_modules', '.infracost', 'node_modules']);
+export const CACHES = ['.git', '.terraform', '.terragrunt-cache', '.external_modules', '.infracost', 'node_modules'];
 
 export function kindOf(path: string): FileKind | undefined {
   const name = path.slice(path.lastIndexOf('/') + 1);
-  return KINDS.find(([, pattern]) => pattern.test(name))?.[0] ?? (IN_MISE_DIRECTORY.test(path) ? 'mise' : undefined);
+  // Only their directory tells some files of mise from those of other programs.
+  return KINDS.find(([kind, pattern]) => pattern.test(kind === 'mise' ? path : name))?.[0];
+}
+
+/** Returns an expression for the paths that end with one of the patterns, in which `*` stands for a part of a name. */
+function matchAny(patterns: readonly string[]): RegExp {
+  const sources = patterns.map((pattern) => pattern.split('*').map(escapeRegExp).join('[^/]*'));
+  return new RegExp(`(?:^|/)(?:${sources.join('|')})$`);
 }
 
 /** Returns the directory for which a tool file holds: that of the file, or the one that has `.config/` or `mise/`. */
@@ -43,7 +83,7 @@ export function scopeOf(path: string): string {
 }
 
 export function isCache(directoryName: string): boolean {
-  return CACHES.has(directoryName);
+  return CACHES.includes(directoryName);
 }
 
 /** Returns whether the CLIs read a file of variables without `-var-file`. */

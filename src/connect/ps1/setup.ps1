@@ -48,6 +48,8 @@ $GitRewrites = '@GIT_REWRITES@'
 $GitSection = '@GIT_SECTION@' # the header of git's settings for the mirror
 $MirrorVariables = @(Split-Lines '@VARIABLES@') # NAME=VALUE
 $VersionFiles = @(Split-Lines '@VERSION_FILES@') # of two that name one tool, the first counts
+$TflintFiles = @(Split-Lines '@TFLINT_FILES@')
+$Caches = @(Split-Lines '@CACHES@') # directories that are not searched
 $CheckNamespace = '@CHECK_NAMESPACE@'
 $CheckMark = '@CHECK_MARK@'
 
@@ -55,6 +57,7 @@ $CheckMark = '@CHECK_MARK@'
 . $PSScriptRoot/files.ps1
 . $PSScriptRoot/rollback.ps1
 . $PSScriptRoot/changes.ps1
+. $PSScriptRoot/secrets.ps1
 . $PSScriptRoot/wanted.ps1
 . $PSScriptRoot/install.ps1
 . $PSScriptRoot/check.ps1

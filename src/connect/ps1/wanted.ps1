@@ -1,67 +1,5 @@
 # What -Install asks for. The mirror reads the files and chooses the versions; POST /setup/tools describes its answer.
 
-# Returns the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
-function Get-MiseTools($path) {
-  $table = $name = $inTable = ''
-  $text = (Read-Text $path) -replace '\r', "`n" -replace '(?sm)(?:^|[ \t])#[^\n]*|=[ \t]*("""|'''''').*?\1'
-  foreach ($line in Split-Lines $text) {
-    if (-not $name -and $line -match '^\s*\[+([^\]]*)') { $table = ($Matches[1] -replace '[\s"'']') + '.'; continue }
-    if (-not $name -and ($line -replace '^(\s*"[^"[]*)\[[^\]"]*\]', '$1') -match '^([^=]*)=(.*)') {
-      $written, $line = $Matches[1], $Matches[2]
-      $isQuoted = $table -ceq 'tools.' -and $written -match '^\s*["'']'
-      $key = $table + $written -replace '[\s"'']' -creplace '\.version$'
-      if ($key -cmatch '^tools\.[\w.:/-]+$' -and ($isQuoted -or $key -notmatch '\..*\.')) { $name = $key.Substring(6) }
-    }
-    if (-not $name -or $line -match '^[\s[]*$') { continue }
-    if ($line -match '^[\s[]*\{') { $inTable = $true }
-    if ($inTable) {
-      if ($line -cmatch '^(?:.*[{,\s])?version\s*=(.*)') { $line = $Matches[1] } elseif ($line -match '\}[\],\s]*$') { $line = '"latest"' } else { continue }
-    }
-    "$name $(if ($line -match '"[^"]+"|\x27[^\x27]+\x27') { $Matches[0] -replace '[\s"'']' } else { '(empty-or-not-in-quotes)' })"
-    $name = $inTable = ''
-  }
-}
-
-# Returns a version file without comments, options, the user and query of URLs, templates, and what tools are built from.
-function Get-Versions($text) {
-  $text = $text -replace '#[^\r\n]*|\[[\w. -]+=[^\]\r\n]*\]?' -replace '\{[{%][^\r\n]*', '{{...}}'
-  $text -replace '://(?:\S*@)?([^\s?]*)\S*', '://$1' -creplace '(\s(?:path|ref|branch|tag|rev):)\S*', '$1'
-}
-
-# Returns a configuration of tflint, which may have keys for a cloud, with placeholders for all words and strings but those
-# that concern installing. Punctuation and line ends stay, so that a syntax error keeps its line.
-function Read-WithoutSecrets($file) {
-  $tokens = '(?:#|//).*|/\*[\s\S]*?(?:\*/|\z)|<<-?([\w-]+)(?=\n)[\s\S]*?(?:\n[ \t]*\1(?=[ \t]*(?:\n|\z))|\z)|' +
-    '"(?:\$\{[^}\n]*\}|[^"\\\n]|\\.)*("?)|([^\s"#{}\[\](),=:?!<>&|+*/%]+)|[\s\S]'
-  # A path has a line for each block type, label, argument and value that leads to a token.
-  $allowed = '^\n(plugin(\n.*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n.*)?)?)?|' +
-    'config(\nplugin_dir(\n.*)?)?|tflint(\nrequired_version(\n.*)?)?)\z'
-  $path = ''
-  $opened = New-Object Collections.Stack
-  $opened.Push($path)
-  $sent = foreach ($found in [regex]::Matches(((Read-Text $file) -replace '\r'), $tokens)) {
-    $token, $marker, $closingQuote, $word = $found.Groups
-    $token = $token.Value
-    $lineEnds = $token -replace '[^\n]'
-    if ($marker.Success) { "<<-EOT$lineEnds$(if ($token.EndsWith($marker.Value)) { 'EOT' })" }
-    elseif ($token.StartsWith('/*')) { "/*$lineEnds$(if ($token.EndsWith('*/')) { '*/' })" }
-    elseif ($token -match '^(#|//)') { continue }
-    elseif ($closingQuote.Value -or $word.Success) {
-      $path += "`n" + $token.Replace('"', '')
-      if (($path -cmatch $allowed -and -not $token.Contains('${')) -or $token -cmatch '^(true|false|null|for|in|if)$') { $token }
-      elseif ($closingQuote.Value) { '"(not sent)"' }
-      elseif ($token -match '^[\d-]') { '0' }
-      else { "x$($found.Index)" }
-    } else {
-      if ($token -in '{', '[') { $opened.Push($path) }
-      if ($token -in '}', ']' -and $opened.Count -gt 1) { $null = $opened.Pop() }
-      if ($token -in '}', ']', ',' -or ($token -eq "`n" -and $file -notlike '*.json')) { $path = $opened.Peek() }
-      $token.Substring(0, 1) # of a string without an end, only the quote
-    }
-  }
-  $sent -join ''
-}
-
 # Returns the lines of what the mirror finds in a text.
 function Request-Tools($origin, $format, $text) {
   $sent = Join-Path $Scratch 'sent'
@@ -105,12 +43,26 @@ function Add-Downloads($origin, $lines, $pluginDirectory = '', $boundary = '') {
   }
 }
 
+# Returns the version files of one directory, the one that takes precedence first. Lock files are left out, and so are
+# the files of environments that MISE_ENV does not name.
+function Get-VersionFiles($folder) {
+  $environments = @("$env:MISE_ENV".Split(',') | Where-Object { $_ })
+  [Array]::Reverse($environments)
+  $paths = foreach ($pattern in $VersionFiles -notlike '*.lock') {
+    if ($pattern.Contains('.*.')) { $environments | ForEach-Object { Join-Path $folder $pattern.Replace('*', $_) }; continue }
+    if (-not $pattern.EndsWith('/*.toml')) { Join-Path $folder $pattern; continue }
+    $inner = Join-Path $folder $pattern.Replace('/*.toml', '')
+    if ([IO.Directory]::Exists($inner)) { [IO.Directory]::GetFiles($inner, '*.toml') | Sort-Object -Descending }
+  }
+  $paths | Where-Object { [IO.File]::Exists($_) } | ForEach-Object { [IO.Path]::GetFullPath($_) }
+}
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
 function Read-VersionFiles($folder) {
   for (; $folder; $folder = [IO.Path]::GetDirectoryName($folder)) {
-    foreach ($format in $VersionFiles) {
-      $file = Join-Path $folder $format
-      if (-not [IO.File]::Exists($file)) { continue }
+    foreach ($file in Get-VersionFiles $folder) {
+      $ReadFiles.Add($file)
+      $format = [IO.Path]::GetFileName($file)
       $text = Read-Text $file
       if ($format -like '*.toml') { $format, $text = '.tool-versions', (@(Get-MiseTools $file) -join "`n") }
       Add-Downloads $file (Request-Tools $file $format (Get-Versions $text))
@@ -119,12 +71,17 @@ function Read-VersionFiles($folder) {
   }
 }
 
-# Returns the configurations of tflint in a directory and below it.
-function Find-TflintFiles($folder) {
-  [IO.Directory]::GetFiles($folder, '.tflint*') -cmatch '\.(hcl|json)$'
-  foreach ($item in Get-ChildItem -LiteralPath $folder -Directory) {
-    if ($item.Name -notmatch '^\.|^node_modules$' -and -not $item.LinkType) { Find-TflintFiles $item.FullName }
+function Get-AllFiles($folder) {
+  [IO.Directory]::GetFiles($folder) | Sort-Object
+  foreach ($item in Get-ChildItem -LiteralPath $folder -Directory -Force) {
+    if ($Caches -cnotcontains $item.Name -and -not $item.LinkType) { Get-AllFiles $item.FullName }
   }
+}
+
+# Returns the paths that end with one of the patterns.
+function Select-Files($paths, $patterns) {
+  $sources = $patterns | ForEach-Object { [regex]::Escape($_).Replace('/', '[/\\]').Replace('\*', '[^/\\]*') }
+  @($paths) -cmatch "[/\\]($($sources -join '|'))$"
 }
 
 # Returns the directory in which tflint looks for plugins when it runs in a folder; nothing when the set-up may not write there.
@@ -151,6 +108,7 @@ function Read-TflintFiles($files, $namedFile, $here) {
     $plugins = $boundary = ''
     if ($lines -like 'plugin *') {
       $folder = if ($file -eq $namedFile) { $here } else { [IO.Path]::GetDirectoryName($file) }
+      $folder = $folder -creplace '[/\\]\.(config|github[/\\]linters)$' # tflint runs above these, with --config
       $plugins = Get-PluginDirectory $file "$($lines -like 'plugin-dir *' -replace '^plugin-dir ')" $folder $default
       if (-not $plugins) { continue }
       # The user has chosen these places, and the checkout has chosen any other.
@@ -171,10 +129,14 @@ function Find-Downloads {
     if (-not [IO.Directory]::Exists($folder)) { throw "-Install ${wanted}: there is no such directory" }
     $folder
   })
+  $ReadFiles = New-Object 'Collections.Generic.List[string]'
   foreach ($folder in $folders) { Read-VersionFiles $folder }
+  $allFiles = @($folders | ForEach-Object { Get-AllFiles $_ })
+  $unread = @(Select-Files $allFiles $VersionFiles | Where-Object { -not $ReadFiles.Contains($_) }) -join "`n    "
+  if ($unread) { Write-Line "note: these files were not read, because they are lock files, or are for another directory or MISE_ENV:`n    $unread" }
   if ($folders -or $Destinations.Contains((Join-Path (Get-OwnPath bin) tflint))) {
     $named = if ($env:TFLINT_CONFIG_FILE) { [IO.Path]::Combine($here, $env:TFLINT_CONFIG_FILE) }
-    $files = @($named | Where-Object { $_ }) + @($folders | ForEach-Object { Find-TflintFiles $_ })
+    $files = @($named | Where-Object { $_ }) + @(Select-Files $allFiles $TflintFiles)
     if (-not $folders -and -not $named) { $files = @(Join-Path $here .tflint.hcl | Where-Object { Test-Exists $_ }) }
     Read-TflintFiles $files $named $here
   }

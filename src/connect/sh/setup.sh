@@ -43,6 +43,8 @@ GIT_REWRITES='@GIT_REWRITES@'
 GIT_SECTION='@GIT_SECTION@'               # the header of git's settings for the mirror
 VARIABLES='@VARIABLES@'                   # NAME=VALUE
 VERSION_FILES='@VERSION_FILES@'           # of two that name one tool, the first counts
+TFLINT_FILES='@TFLINT_FILES@'
+CACHES='@CACHES@'                         # directories that are not searched
 CHECK_NAMESPACE='@CHECK_NAMESPACE@'
 CHECK_MARK='@CHECK_MARK@'
 
@@ -59,6 +61,7 @@ END='# Larder: end'
 . ./rollback.sh
 . ./changes.sh
 . ./job.sh
+. ./secrets.sh
 . ./wanted.sh
 . ./install.sh
 . ./check.sh

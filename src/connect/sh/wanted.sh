@@ -1,81 +1,5 @@
 # What --install asks for. The mirror reads the files and chooses the versions; POST /setup/tools describes its answer.
 
-# Prints the [tools] of a mise.toml as lines of .tool-versions. Nothing else leaves the machine: [env] may have secrets.
-print_mise_tools() {
-  LC_ALL=C tr -cd '\t\r\n -~' <"$1" | tr '\r' '\n' | awk '
-    function unquote(text) { gsub(/[ \t"\047]/, "", text); return text }
-    closing { if (index($0, closing)) closing = ""; next }
-    { line = $0; sub(/(^|[ \t])#.*/, "", line) }
-    match(line, /=[ \t]*("""|\047\047\047)/) {
-      closing = substr(line, RSTART + RLENGTH - 3, 3)
-      if (index(substr($0, RSTART + RLENGTH), closing)) closing = ""
-      next
-    }
-    !name && line ~ /^[ \t]*\[/ { table = unquote(line); gsub(/^\[+|\].*/, "", table); table = table "."; next }
-    !name && line ~ /=/ {
-      isQuoted = table == "tools." && line ~ /^[ \t]*["\047]/
-      if (isQuoted) sub(/\[[^]"]*\]"/, "\"", line)
-      key = table unquote(substr(line, 1, index(line, "=") - 1))
-      line = substr(line, index(line, "=") + 1)
-      sub(/\.version$/, "", key)
-      if (key ~ /^tools\.[-A-Za-z0-9_.:\/]+$/ && (isQuoted || key !~ /\..*\./)) name = substr(key, 7)
-    }
-    !name || line ~ /^[ \t[]*$/ { next }
-    line ~ /^[ \t[]*[{]/ { inTable = 1 }
-    inTable {
-      if (!sub(/^(.*[{, \t])?version[ \t]*=/, "", line)) { if (line !~ /[}][], \t]*$/) next; line = "\"latest\"" }
-    }
-    { print name, (match(line, /"[^"]+"|\047[^\047]+\047/) ? unquote(substr(line, RSTART, RLENGTH)) : "(empty-or-not-in-quotes)"); name = ""; inTable = 0 }'
-}
-
-# Prints a version file without comments, options, the user and query of URLs, templates, and what tools are built from.
-print_versions() {
-  to_end="[^$(printf '\r')]*" # a line may end with a carriage return alone
-  LC_ALL=C tr -d '\000' | LC_ALL=C sed -E '1s/^[^ -~[:space:]]+//
-    s/#'"$to_end"'//g; s/\[[-A-Za-z0-9_. ]+=[^]]*]?//g; s/[{][{%]'"$to_end"'/{{...}}/g
-    s,://[^[:space:]]*@,://,g; s,(://[^[:space:]?]*)[^[:space:]]*,\1,g
-    s/([[:space:]](path|ref|branch|tag|rev):)[^[:space:]]*/\1/g'
-}
-
-# Prints a configuration of tflint, which may have keys for a cloud, with placeholders for all words and strings but those
-# that concern installing. Punctuation and line ends stay, so that a syntax error keeps its line. Argument: its format.
-print_without_secrets() {
-  LC_ALL=C tr -d '\000\r' | LC_ALL=C awk -v format="$1" '
-    function take(size) { token = substr(rest, 1, size); rest = substr(rest, size + 1); return token }
-    # A path has a line for each block type, label, argument and value that leads to a token.
-    function mask(placeholder,  name) {
-      name = token; gsub(/"/, "", name); path = path "\n" name
-      if (token ~ /^(true|false|null|for|in|if)$/) return token
-      if (index(token, "${")) return placeholder
-      if (path ~ /^\nplugin(\n[^\n]*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n[^\n]*)?)?)?$/) return token
-      return path ~ /^\n(config(\nplugin_dir(\n[^\n]*)?)?|tflint(\nrequired_version(\n[^\n]*)?)?)$/ ? token : placeholder
-    }
-    NR == 1 { sub(/^[^ -~]+/, "") }
-    heredoc { if (NF == 1 && $1 == heredoc) heredoc = ""; print (heredoc ? "" : "EOT"); next }
-    {
-      if (format != ".tflint.json" && !inComment) path = opened[depth + 0]
-      rest = $0; sent = ""
-      while (rest != "") {
-        if (inComment) {
-          if (!index(rest, "*/")) break
-          take(index(rest, "*/") + 1); inComment = 0; sent = sent "*/"
-        } else if (rest ~ /^(#|\/\/)/) break
-        else if (rest ~ /^\/\*/) { inComment = 1; sent = sent take(2) }
-        else if (rest ~ /^<<-?[-A-Za-z0-9_]+$/) { heredoc = rest; sub(/^<<-?/, "", heredoc); sent = sent "<<-EOT"; break }
-        else if (match(rest, /^"([$][{][^}]*[}]|[^"\\]|\\.)*"/)) { take(RLENGTH); sent = sent mask("\"(not sent)\"") }
-        else if (rest ~ /^"/) { sent = sent "\""; break }
-        else if (match(rest, /^[^][ \t"#{}(),=:?!<>&|+*\/%]+/)) { take(RLENGTH); sent = sent mask(token ~ /^[-0-9]/ ? "0" : "x" (++count)) }
-        else {
-          sent = sent take(1)
-          if (index("{[", token)) opened[++depth] = path
-          if (index("}]", token) && depth) depth--
-          if (index("}],", token)) path = opened[depth + 0]
-        }
-      }
-      print sent
-    }'
-}
-
 # Sets $answer to what the mirror finds in $scratch/sent. Arguments: where that is from, and its format.
 ask_for_tools() {
   ask "/setup/tools?format=$2" -H 'Content-Type: application/octet-stream' --data-binary "@$scratch/sent"
@@ -119,13 +43,27 @@ LINE
   done
 }
 
+# Prints the version files of one directory, the one that takes precedence first. Lock files are left out, and so are
+# the files of environments that MISE_ENV does not name.
+list_version_files() (
+  environments=$(printf '%s\n' "${MISE_ENV:-}" | tr , '\n' | sed '1!G;h;$!d')
+  for pattern in $VERSION_FILES; do
+    case $pattern in
+      *.lock) ;;
+      *'.*.'*) for name in $environments; do printf '%s\n' "$1/${pattern%%\**}$name${pattern#*\*}"; done ;;
+      *'/*.toml') (set +f && printf '%s\n' "$1/${pattern%/*}"/*.toml) | LC_ALL=C sort -r ;;
+      *) printf '%s\n' "$1/$pattern" ;;
+    esac
+  done
+)
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
 read_version_files() {
   folder=$1
   while :; do
-    for format in $VERSION_FILES; do
-      file=${folder%/}/$format
+    for file in $(list_version_files "${folder%/}"); do
       [ -f "$file" ] || continue
+      format=${file##*/} read_files=$read_files$NEWLINE$file
       [ -r "$file" ] || fail "cannot read $file"
       case $format in
         *.toml) format=.tool-versions && print_mise_tools "$file" | print_versions ;;
@@ -140,11 +78,22 @@ read_version_files() {
   done
 }
 
-# Prints the configurations of tflint in a directory and below it.
-list_tflint_files() {
-  has find || fail 'looking for .tflint.hcl needs find'
-  find "$1/." -name "*$NEWLINE*" -prune -o \( -name '.tflint*.hcl' -o -name '.tflint*.json' \) -print \
-    -o \( -name '.?*' -o -name node_modules \) -prune | sed 's|/\./|/|' | sort
+# Prints the files in a directory and below it that fit one of the patterns. Arguments: the directory, and the patterns.
+find_files() {
+  top=$1 patterns=$2
+  set -- -name "*$NEWLINE*"
+  for cache in $CACHES; do set -- "$@" -o -name "$cache"; done
+  set -- \( "$@" \) -prune
+  for pattern in $patterns; do
+    case $pattern in */*) set -- "$@" -o -path "*/$pattern" -print ;; *) set -- "$@" -o -name "$pattern" -print ;; esac
+  done
+  find "$top/." "$@" | sed 's|/\./|/|' | sort
+}
+
+# Names the version files in a directory and below it that warm reads, but that do not count for this installation.
+name_unread_files() {
+  unread=$(for file in $(find_files "$1" "$VERSION_FILES"); do is_listed "$read_files" "$file" || printf '%s\n' "$file"; done)
+  [ -z "$unread" ] || say "note: these files were not read, because they are lock files, or are for another directory or MISE_ENV:$NEWLINE$(indent "$unread")"
 }
 
 # Sets $plugins to the directory in which tflint looks, and $boundary to the working directory if $plugins is relative to that.
@@ -179,6 +128,7 @@ read_tflint_files() {
     print_without_secrets $format <"$file" >"$scratch/sent"
     ask_for_tools "$file" $format
     if [ "$file" = "$named_tflint_file" ]; then folder=$PWD; else folder=${file%/*}; fi
+    folder=${folder%/.config} && folder=${folder%/.github/linters} # tflint runs above these, with --config
     if contains "$NEWLINE$answer" "${NEWLINE}plugin "; then choose_plugin_directory "$file" "$folder" || continue; fi
     add_downloads "$file" "${plugins:-}" "${boundary:-}"
   done
@@ -186,7 +136,7 @@ read_tflint_files() {
 
 # Sets $downloads, with a line KIND VERSION SHA256 URL_PATH DESTINATION for each file. Changes nothing.
 plan_downloads() {
-  destinations='' tflint_files='' folders='' named_tflint_file=''
+  destinations='' tflint_files='' folders='' named_tflint_file='' read_files=''
   for wanted in $install; do
     case $wanted in
       .* | /*) folders=$folders$(cd -- "$wanted" 2>/dev/null && pwd)$NEWLINE || fail "--install $wanted: there is no such directory" ;;
@@ -198,9 +148,11 @@ plan_downloads() {
     esac
   done
   for project in $folders; do
+    has find || fail "--install $project needs find"
     read_version_files "$project"
-    tflint_files=$tflint_files$(list_tflint_files "$project")$NEWLINE
+    tflint_files=$tflint_files$(find_files "$project" "$TFLINT_FILES")$NEWLINE
   done
+  for project in $folders; do name_unread_files "$project"; done
   if [ -n "$folders" ] || is_listed "$destinations" "$directory/bin/tflint"; then
     case ${TFLINT_CONFIG_FILE:=} in '') ;; /*) named_tflint_file=$TFLINT_CONFIG_FILE ;; *) named_tflint_file=$PWD/$TFLINT_CONFIG_FILE ;; esac
     if [ -z "$folders$named_tflint_file" ] && [ -f .tflint.hcl ]; then tflint_files=$PWD/.tflint.hcl; fi

@@ -1,6 +1,7 @@
 /**
  * Removes secrets from tflint's configuration, in which `variables` and the keys of the AWS plugin are usual. Runs in
- * browsers, too. The set-up scripts do the same in `wanted.sh` and `wanted.ps1`.
+ * browsers, too. The set-up scripts do the same in `secrets.sh` and `secrets.ps1`, and
+ * `test/support/tool-secrets-table.ts` has the cases for all three.
  */
 import type { ConfigFile } from '../input.ts';
 

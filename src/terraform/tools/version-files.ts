@@ -18,7 +18,7 @@ export function withoutVersionSecrets({ path, text }: ConfigFile): ConfigFile {
 
 /** Reads a file such as `.terragrunt-version`, which holds a version, a constraint or `latest`. */
 export function readVersionFile({ path, text }: ConfigFile): ToolFile {
-  const [, name = ''] = /\.([a-z]+)-version$/.exec(path) ?? [];
+  const name = /\.([a-z]+)-version$/.exec(path)?.[1] ?? (path.endsWith('.tfswitchrc') ? 'terraform' : 'terragrunt');
   const version = text.trim();
   const constraints = /^latest(?:-stable)?$/.test(version) ? '' : (parsePrefix(version) ?? parseConstraints(version));
   return { entries: [{ name, version, constraints }], problems: [], notes: [] };

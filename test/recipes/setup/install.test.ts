@@ -217,6 +217,29 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
     expect(snapshot(machine.home)).toEqual(before);
   });
 
+  test('the files that warm reads are read in hidden directories too, and the others are named', async () => {
+    const machine = await create(shell, {
+      '.config/.tflint.hcl': `config {\n  plugin_dir = "plugins"\n}\n${plugin()}`,
+      '.github/linters/.tflint.hcl': plugin('0.2.0'),
+      '.config/mise.toml': '[tools]\nterragrunt = "1.0.6"\ntflint = "9.9.9"\n"npm:@acme/lint" = "1"',
+      '.config/mise/conf.d/scan.toml': '[tools]\ntrivy = "0.70"',
+      'mise.ci.toml': '[tools]\ntflint = "0.62.1"',
+      'mise.production.toml': '[tools]\ntflint = "9.9.9"',
+      'mise.lock': '',
+      'live/.terragrunt-version': '0.99.0',
+    });
+    const { exitCode, output } = await machine.run(['setup --job ../job --no-check --install .'], { MISE_ENV: 'ci' });
+    expect(exitCode, output).toBe(0);
+    expect(output.match(/(?<=^installed ).*/gm)).toEqual([
+      ...['tflint 0.62.1', 'terragrunt 1.0.6', 'trivy 0.70.0'],
+      ...['tflint-ruleset-aws 0.1.0', 'tflint-ruleset-aws 0.2.0'],
+    ]);
+    expect(existsSync(join(machine.project, 'plugins', pluginPath()))).toBe(true);
+    expect(output).toContain('npm:@acme/lint is not mirrored here');
+    const unread = output.match(/(?<=^ {4}\S*\/project\/).*/gm)?.sort();
+    expect(unread).toEqual(['live/.terragrunt-version', 'mise.lock', 'mise.production.toml']);
+  });
+
   test('plugins go where tflint looks for them', async () => {
     const withDirectory = (directory: string) => `config {\n  plugin_dir = "${directory}"\n}\n${plugin()}`;
     const machine = await create(shell, {
