@@ -133,6 +133,7 @@ class Planner {
     for (const [index, { directory, clients, unit, isChild }] of roots.entries()) {
       onProgress?.(`${index} of ${roots.length} modules followed`);
       if (isChild && context.reached.has(directory)) continue;
+      this.programs.addRoot(directory);
       for (const cli of this.chooseClients(clients)) await new Init(context, cli, directory).run(tree, unit);
     }
     const opened = new Set([...stacks.opened.flat(), ...roots.flatMap(({ unit }) => unit?.opened ?? [])]);
@@ -150,7 +151,7 @@ class Planner {
         for (const cli of this.chooseClients(told)) await new Init(this.context, cli, file.path).addLocked(file, true);
       }
     }
-    await this.programs.addWanted();
+    await this.programs.addWanted(tree);
   }
 
   /** Adds what operators list themselves. */

@@ -13,13 +13,11 @@ import type { Problem } from '../terraform/input.ts';
 import { filesOf } from '../terraform/roots.ts';
 import type { ToolEntry } from '../terraform/tools/entries.ts';
 import { readToolFile } from '../terraform/tools/read.ts';
+import { describeSelection, findRequiredVersions, select, withRequiredVersions } from '../terraform/tools/tfenv.ts';
 import { parseConstraints } from '../terraform/tools/version-files.ts';
 import { unavailable } from './findings.ts';
 import type { InitContext } from './init.ts';
 import type { RecordedProgram } from './recorded.ts';
-
-/** How many of the programs that are not mirrored the note names. */
-const LISTED_NAMES = 20;
 
 /** mise installs OpenTofu through GitHub's API, so it needs that repository as a tool. Other installers need the CLI. */
 const TOFU_AT_GITHUB = 'github:opentofu/opentofu';
@@ -30,6 +28,8 @@ interface Wanted extends ToolEntry {
   readonly program: Cli | Tool;
   readonly file: string;
 }
+
+type Request = Pick<ToolEntry, 'only' | 'selection'> & { readonly constraints: string };
 
 /** Adds the programs that a job installs before `init` to the findings: CLIs, tools, and tflint's plugins. */
 export class Programs {
@@ -42,6 +42,8 @@ export class Programs {
   private readonly chosenIn = new Map<string, Set<string>>();
   /** The first file that names each program that is not mirrored. */
   private readonly notMirrored = new Map<string, string>();
+  /** The directories in which a CLI runs. */
+  private readonly roots: string[] = [];
   private readonly byName = new Map<string, { program: Cli | Tool | undefined }>();
 
   constructor(
@@ -68,46 +70,65 @@ export class Programs {
 
   /** Returns whether a version file in or above a directory chooses a version of a program. */
   isChosen(program: Cli | Tool, directory: string): boolean {
-    const directories = this.chosenIn.get(`${program}`);
-    for (let level = 0; directories && level < MAX_LEVELS; level += 1) {
-      if (directories.has(posix.join(directory, ...Array(level).fill('..')))) return true;
-    }
-    return false;
+    return listUpwards(directory).some((above) => this.chosenIn.get(`${program}`)?.has(above));
+  }
+
+  /** Notes a directory in which a CLI runs, because its `required_version` may choose the version of that CLI. */
+  addRoot(directory: string): void {
+    this.roots.push(directory);
   }
 
   /** Adds what the files that were read ask for. */
-  async addWanted(): Promise<void> {
+  async addWanted(tree: FileTree): Promise<void> {
     const { findings } = this.context;
+    const rootsByFile = await this.groupRoots();
     for (const wanted of this.wanted) {
-      const { program, constraints, file, isRequirement, only } = wanted;
+      const { program, file, isRequirement, followsModule } = wanted;
       if (isRequirement && this.isChosen(program, scopeOf(file))) continue;
-      if (constraints === undefined) findings.report([explainVersion(wanted)]);
-      else await this.add(program, constraints, file, only);
+      for (const directory of rootsByFile.get(file) ?? [scopeOf(file)]) {
+        const entry = followsModule ? withRequiredVersions(wanted, listRequired(tree, directory, program)) : wanted;
+        if (entry.constraints === undefined) findings.report([explainVersion({ ...wanted, ...entry })]);
+        else await this.add(program, { ...entry, constraints: entry.constraints }, file);
+      }
     }
     if (this.notMirrored.size > 0) findings.notes.add(describeNotMirrored(this.notMirrored));
   }
 
   /** Adds a CLI that an operator lists. @throws INVALID_ADDRESS */
   addCli(name: string, constraints: string): Promise<void> {
-    return this.add(parseCli(name, this.config), constraints);
+    return this.add(parseCli(name, this.config), { constraints });
   }
 
   /** Adds a tool that an operator lists, also as `latest` or `v1.2.3`. @throws INVALID_ADDRESS */
   addTool(name: string, version: string): Promise<void> {
-    return this.add(Tool.parse(name), version === 'latest' ? '' : (parseConstraints(version) ?? version));
+    const constraints = version === 'latest' ? '' : (parseConstraints(version) ?? version);
+    return this.add(Tool.parse(name), { constraints });
   }
 
   /** Adds what an earlier plan has recorded. @throws INVALID_ADDRESS */
-  replay({ kind, name, constraints, only }: RecordedProgram): Promise<void> {
-    return this.add(kind === 'clis' ? parseCli(name, this.config) : Tool.parse(name), constraints, '', only);
+  replay({ kind, name, ...request }: RecordedProgram): Promise<void> {
+    return this.add(kind === 'clis' ? parseCli(name, this.config) : Tool.parse(name), request);
+  }
+
+  /** Returns the roots in and below the directory of each version file that follows `required_version`. */
+  private async groupRoots(): Promise<Map<string, string[]>> {
+    const files = new Map<string, string[]>();
+    for (const { file, followsModule } of this.wanted)
+      if (followsModule) remember(files, scopeOf(file), (): string[] => []).push(file);
+    const groups = new Map<string, string[]>();
+    for (const root of files.size > 0 ? this.roots : []) {
+      await this.context.parser.pause();
+      for (const file of listUpwards(root).flatMap((above) => files.get(above) ?? []))
+        remember(groups, file, (): string[] => []).push(root);
+    }
+    return groups;
   }
 
   /**
-   * Adds the newest version of a program that satisfies the constraints.
+   * Adds the version of a program that a request chooses.
    * @param file that asks for the program; empty for what operators list themselves
-   * @param only as in `ToolEntry`
    */
-  private async add(program: Cli | Tool, constraints: string, file = '', only?: readonly string[]): Promise<void> {
+  private async add(program: Cli | Tool, { constraints, only, selection }: Request, file = ''): Promise<void> {
     const { parser, resolver, findings, recording } = this.context;
     await parser.pause();
     const isInstalledOn = (platform = ''): boolean =>
@@ -116,14 +137,19 @@ export class Programs {
     const isCli = program instanceof Cli;
     if (isCli) this.clis.add(program.name);
     const name = isCli ? program.name : `${program}`;
-    recording?.programs.push({ kind: isCli ? 'clis' : 'tools', name, constraints, only });
-    const all = constraints ? [constraints] : [];
+    recording?.programs.push({ kind: isCli ? 'clis' : 'tools', name, constraints, only, selection });
+    const written = selection ? describeSelection(constraints, selection) : constraints;
     try {
-      const items = await (isCli ? resolver.archives(program, all) : resolver.releaseFiles(program, constraints));
+      const wanted = selection
+        ? await resolver.chooseRelease(program, written, (versions) => select(versions, constraints, selection))
+        : constraints;
+      const items = await (isCli
+        ? resolver.archives(program, wanted ? [wanted] : [])
+        : resolver.releaseFiles(program, wanted));
       for (const item of items) if (isInstalledOn(item.fields.subject.platform)) findings.add(item, file);
     } catch (error) {
       const kind = isCli ? 'provider' : 'tool'; // the API calls a CLI a provider
-      findings.add(unavailable({ kind, address: `${program}`, constraints: all }, error), file);
+      findings.add(unavailable({ kind, address: `${program}`, constraints: written ? [written] : [] }, error), file);
     }
   }
 
@@ -155,6 +181,18 @@ export class Programs {
   }
 }
 
+/** Returns a directory and those above it, the nearest first. */
+function listUpwards(directory: string): string[] {
+  return Array.from({ length: MAX_LEVELS }, (_, level) => posix.join(directory, ...Array(level).fill('..')));
+}
+
+/** Returns the values of `required_version` that a CLI finds in a directory. */
+function listRequired(tree: FileTree, directory: string, cli: Cli | Tool): string[] {
+  const isRead = (path: string): boolean => cli === Cli.TOFU || !/\.tofu(?:\.json)?$/.test(path);
+  const files = filesOf(tree.filesIn(directory), 'module').filter(({ path }) => isRead(path));
+  return files.flatMap(({ text }) => findRequiredVersions(text));
+}
+
 function explainVersion({ program, name, version, file, line }: Wanted): Problem {
   const option = program instanceof Cli ? `--cli '${program.name} VERSION'` : `--tool '${program.path} VERSION'`;
   const cause = `the version of ${name} cannot be evaluated: ${JSON.stringify(version.slice(0, 60))}`;
@@ -162,9 +200,8 @@ function explainVersion({ program, name, version, file, line }: Wanted): Problem
 }
 
 function describeNotMirrored(files: ReadonlyMap<string, string>): string {
-  const names = [...files].slice(0, LISTED_NAMES).map(([name, file]) => `${name.slice(0, 200)} (${file})`);
-  const others = files.size > LISTED_NAMES ? ` and ${files.size - LISTED_NAMES} more` : '';
-  return `not mirrored here, so jobs have to get them elsewhere: ${names.join(', ')}${others}; an operator can list tools in tools.releases`;
+  const names = [...files].map(([name, file]) => `${name.slice(0, 200)} (${file})`);
+  return `not mirrored here, so jobs have to get them elsewhere: ${names.join(', ')}; an operator can list tools in tools.releases`;
 }
 
 /** @throws INVALID_ADDRESS */

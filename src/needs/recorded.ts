@@ -4,6 +4,7 @@
  */
 import type { CliName, Problem } from '../terraform/input.ts';
 import type { Needs } from '../terraform/needs.ts';
+import type { Selection } from '../terraform/tools/entries.ts';
 
 /** What one run of `init` needs before it has fetched any module. Its constraints and those of its modules count together. */
 export interface RecordedInit {
@@ -20,6 +21,7 @@ export interface RecordedProgram {
   readonly constraints: string;
   /** As in `ToolEntry`. */
   readonly only?: readonly string[] | undefined;
+  readonly selection?: Selection | undefined;
 }
 
 /** A plan fills it while it reads the files. */

@@ -1,6 +1,6 @@
 import type { Module, Platform } from '../address/address.ts';
 import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
-import type { Tool } from '../address/tool.ts';
+import { Tool } from '../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../address/version.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
@@ -99,6 +99,17 @@ export class Resolver {
     }));
   }
 
+  /** Returns the version that `pick` takes from the list of a CLI or a tool. @throws why no version can be chosen */
+  chooseRelease(
+    program: Program | Tool,
+    description: string,
+    pick: (versions: Version[]) => Version | undefined,
+  ): Promise<Version> {
+    const open = () => (program instanceof Tool ? this.mirror.openTool(program) : this.mirror.openProvider(program));
+    // `releaseFiles` keeps a list without prereleases under the plain address.
+    return this.choose(`${program}`, description, (suffices) => open().versions(suffices), pick, `all of ${program}`);
+  }
+
   /** Returns the stored archives that `init` would refuse, because a lock file has none of their hashes. */
   async mismatches({ provider, version, hashes }: LockEntry, file: string): Promise<Item[]> {
     if (hashes.length === 0) return [];
@@ -165,10 +176,11 @@ export class Resolver {
     constraints: string,
     list: (suffices?: (versions: Version[]) => boolean) => Promise<{ value: Offer }>,
     pick: (versions: Version[]) => Version | undefined,
+    listKey = address,
   ): Promise<Version> {
     return remember(this.choices, `${address} ${constraints}`, async () => {
       const suffices = (versions: Version[]): boolean => pick(versions) !== undefined;
-      const known = (await remember(this.offers, address, () => list())).value;
+      const known = (await remember(this.offers, listKey, () => list())).value;
       const hasFit = suffices([...known.versions, ...known.withheld].map(({ version }) => version));
       // The release may be newer than the cached list.
       const { versions, withheld } = hasFit ? known : (await list(suffices)).value;

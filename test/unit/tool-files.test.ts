@@ -40,7 +40,7 @@ test.for([
   ['>= 0.90, < 1.0', '>= 0.90, < 1.0'],
   ['1.1.0-rc1', '1.1.0-rc1'],
   ['latest', ''],
-  ['latest:^0.9', undefined],
+  ['latest:^(0', undefined],
   ['min-required', undefined],
   ['1.0.6\n1.0.7', undefined],
   ['', undefined],

@@ -1,19 +1,19 @@
 # A set-up that fails restores what it has changed, which may be the files of an earlier set-up.
 
-$Saved = New-Object 'Collections.Generic.List[object]' # the last change first
+$Rollback = New-Object 'Collections.Generic.List[object]' # the last change first
 $SavedVariables = [Environment]::GetEnvironmentVariables()
 
 # Notes the state of a path, a variable or a certificate before its first change in this run.
 function Save-State($kind, $path) {
-  if ($Saved | Where-Object { $_.Kind -eq $kind -and $_.Path -ceq $path }) { return }
+  if ($Rollback | Where-Object { $_.Kind -eq $kind -and $_.Path -ceq $path }) { return }
   $before = $null
   if ($kind -eq 'variable') {
     $before = Get-UserVariable $path
   } elseif ([IO.File]::Exists($path)) {
-    $before = Join-Path $Scratch "saved-$($Saved.Count)"
+    $before = Join-Path $Scratch "saved-$($Rollback.Count)"
     [IO.File]::Copy($path, $before)
   }
-  $Saved.Insert(0, @{ Kind = $kind; Path = "$path"; Before = $before })
+  $Rollback.Insert(0, @{ Kind = $kind; Path = "$path"; Before = $before })
 }
 
 function Restore-Step($kind, $path, $before) {
@@ -26,8 +26,8 @@ function Restore-Step($kind, $path, $before) {
 
 # Restores the saved states, and the variables of this process.
 function Restore-State {
-  if (-not $Saved.Count) { return }
-  $unrestored = @(foreach ($step in $Saved) { try { Restore-Step $step.Kind $step.Path $step.Before } catch { $step.Path } })
+  if (-not $Rollback.Count) { return }
+  $unrestored = @(foreach ($step in $Rollback) { try { Restore-Step $step.Kind $step.Path $step.Before } catch { $step.Path } })
   foreach ($name in @([Environment]::GetEnvironmentVariables().Keys)) {
     if (-not $SavedVariables.Contains($name)) { [Environment]::SetEnvironmentVariable($name, [NullString]::Value) }
     elseif ([Environment]::GetEnvironmentVariable($name) -cne $SavedVariables[$name]) { [Environment]::SetEnvironmentVariable($name, $SavedVariables[$name]) }

@@ -108,7 +108,7 @@ try {
   if ($Install) { Find-Downloads }
   if ($Job) { Install-ForJob } else { Install-ForUser }
   foreach ($download in $Downloads) { Install-Download $download }
-  if ($Job) { $Saved.Clear() } # the job has the variables now, so their files have to stay
+  if ($Job) { $Rollback.Clear() } # the job has the variables now, so their files have to stay
   foreach ($registry in $UnknownRegistries) {
     Write-Line "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
   }
@@ -119,7 +119,7 @@ try {
   if ($DryRun) { return }
   if (-not $NoCheck) { Test-Setup }
   if ($Problems.Count) { throw 'not everything could be set up' }
-  $Saved.Clear()
+  $Rollback.Clear()
   if (-not $Job) { Write-Line "To take it all back: & ([scriptblock]::Create((Get-Content -Raw $(Format-ForPowerShell (Get-OwnPath setup.ps1))))) -Undo" }
 } finally {
   Restore-State

@@ -57,15 +57,27 @@ function Get-VersionFiles($folder) {
   $paths | Where-Object { [IO.File]::Exists($_) } | ForEach-Object { [IO.Path]::GetFullPath($_) }
 }
 
+# Returns a line for each required_version of a module. $format is the name of the version file.
+function Get-RequiredVersions($folder, $format) {
+  $endings = @{ '.opentofu-version' = 'tf|tofu'; '.terraform-version' = 'tf'; '.tfswitchrc' = 'tf' }[$format]
+  if (-not $endings) { return }
+  foreach ($file in [IO.Directory]::GetFiles($folder) -cmatch "[/\\][^./\\][^/\\]*\.($endings)(\.json)?$") {
+    [regex]::Matches((Read-Text $file), '(?m)^(?:[^#/\n]*[^\w#/\n])?required_version"?[ \t]*[=:][ \t]*("[^"\n]*")') |
+      ForEach-Object { "`nrequired_version = $($_.Groups[1].Value)" }
+  }
+}
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
-function Read-VersionFiles($folder) {
-  for (; $folder; $folder = [IO.Path]::GetDirectoryName($folder)) {
+function Read-VersionFiles($project) {
+  for ($folder = $project; $folder; $folder = [IO.Path]::GetDirectoryName($folder)) {
     foreach ($file in Get-VersionFiles $folder) {
       $ReadFiles.Add($file)
       $format = [IO.Path]::GetFileName($file)
       $text = Read-Text $file
       if ($format -like '*.toml') { $format, $text = '.tool-versions', (@(Get-MiseTools $file) -join "`n") }
-      Add-Downloads $file (Request-Tools $file $format (Get-Versions $text))
+      $text = Get-Versions $text
+      if ($text -cmatch '^\s*(latest-allowed|min-required)') { $text += -join @(Get-RequiredVersions $project $format) }
+      Add-Downloads $file (Request-Tools $file $format $text)
     }
     if (Test-Exists (Join-Path $folder .git)) { return }
   }

@@ -57,6 +57,20 @@ list_version_files() (
   done
 )
 
+# Prints each required_version of a module. Arguments: its directory, and the name of the version file.
+print_required_versions() (
+  case $2 in .opentofu-version) endings='tf tofu' ;; .terraform-version | .tfswitchrc) endings=tf ;; *) exit 0 ;; esac
+  IFS=' '
+  set +f
+  for ending in $endings; do
+    for module_file in "$1"/*."$ending" "$1"/*."$ending".json; do
+      [ -f "$module_file" ] || continue
+      echo
+      LC_ALL=C sed -nE 's|^([^#/]*[^A-Za-z0-9_#/])?required_version"?[[:space:]]*[=:][[:space:]]*("[^"]*").*|required_version = \2|p' "$module_file"
+    done
+  done
+)
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
 read_version_files() {
   folder=$1
@@ -69,6 +83,7 @@ read_version_files() {
         *.toml) format=.tool-versions && print_mise_tools "$file" | print_versions ;;
         *) print_versions <"$file" ;;
       esac >"$scratch/sent"
+      if grep -Eq '^[[:space:]]*(latest-allowed|min-required)' "$scratch/sent"; then print_required_versions "$1" "$format" >>"$scratch/sent"; fi
       ask_for_tools "$file" "$format"
       add_downloads "$file"
     done

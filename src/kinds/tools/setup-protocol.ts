@@ -9,8 +9,9 @@ import type { Client } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
 import { Parser, type Workers } from '../../terraform/parser.ts';
-import type { ToolEntry, ToolFile } from '../../terraform/tools/entries.ts';
+import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entries.ts';
 import { readToolFile } from '../../terraform/tools/read.ts';
+import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
 import { decodeText, printable } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
@@ -97,7 +98,7 @@ function refuseIfUnreadable({ problems: [problem], entries }: ToolFile): void {
  * @param isRequired whether that is an error
  */
 async function describeEntry(
-  { name, version: written, constraints, plugin }: ToolEntry,
+  { name, version: written, constraints, selection, plugin }: ToolEntry,
   program: Cli | Tool | undefined,
   open: OpenProgram,
   isRequired: boolean,
@@ -115,7 +116,7 @@ async function describeEntry(
   if (constraints === undefined)
     return `error ${id} ${JSON.stringify(written.slice(0, 60))} is no version of ${name}; name one, such as 1.2.3`;
   try {
-    const version = await chooseVersion(program, constraints, open);
+    const version = await chooseVersion(program, constraints, selection, open);
     return isCli ? `cli ${id} ${version}` : `${isPlugin ? 'plugin' : 'tool'} ${id} ${version} ${program}`;
   } catch (error) {
     if (!(error instanceof LarderError)) throw error;
@@ -124,11 +125,22 @@ async function describeEntry(
 }
 
 /** Asks for no list when the version is exact. @throws NOT_FOUND, or why the only versions that fit are withheld */
-async function chooseVersion(program: Cli | Tool, constraints: string, open: OpenProgram): Promise<Version> {
+async function chooseVersion(
+  program: Cli | Tool,
+  constraints: string,
+  selection: Selection | undefined,
+  open: OpenProgram,
+): Promise<Version> {
   const exact = constraints.replace(/^=\s*/, '');
   if (isVersion(exact)) return exact;
   const { value, stale } = await open(program).offer();
   const pick = (listed: readonly Pick<ListedVersion, 'version' | 'isPrerelease'>[]): Version | undefined => {
+    if (selection)
+      return select(
+        listed.map(({ version }) => version),
+        constraints,
+        selection,
+      );
     const versions = listed.filter(({ isPrerelease }) => !isPrerelease).map(({ version }) => version);
     return program instanceof Cli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
   };

@@ -1,5 +1,12 @@
 import type { Problem } from '../input.ts';
 
+/** How a version is taken from a list where that is not the newest release within the constraints. */
+export interface Selection {
+  /** A regular expression, which replaces the constraints. */
+  readonly pattern?: string;
+  readonly isOldest?: boolean;
+}
+
 /** One version of a program that a file names. Whether the mirror has such a program is decided later. */
 export interface ToolEntry {
   /** As version managers write it: `terragrunt`, `aqua:OWNER/REPO`, or the `source` of a tflint plugin. */
@@ -8,6 +15,9 @@ export interface ToolEntry {
   readonly version: string;
   /** The same in the syntax of the CLIs; empty for the newest version, undefined when it cannot be evaluated. */
   readonly constraints: string | undefined;
+  readonly selection?: Selection | undefined;
+  /** Whether the version depends on the `required_version` of the module in which the CLI runs. */
+  readonly followsModule?: boolean;
   readonly line?: number | undefined;
   /** The label of a tflint `plugin` block. */
   readonly plugin?: string;

@@ -3,9 +3,10 @@ import { type ConfigFile, problemOf } from '../input.ts';
 import type { Parser } from '../parser.ts';
 import type { ToolFile } from './entries.ts';
 import { readMise } from './mise.ts';
+import { readVersionFile } from './tfenv.ts';
 import { readTflintConfig } from './tflint.ts';
 import { withoutTflintSecrets } from './tflint-secrets.ts';
-import { readToolVersions, readVersionFile, withoutVersionSecrets } from './version-files.ts';
+import { readToolVersions, withoutVersionSecrets } from './version-files.ts';
 
 /** These files are read in the main thread. */
 const MAX_LENGTH = 2 ** 18;

@@ -16,14 +16,6 @@ export function withoutVersionSecrets({ path, text }: ConfigFile): ConfigFile {
   return { path, text: plain };
 }
 
-/** Reads a file such as `.terragrunt-version`, which holds a version, a constraint or `latest`. */
-export function readVersionFile({ path, text }: ConfigFile): ToolFile {
-  const name = /\.([a-z]+)-version$/.exec(path)?.[1] ?? (path.endsWith('.tfswitchrc') ? 'terraform' : 'terragrunt');
-  const version = text.trim();
-  const constraints = /^latest(?:-stable)?$/.test(version) ? '' : (parsePrefix(version) ?? parseConstraints(version));
-  return { entries: [{ name, version, constraints }], problems: [], notes: [] };
-}
-
 /** Reads `.tool-versions`. Each line has a name and one or more versions, all of which are installed. */
 export function readToolVersions({ path, text }: ConfigFile): ToolFile {
   const found: ToolFile = { entries: [], problems: [], notes: [] };
@@ -62,7 +54,7 @@ export function parseConstraints(text: string): string | undefined {
 }
 
 /** Reads one version. Version managers take `1.11` for its newest patch, and `1` for its newest minor version. */
-function parsePrefix(text: string): string | undefined {
+export function parsePrefix(text: string): string | undefined {
   const [, prefix] = /^v?(\d{1,15}(?:\.\d{1,15})?)\.?$/.exec(text) ?? [];
   return prefix === undefined ? canonicalVersion(text) : `~> ${prefix}.0`;
 }

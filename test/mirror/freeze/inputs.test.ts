@@ -67,7 +67,7 @@ test.for<[name: string, problem: string, Texts?]>([
       { 'a.tf': call(`git::${start}/acme/leaf.git`) },
     ],
   ),
-  ['a version that is computed', '--cli', { '.terraform-version': 'min-required' }],
+  ['a version that is computed', '--cli', { '.terraform-version': '$TERRAFORM_VERSION' }],
 ])('%s is not checked, and the rest is', async ([name, problem, files]) => {
   const directory = files
     ? writeFiles({ ...files, 'app/main.tf': 'provider "null" {}' })

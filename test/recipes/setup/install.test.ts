@@ -240,6 +240,19 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
     expect(unread).toEqual(['live/.terragrunt-version', 'mise.lock', 'mise.production.toml']);
   });
 
+  test('min-required follows the required_version of the directory, and nothing else of it is sent', async () => {
+    const machine = await create(shell, {
+      '.opentofu-version': asOnWindows('min-required\n'),
+      '.terragrunt-version': 'latest:^0\\.99\\.[0-9]\\+$',
+      'live/a.tf': '# required_version = "9.9.9"\nterraform { required_version = ">= 1.0" } # SECRET',
+      'live/b.tofu.json': '{"locals": {"a": "SECRET"}, "terraform": {"required_version": ">= 1.11.5", "b": "SECRET"}}',
+    });
+    const { output } = await machine.run(['setup --dry-run --install ./live']);
+    expect(output.match(/(?<=would install )\S+ \S+/g), output).toEqual(['tofu 1.11.5', 'terragrunt 0.99.0']);
+    expect(machine.uploaded()).toContain('min-required');
+    expect(machine.uploaded()).not.toContain('SECRET');
+  });
+
   test('plugins go where tflint looks for them', async () => {
     const withDirectory = (directory: string) => `config {\n  plugin_dir = "${directory}"\n}\n${plugin()}`;
     const machine = await create(shell, {
