@@ -266,7 +266,10 @@ test('tells an upstream in trouble from a disk that is full and from a missing g
     hint: expect.stringMatching(/the disk is full.*larder purge.*limits\.disk/),
   });
   vi.stubEnv('PATH', scratch);
-  await expect(pack(git('acme/net.git')).finally(vi.unstubAllEnvs)).rejects.toThrow('spawn git ENOENT');
+  await expect(pack(git('acme/net.git')).finally(vi.unstubAllEnvs)).rejects.toMatchObject({
+    message: 'git cannot be started: spawn git ENOENT',
+    hint: expect.stringContaining('install git'),
+  });
 });
 
 test('ends git and leaves nothing when aborted', async () => {

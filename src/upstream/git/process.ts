@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -68,7 +69,7 @@ export async function* streamGit(
   });
   const ended = new Promise((resolve) => child.once('error', resolve).once('close', resolve));
   const { pid } = child;
-  if (!pid) throw new GitError(`${await ended}`);
+  if (!pid) throw explainFailedStart(directory, (await ended) as NodeJS.ErrnoException);
   setPriority(pid, Math.min(getPriority() + NICE_INCREMENT, constants.priority.PRIORITY_LOW));
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text) => {
@@ -94,6 +95,13 @@ export async function* streamGit(
     signal?.removeEventListener('abort', kill);
     kill();
   }
+}
+
+/** Node.js says ENOENT both for a missing git and for a missing directory. Only the latter is a fault of the repository. */
+function explainFailedStart(directory: string, cause: NodeJS.ErrnoException): LarderError {
+  if (!existsSync(directory)) return new GitError(`${cause}`);
+  const hint = cause.code === 'ENOENT' ? 'install git on the PATH of the mirror' : undefined;
+  return new LarderError('STORAGE', `git cannot be started: ${cause.message}`, { hint, cause });
 }
 
 /**
