@@ -10,6 +10,7 @@ import { DiskFiles } from '../../src/storage/files.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { startInProcess } from '../support/in-process.ts';
+import { createUpstreamClient } from '../support/parts.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';
@@ -131,7 +132,7 @@ test('the table has a row for every route of every protocol', () => {
   const kinds = createKinds({
     config,
     catalog: {},
-    upstreamClient: { github: {} },
+    upstreamClient: createUpstreamClient(),
     scratch: '',
     createLocalCache() {},
   });
