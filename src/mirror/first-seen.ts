@@ -19,6 +19,8 @@ const FIRST_LIST = 'first list';
 const COPIES = 'state/first-seen';
 const COPY_EVERY_MS = 3_600_000;
 const LOOK_AGAIN_MS = 2_000;
+/** For how many addresses dates may wait in memory until the store can be written again. */
+const MAX_UNWRITTEN = 10_000;
 
 const datesSchema = z
   .record(z.string(), z.number().nonnegative())
@@ -41,7 +43,7 @@ export class FirstSeenRecords {
   /**
    * Dates that could not be written yet. Without them, the next list would count as the first, and have no cooldown.
    */
-  private readonly unwritten = new LRUCache<string, FirstSeen>({ max: 10_000 });
+  private readonly unwritten = new Map<string, FirstSeen>();
   private readonly lastGood = new LRUCache<string, { text: string; dates: FirstSeen }>({
     maxSize: 8 * 1024 * 1024,
     sizeCalculation: ({ text }) => text.length,
@@ -62,7 +64,10 @@ export class FirstSeenRecords {
     );
   }
 
-  /** Returns the dates of all listed versions, and stores the new ones. @throws STORAGE when they cannot be read */
+  /**
+   * Returns the dates of all listed versions, and stores the new ones.
+   * @throws STORAGE when they cannot be read, or when those of a first list can be neither stored nor kept in memory
+   */
   async note(directory: string, listed: readonly ListedVersion[]): Promise<FirstSeen> {
     const record = directory.toLowerCase() + RECORD; // most registries accept any spelling of a module
     const earlier = this.unwritten.get(record); // the read may miss a write that ends meanwhile
@@ -77,6 +82,12 @@ export class FirstSeenRecords {
     seen[FIRST_LIST] ??= stored ? await this.findFirstList(directory, seen) : Date.now();
     for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
     await this.write(record, { ...seen }, reading.record);
+    const isOverLimit = !unwritten && this.unwritten.size > MAX_UNWRITTEN && this.unwritten.delete(record);
+    // With a stored record, a forgotten date only makes its version newer. Without one, it would make it count as old.
+    if (isOverLimit && !stored) {
+      const message = `the dates for the cooldown of ${directory} cannot be stored, and those of ${MAX_UNWRITTEN} other addresses already wait in memory`;
+      throw new LarderError('STORAGE', message, { hint: 'see the log for why the store cannot be written' });
+    }
     return seen;
   }
 

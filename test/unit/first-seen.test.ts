@@ -129,3 +129,19 @@ test('the time of the first list stays when versions are added, also to the reco
   const { records, note } = await start();
   expect(await records.findFirstList(DIRECTORY, await note('1.0.0', '3.0.0'))).toBeLessThanOrEqual(5);
 });
+
+test('a first list is refused rather than another forgotten when too many dates cannot be written', async () => {
+  const { files, first } = await withNewVersion();
+  const note = (name, ...versions) =>
+    first.records.note(
+      `${DIRECTORY}-${name}`,
+      versions.map((version) => ({ version })),
+    );
+  files.isFull = true;
+  for (let name = 0; name < 10_000; name += 1) await note(name, '1.0.0');
+  await expect(note('more', '1.0.0')).rejects.toThrow('cannot be stored, and those of 10000 other addresses');
+  expect((await first.note('1.0.0', '3.0.0'))['3.0.0']).toBeGreaterThan(0);
+  expect((await note(0, '1.0.0', '2.0.0'))['2.0.0']).toBeGreaterThan(0);
+  files.isFull = false;
+  expect(await note('more', '1.0.0')).toMatchObject({ '1.0.0': 0 });
+});
