@@ -1,5 +1,5 @@
 /** The cases of records, bindings and exports that the table in borders.test.ts does not reach. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { copyStore, GIT_HOST, OWN_HOST, REGISTRY, startBorders, TOKEN } from '../support/borders.ts';
@@ -66,6 +66,25 @@ test('a record that 0.4 has made from git is compared with the binding, and serv
   writeFileSync(file, '{');
   expect(await own.fetch(larder, address)).toBe('first');
   await expect(readExported()).rejects.toThrow('aws.json is damaged');
+});
+
+test('the package of an own module whose record is gone is not taken for that of the bound commit', async () => {
+  const address = `${OWN_HOST}/open/unrecorded/aws`;
+  own.publish(address, 'first');
+  await store(first, own, address);
+  const withoutRecord = (data: string) => rmSync(join(copyStore(first.data, data), own.recordOf(address)));
+  const fetching = await start(settingsOfFirst(), withoutRecord);
+  const importing = await start({ ...settingsOfFirst(), sealed: true }, withoutRecord);
+  own.publish(address, 'later');
+  for (const larder of [fetching, importing])
+    await larder.admin('POST', '/purge', { patterns: [address], rebind: true });
+
+  expect(await own.fetch(fetching, address)).toBe('later');
+  await store(fetching, own, address);
+  const directory = temporaryDirectory();
+  await fetching.command(['export', directory, address]);
+  expect(await importing.command(['import', directory])).toMatchObject({ exitCode: 0 });
+  expect(await own.fetch(importing, address)).toBe('later');
 });
 
 test('a second Larder does not store the files of another commit under a location that it has cached', async () => {

@@ -208,6 +208,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     await this.checkImport(version, exported);
     if (await this.stored.find(version)) return;
     if (binding) await this.parts.bindings.keep(this.address, version, { ...binding, directory }, 'in the export');
+    if (await this.isOfUnknownCommit(version)) await this.stored.distrust(version);
     await this.stored.importVersion(version, exported);
   }
 
@@ -278,8 +279,20 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return { ...stored, location: { ...stored.location, binding: { tag, commit, date } } };
   }
 
+  /**
+   * Whether a package of an own module has lost its record. Only the record tells its commit, so a new record must not
+   * adopt the package: the version may be bound to another commit now.
+   */
+  private async isOfUnknownCommit(version: Version): Promise<boolean> {
+    return this.parts.ownNamespaces.includes(this.address) && this.stored.hasLostRecord(version);
+  }
+
   /** Returns where the files of a version are and which package it has, from the cache or else from the origin. */
   private async release(version: Version, freshMs = this.parts.freshness.versions): Promise<ModuleRelease> {
+    if (await this.store.withoutOutage(this.isOfUnknownCommit(version))) {
+      refuseIfSealed(this.view, `record of ${this.address} ${version}`);
+      await this.stored.distrust(version);
+    }
     const load = async () => {
       const location = await this.askLocation(version);
       const hidden = hideLocation(location, this.parts.secrets);

@@ -50,6 +50,24 @@ export class StoredModule {
     if (await catalog.find(this.placeOf(copy.package).path)) await catalog.writeText(record, JSON.stringify(copy));
   }
 
+  /** Whether the package with the name of a version has its hash file, and the version has no record. */
+  async hasLostRecord(version: Version): Promise<boolean> {
+    const { catalog } = this.parts;
+    // In this order, because a request that stores the package meanwhile writes the record before the hash.
+    return (
+      (await catalog.find(this.hashPathOf(version))) !== undefined && !(await catalog.confirm(this.recordOf(version)))
+    );
+  }
+
+  /** Moves the hash file of that package to `damaged/`. Without it the package is not served, and a download replaces it. */
+  async distrust(version: Version): Promise<void> {
+    const { catalog } = this.parts;
+    const hashPath = this.hashPathOf(version);
+    await catalog.setAside(hashPath).catch(async (error) => {
+      if (await catalog.confirm(hashPath)) throw error; // otherwise another request has just moved it
+    });
+  }
+
   /** Lists the versions whose packages are stored. */
   async listVersions(): Promise<Version[]> {
     const { artifacts, catalog } = this.parts;
@@ -85,10 +103,9 @@ export class StoredModule {
     return { path, hashPath, recordedSha256: async () => SHA256.exec((await catalog.readText(hashPath)) ?? '')?.[0] };
   }
 
-  /** Writes the record and the hash of an imported version, unless the version is stored. Its package is uploaded afterwards. */
+  /** Writes the record and the hash of an imported version that is not stored. Its package is uploaded afterwards. */
   async importVersion(version: Version, exported: ExportedVersion): Promise<void> {
     const { package: name, subdir, sha256, anyCase, binding } = exported;
-    if (await this.find(version)) return;
     const { artifacts, catalog, files } = this.parts;
     const place = this.placeOf(name);
     await catalog.confirm(place.hashPath);
@@ -103,6 +120,10 @@ export class StoredModule {
     const isTwin = !anyCase && name !== `${this.address.path}/${version}` && isVersion(posix.basename(name));
     const record = { location: { subdir, binding }, package: name, anyCase, twinSha256: isTwin ? sha256 : undefined };
     await catalog.writeText(this.recordOf(version), JSON.stringify(record));
+  }
+
+  private hashPathOf(version: Version): string {
+    return this.placeOf(`${this.address.path}/${version}`).hashPath;
   }
 
   /** Records with `anyCase` are in the lower-case directory, and count for every spelling of the address. */
