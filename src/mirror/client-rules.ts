@@ -2,6 +2,7 @@ import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { LarderError } from '../errors.ts';
 import type { Client } from '../policy/client.ts';
+import { nameOf } from '../policy/kind-rules.ts';
 import type { Policy } from '../policy/policy.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
 
@@ -9,6 +10,8 @@ import { WithheldError } from '../policy/withheld-error.ts';
 export class ClientRules {
   /** The addresses that the content has moved to. Their rules apply too. */
   readonly movedTo = new Set<string>();
+  /** The addresses that the content had before. Only their blocks apply. */
+  private readonly movedFrom = new Set<string>();
 
   /**
    * @param client undefined for maintenance, to which no rule applies
@@ -31,9 +34,10 @@ export class ClientRules {
   }
 
   /** Applies the rules of other addresses from now on, except their cooldowns. @throws a refusal of the policy */
-  follow(addresses: readonly string[]): void {
-    for (const address of addresses) this.movedTo.add(address);
-    if (addresses.length > 0) this.select(this.subject.version);
+  follow(movedTo: readonly string[], movedFrom: readonly string[] = []): void {
+    for (const address of movedTo) this.movedTo.add(address);
+    for (const address of movedFrom) this.movedFrom.add(address);
+    if (movedTo.length > 0 || movedFrom.length > 0) this.select(this.subject.version);
   }
 
   /** @param since from when the age of the version counts; without it, no cooldown applies */
@@ -47,6 +51,12 @@ export class ClientRules {
       if (!(refusal instanceof WithheldError))
         return new LarderError(refusal.code, `${moved} ${refusal.message}`, refusal);
       return new WithheldError(refusal.code, `${moved} ${refusal.subject}`, refusal.reason, refusal);
+    }
+    for (const address of this.movedFrom) {
+      const block = policy.blocks.find({ ...subject, address, version });
+      if (!block) continue;
+      const reason = `blocked under an earlier name: ${block.reason}`; // that name may be private
+      return new WithheldError('BLOCKED', nameOf({ ...subject, version }), reason);
     }
     return policy.refusal(client, { ...subject, version }, since);
   }

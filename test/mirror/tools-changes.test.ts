@@ -179,6 +179,17 @@ describe('a repository that has moved', () => {
     }
   });
 
+  test('keeps the blocks of its old name under the new one', async () => {
+    await publish('acme/former', ['1.0.0', '1.0.1']);
+    github.move('acme/former', 'corp/present');
+    await store(larder, 'corp/present', ['1.0.1']);
+    await store(larder, 'acme/former', ['1.0.0']);
+    await block(larder, 'acme/former 1.0.1');
+    for (const path of [fileOf('corp/present', '1.0.1'), apiOf('corp/present', '/tags/v1.0.1')])
+      expect(await text(larder, path)).toMatch(/^410 .*present 1\.0\.1 is blocked under an earlier name: it is bad/);
+    expect(await text(larder, lineOf('corp/present', 'latest'))).toMatch(/^1\.0\.0 /);
+  });
+
   test('to an owner that is not listed is refused, and only a purge of the whole tool forgets that', async () => {
     await publish('acme/sold', ['1.0.0', '1.0.1']);
     await store(larder, 'acme/sold', ['1.0.0']);

@@ -61,8 +61,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /** Lists the addresses that the repository is known to have moved to. @throws INTEGRITY, STORAGE */
-  listMoves(): Promise<string[]> {
-    return readMoves(this.parts.catalog, this.address);
+  async listMoves(): Promise<string[]> {
+    return (await readMoves(this.parts.catalog, this.address)).movedTo;
   }
 
   /** Does what `offer` does, with the newest version first. While the mirror is sealed, names only stored files. */
@@ -296,12 +296,13 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Applies the rules of the addresses that the repository has moved to.
+   * Applies the rules of the addresses that the repository has moved to, and the blocks of those that it has moved from.
    * @param cached those that a cached answer has, for when the store fails
    * @throws a refusal of the policy; INTEGRITY
    */
   private async applyMoves(cached: readonly string[] = []): Promise<void> {
-    this.rules.follow((await this.store.withoutOutage(this.listMoves())) ?? cached);
+    const moves = await this.store.withoutOutage(readMoves(this.parts.catalog, this.address));
+    this.rules.follow(moves?.movedTo ?? cached, moves?.movedFrom);
   }
 
   /** @param cached those that the cached list has, in case their note could not be written or cannot be read */

@@ -1,9 +1,10 @@
 /**
  * Notes the addresses that a repository has moved to, after GitHub has answered for it under another name. The rules of
- * those addresses apply to it too. The note stays until the tool is purged.
+ * those addresses apply to it too. Each new address gets a note of the old one, whose blocks apply to it. A note stays
+ * until its tool is purged.
  */
 import * as z from 'zod';
-import { TOOL_HOST, type Tool } from '../../address/tool.ts';
+import { TOOL_HOST, Tool } from '../../address/tool.ts';
 import { LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
 import type { Catalog } from '../../storage/catalog.ts';
@@ -12,7 +13,8 @@ import { movesPath } from './layout.ts';
 /** Addresses such as `github.com/acme/deployer`. */
 export const movesSchema = z.array(z.string().regex(/^github\.com\/[\w-]{1,100}\/[\w.-]{1,100}$/));
 
-const noteSchema = z.object({ movedTo: movesSchema });
+const noteSchema = z.object({ movedTo: movesSchema, movedFrom: movesSchema.default([]) });
+export type Moves = z.infer<typeof noteSchema>;
 
 /** Returns the address of a repository that GitHub calls `OWNER/NAME`, unless that is the tool's own. */
 export function movesOf(tool: Tool, fullName: unknown): string[] {
@@ -21,20 +23,35 @@ export function movesOf(tool: Tool, fullName: unknown): string[] {
 }
 
 /** @throws INTEGRITY, STORAGE */
-export async function readMoves(catalog: Catalog, tool: Tool): Promise<string[]> {
+export async function readMoves(catalog: Catalog, tool: Tool): Promise<Moves> {
   const path = movesPath(tool);
   const text = (await catalog.find(path)) && (await catalog.readText(path));
-  if (text === undefined) return [];
+  if (text === undefined) return { movedTo: [], movedFrom: [] };
   const note = parseDisposable(noteSchema, text);
-  if (note) return note.movedTo;
+  if (note) return note;
   const hint = `restore it from a backup, or run larder purge ${tool}`;
-  throw new LarderError('INTEGRITY', `${path} is damaged, so it is not known where ${tool} has moved to`, { hint });
+  throw new LarderError('INTEGRITY', `${path} is damaged, so the other names of ${tool} are not known`, { hint });
 }
 
-/** Adds addresses to the note. @throws INTEGRITY, STORAGE */
+/** Notes that a tool has moved to these addresses. @throws INTEGRITY, STORAGE */
 export async function noteMoves(catalog: Catalog, tool: Tool, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) return;
-  const noted = await readMoves(catalog, tool);
-  const movedTo = [...new Set([...noted, ...addresses])];
-  if (movedTo.length > noted.length) await catalog.writeText(movesPath(tool), JSON.stringify({ movedTo }));
+  await addToNote(catalog, tool, 'movedTo', addresses);
+  for (const moved of addresses.flatMap(parseIfTool)) await addToNote(catalog, moved, 'movedFrom', [`${tool}`]);
+}
+
+/** GitHub allows names that no tool can have, such as `.github`. No client can ask for those. */
+function parseIfTool(address: string): Tool[] {
+  try {
+    return [Tool.parse(address)];
+  } catch {
+    return [];
+  }
+}
+
+async function addToNote(catalog: Catalog, tool: Tool, list: keyof Moves, addresses: readonly string[]): Promise<void> {
+  const note = await readMoves(catalog, tool);
+  const all = [...new Set([...note[list], ...addresses])];
+  if (all.length > note[list].length)
+    await catalog.writeText(movesPath(tool), JSON.stringify({ ...note, [list]: all }));
 }
