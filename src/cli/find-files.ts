@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
-import { readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse, relative, sep } from 'node:path';
 import { escapeRegExp, wildcardSource } from '../address/wildcards.ts';
 import { LarderError } from '../errors.ts';
 import { isCache, kindOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
+import { isWhatLinkSays } from '../terraform/linked-files.ts';
 import { type ChosenFile, hasWantedName } from '../terraform/request.ts';
 import { decodeText } from '../text.ts';
 
@@ -39,6 +40,15 @@ async function readText(location: string): Promise<string> {
   return isForOthers ? decodeText(bytes) : bytes.toString();
 }
 
+/** Reads a regular file. The result has no text if a link gives another sort of file the name of a configuration. */
+async function readUnlessDisguised(location: string, isNamed: boolean): Promise<ChosenFile> {
+  const path = requestPath(location);
+  const text = await readText(location);
+  const target = (await lstat(location)).isSymbolicLink() ? requestPath(await realpath(location)) : path;
+  if (isWhatLinkSays(path, target, text)) return { path, text, isNamed };
+  return { path, text: '', error: 'it is a link to a file that is no configuration of this kind, so it was not sent' };
+}
+
 /** Visits each real directory once, however many links lead to it. */
 class Walk {
   readonly files = new Map<string, ChosenFile>();
@@ -56,7 +66,8 @@ class Walk {
       isNeeded ||= found.isDirectory();
       if (found.isDirectory()) await this.visitDirectory(location);
       else if (!isNeeded) return;
-      else if (found.isFile() || isNamed) this.files.set(path, { path, text: await readText(location), isNamed });
+      else if (found.isFile()) this.files.set(path, await readUnlessDisguised(location, isNamed));
+      else if (isNamed) this.files.set(path, { path, text: await readText(location), isNamed });
       else this.files.set(path, { path, text: '', error: 'it is no regular file' });
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
