@@ -23,9 +23,19 @@ await build({
   ],
 });
 
+// Only the page Gaps loads request.js, which has large parsers. With `splitting`, every page would need a chunk with a
+// hash in its name, which a replica of another release does not have.
+const separateRequest = {
+  name: 'separate-request',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\.\.\/terraform\/request\.ts$/ }, () => ({ path: './request.js', external: true })),
+};
+
 await build({
   ...common,
-  entryPoints: ['src/ui/application.tsx', 'src/ui/index.html', 'src/ui/icon.svg'],
+  entryPoints: ['src/ui/application.tsx', 'src/terraform/request.ts', 'src/ui/index.html', 'src/ui/icon.svg'],
+  entryNames: '[name]',
+  plugins: [separateRequest],
   outdir: 'dist/ui',
   target: 'es2022',
   minify: true,

@@ -3,7 +3,6 @@ import { useRef, useState } from 'preact/hooks';
 import type { Job } from '../jobs/jobs.ts';
 import type { Gaps as Answer } from '../needs/gaps.ts';
 import type { ConfigFile } from '../terraform/input.ts';
-import { isWanted, prepareFiles } from '../terraform/request.ts';
 import { json, startJob } from './api.ts';
 import { Action, Choice, Failure, Field, Problems, plural } from './components.tsx';
 import type { PageProps } from './page.ts';
@@ -98,6 +97,7 @@ export function Gaps({ isAdmin }: PageProps): VNode {
 }
 
 async function readFiles(chosen: readonly File[]): Promise<ConfigFile[]> {
+  const { isWanted, prepareFiles } = await import('../terraform/request.ts'); // a bundle of its own; see build.js
   const wanted = chosen.filter(({ webkitRelativePath: path }) => path === '' || isWanted(path));
   const files = wanted.map(async (file) => ({
     path: file.webkitRelativePath || file.name,
