@@ -8,6 +8,8 @@ export const shared = {
 
 const withServers = {
   ...shared,
+  // All cores are busy with tests, so helper threads of the garbage collector only add work.
+  execArgv: ['--single-threaded-gc', '--min-semi-space-size=32', '--max-semi-space-size=64'],
   // These end a test that hangs. How fast something is belongs in bench/.
   testTimeout: 120_000,
   hookTimeout: 120_000,
