@@ -8,3 +8,11 @@ export function remember<Key, Value>(
   values.set(key, value);
   return value;
 }
+
+/**
+ * Returns the options for an `LRUCache` with at most this many entries. With the option `max`, the cache would allocate all of
+ * its slots at once, which for all caches together took a third of the time of creating the server.
+ */
+export function upTo(entries: number): { maxSize: number; sizeCalculation: () => number } {
+  return { maxSize: entries, sizeCalculation: () => 1 };
+}

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { explain, type LarderError } from '../errors.ts';
+import { upTo } from '../remember.ts';
 import type { Catalog } from '../storage/catalog.ts';
 
 const LISTED = 20;
@@ -15,7 +16,7 @@ interface Dispute {
 /** Remembers where this process has found a record damaged or contradicted, because only an operator can settle that. */
 export class Disputes {
   /** By the path of the file that is in dispute. */
-  private readonly known = new LRUCache<string, Dispute>({ max: 1_000 });
+  private readonly known = new LRUCache<string, Dispute>(upTo(1_000));
 
   constructor(private readonly catalog: Pick<Catalog, 'readText'>) {}
 

@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../errors.ts';
+import { upTo } from '../remember.ts';
 
 /** What nobody has come for is not begun again for this long, because bots ask the same again and again. */
 const UNWANTED_MS = 3_600_000;
@@ -16,7 +17,7 @@ interface HeadStartsOptions<T> {
 /** Begins what a client will probably ask for next. A result is only held in memory, and dropped if nobody takes it. */
 export class HeadStarts<T> {
   private readonly held = new Map<string, { readonly result: Promise<T>; readonly timer: NodeJS.Timeout }>();
-  private readonly unwanted = new LRUCache<string, number>({ max: 10_000 });
+  private readonly unwanted = new LRUCache<string, number>(upTo(10_000));
 
   constructor(private readonly options: HeadStartsOptions<T>) {}
 

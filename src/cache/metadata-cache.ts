@@ -2,6 +2,7 @@ import { LRUCache } from 'lru-cache';
 import { unlessLate, within } from '../async.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Metrics } from '../metrics.ts';
+import { upTo } from '../remember.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 
@@ -64,11 +65,11 @@ interface Loading<T> {
 export class MetadataCache {
   private readonly loading = new Map<string, Loading<unknown>>();
   /** When the answer that was last read for a key had been fetched. */
-  private readonly latest = new LRUCache<string, number>({ max: 10_000 });
+  private readonly latest = new LRUCache<string, number>(upTo(10_000));
   /** What upstreams do not have. Only in memory, because clients can ask for any name. */
   private readonly absent: LRUCache<string, LarderError>;
   /** The `fetchedAt` of each cached answer that its upstream has since replaced by "not found". It is no stand-in. */
-  private readonly withdrawn = new LRUCache<string, number>({ max: 10_000 });
+  private readonly withdrawn = new LRUCache<string, number>(upTo(10_000));
 
   constructor(
     private readonly documents: Pick<Documents, 'get' | 'set'>,
@@ -83,7 +84,7 @@ export class MetadataCache {
     },
     private readonly metrics: Metrics,
   ) {
-    this.absent = new LRUCache({ max: 10_000, ttl: Math.max(1, options.absentMs) }); // 0 means no limit
+    this.absent = new LRUCache({ ...upTo(10_000), ttl: Math.max(1, options.absentMs) }); // 0 means no limit
   }
 
   /**

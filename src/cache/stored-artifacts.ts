@@ -4,6 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { SingleFlight } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { upTo } from '../remember.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { type Chunks, computeSha256, type Files, type OpenFile } from '../storage/files.ts';
 import { type Entry, splitPath } from '../storage/listing.ts';
@@ -50,11 +51,11 @@ export class StoredArtifacts {
   /** The SHA-256 of each download that is verified and has no hash file yet, by path. */
   readonly justVerified = new Map<string, string>();
   /** By `keyOf`. */
-  private readonly verdicts = new LRUCache<string, Verdict>({ max: 20_000 });
+  private readonly verdicts = new LRUCache<string, Verdict>(upTo(20_000));
   private readonly comparing = new SingleFlight<Verdict | undefined>();
   private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
   /** When each was last marked as used, by path. */
-  private readonly marked = new LRUCache<string, number>({ max: 10_000 });
+  private readonly marked = new LRUCache<string, number>(upTo(10_000));
 
   constructor(
     private readonly files: Files,

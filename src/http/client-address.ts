@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { type AddressRange, isInRange, parseAddressRange, parseIp } from '../address/ip.ts';
+import { upTo } from '../remember.ts';
 
 interface Hop {
   readonly address: string;
@@ -14,7 +15,7 @@ const LONGEST_HOP = 80;
 export class ClientAddresses {
   private readonly ranges: readonly AddressRange[];
   /** Parsing an address takes longer than sending a cached answer. */
-  private readonly hops = new LRUCache<string, Hop>({ max: 10_000 });
+  private readonly hops = new LRUCache<string, Hop>(upTo(10_000));
 
   constructor(trustedProxies: readonly string[]) {
     this.ranges = trustedProxies.map(parseAddressRange);

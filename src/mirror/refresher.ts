@@ -2,6 +2,7 @@ import { LRUCache } from 'lru-cache';
 import type { Background } from '../background.ts';
 import type { Logger } from '../logger.ts';
 import { codeOf, type Metrics } from '../metrics.ts';
+import { upTo } from '../remember.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Mirrored } from './mirrored.ts';
 import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
@@ -40,7 +41,7 @@ interface RefresherOptions {
 /** Asks registries for the lists that clients use before those expire, so that no client waits for a registry. */
 export class Refresher {
   /** When to look at each list again, by address. Times are in milliseconds since the epoch. */
-  private readonly dueAt = new LRUCache<string, number>({ max: 20_000 });
+  private readonly dueAt = new LRUCache<string, number>(upTo(20_000));
   private readonly nextTurnAt = new Map<string, number>();
 
   constructor(private readonly options: RefresherOptions) {}

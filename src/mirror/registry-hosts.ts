@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import type { Module, Provider } from '../address/address.ts';
+import { upTo } from '../remember.ts';
 import { discoveryUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
@@ -9,7 +10,7 @@ export type Service = 'providers' | 'modules';
 export class RegistryHosts {
   private readonly apis = new Map<string, URL>();
   /** By address, and by hostname for the address of that registry that was used last. */
-  private readonly files = new LRUCache<string, URL>({ max: 20_000 });
+  private readonly files = new LRUCache<string, URL>(upTo(20_000));
 
   noteApi({ hostname }: Upstream, service: Service, url: URL): void {
     this.apis.set(`${service} ${hostname}`, url);

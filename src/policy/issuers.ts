@@ -4,6 +4,7 @@ import { unlessLate } from '../async.ts';
 import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { upTo } from '../remember.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';
@@ -25,7 +26,7 @@ interface Issuer extends IssuerConfig {
 /** Verifies the OIDC tokens of CI jobs, each once. */
 export class Issuers {
   private readonly all: readonly Issuer[];
-  private readonly verified = new LRUCache<string, Client>({ max: 20_000 });
+  private readonly verified = new LRUCache<string, Client>(upTo(20_000));
   private readonly jobTokens: JobTokens;
   readonly jobNames: JobNames;
 

@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
+import { upTo } from '../remember.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, EVERYTHING, type Exchange } from './client.ts';
@@ -42,7 +43,7 @@ export class Tickets {
     private readonly store: StateStore,
   ) {
     this.reuseMs = Math.ceil(lifetimeMs / 4);
-    this.issued = new LRUCache({ max: 10_000, ttl: this.reuseMs });
+    this.issued = new LRUCache({ ...upTo(10_000), ttl: this.reuseMs });
     this.rotated = store.follow(TICKET_KEYS_FILE);
   }
 

@@ -8,6 +8,7 @@ import { parseHostname } from '../address/address.ts';
 import { homeOf } from '../environment.ts';
 import { LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
+import { upTo } from '../remember.ts';
 import { type ConfigFile, lineOf } from '../terraform/input.ts';
 import { decodeText } from '../text.ts';
 
@@ -45,7 +46,7 @@ export class CliCredentials {
   private text: string | undefined;
   private sources: Promise<Sources> = Promise.resolve({ tokens: new Map(), helper: undefined });
   private readonly fromHelper = new LRUCache<string, z.infer<typeof credentials>, NonNullable<Sources['helper']>>({
-    max: 1_000,
+    ...upTo(1_000),
     ttl: HELPER_TOKEN_MS,
     ignoreFetchAbort: true,
     fetchMethod: (hostname, _old, { context: [name, { args }] }) => askHelper(name, args, hostname, this.variables),

@@ -4,6 +4,7 @@ import type { HostState, Trouble } from '../cache/metadata-cache.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
+import { upTo } from '../remember.ts';
 import type { Timing } from '../timing.ts';
 import { type Pause, pauseError, scopeOf } from './pause.ts';
 import type { Upstream } from './upstream.ts';
@@ -54,7 +55,7 @@ export interface HostRequest {
  * asked for, and its last failure. Learns that from all requests, and probes a host in trouble until it is back.
  */
 export class HostHealth {
-  private readonly hosts = new LRUCache<string, Host>({ max: 1_000 });
+  private readonly hosts = new LRUCache<string, Host>(upTo(1_000));
 
   constructor(
     private readonly timing: Timing,

@@ -7,6 +7,7 @@ import { LarderError } from '../../errors.ts';
 import { clientOf } from '../../http/access.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import type { Policy } from '../../policy/policy.ts';
+import { upTo } from '../../remember.ts';
 import type { Files } from '../../storage/files.ts';
 import { ociPath } from './layout.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
@@ -32,9 +33,9 @@ type Entry = readonly [path: string, text: string];
 export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {
   const router = Router();
   /** Holds the files that could not be written, so that clients are served while the store is full or down. */
-  const unwritten = new LRUCache<string, string>({ max: 10_000 });
+  const unwritten = new LRUCache<string, string>(upTo(10_000));
   /** The indexes whose files this process has found intact or has written, by path. */
-  const published = new LRUCache<string, true>({ max: 10_000 });
+  const published = new LRUCache<string, true>(upTo(10_000));
 
   /** Reads what a digest stands for. @throws NOT_FOUND, STORAGE */
   const find = async (provider: MirroredProvider, path: string): Promise<string> => {

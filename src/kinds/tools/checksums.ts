@@ -4,6 +4,7 @@ import { LRUCache } from 'lru-cache';
 import type { ToolChecks } from '../../address/tool.ts';
 import { wildcardSource } from '../../address/wildcards.ts';
 import { explain, LarderError } from '../../errors.ts';
+import { upTo } from '../../remember.ts';
 import { decodeText } from '../../text.ts';
 import { type Signer, verifySignature } from '../../upstream/signature.ts';
 import { isChecksumFile } from './file-names.ts';
@@ -22,7 +23,7 @@ const ARMORED_KEY = /-----BEGIN PGP PUBLIC KEY BLOCK-----.*?-----END PGP PUBLIC 
 const KEY_HINT = 'key in tools.releases has to name a file of `gpg --armor --export`';
 
 /** By the hash of the key, the checksums and the signature. Each download asks. */
-const signers = new LRUCache<string, Signer>({ max: 1_000 });
+const signers = new LRUCache<string, Signer>(upTo(1_000));
 
 /** The checksum files of a release, verified as the settings demand. */
 export class Checksums {

@@ -3,6 +3,7 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../../errors.ts';
+import { upTo } from '../../remember.ts';
 import { parseLocation } from '../module-source.ts';
 import type { Count } from '../unpack.ts';
 import { readBlobs } from './blobs.ts';
@@ -11,7 +12,7 @@ import { findObjects, runGit } from './process.ts';
 
 const MAX_ATTRIBUTES_BYTES = 2 ** 20;
 /** The objects of `.gitattributes` files that do not name Git LFS. Most tags of a repository have the same. */
-const withoutLfs = new LRUCache<string, true>({ max: 10_000 });
+const withoutLfs = new LRUCache<string, true>(upTo(10_000));
 const RELATIVE = /^\.\.?\//;
 
 /** A commit in a local repository. */

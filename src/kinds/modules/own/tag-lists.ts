@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import { hasCode } from '../../../errors.ts';
-import { remember } from '../../../remember.ts';
+import { remember, upTo } from '../../../remember.ts';
 import type { Tag } from '../../../upstream/git/tags.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { Refreshes } from './refreshes.ts';
@@ -51,7 +51,7 @@ type Repository = Pick<MirroredRepository, 'address' | 'fetchTags' | 'hasClone'>
 
 /** Keeps the last fetch of each repository in memory, so that all modules of a monorepo share it. */
 export class TagLists {
-  private readonly fetches = new LRUCache<string, Fetch>({ max: 2_000 });
+  private readonly fetches = new LRUCache<string, Fetch>(upTo(2_000));
 
   /**
    * @param freshMs how long a fetch is used at most
