@@ -3,8 +3,10 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CACHES, TOOL_FILES } from '../terraform/file-kinds.ts';
 import { quoteForSh } from '../text.ts';
+import { miseVariables } from './mise.ts';
 import { quoteForPowerShell } from './quote.ts';
 import {
+  CHECK_NAMESPACE,
   type Connection,
   gitRewrites,
   gitSection,
@@ -13,9 +15,6 @@ import {
   tokenRegistries,
   variables,
 } from './snippets.ts';
-
-/** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
-export const CHECK_NAMESPACE = 'larder-setup-check';
 
 const { tflint: TFLINT_FILES, ...VERSION_FILES } = TOOL_FILES;
 
@@ -63,7 +62,9 @@ export function fillTemplate(template: string, language: Language, connection: C
     GIT_HOSTS: gitHosts,
     GIT_REWRITES: gitRewrites(connection),
     GIT_SECTION: gitSection(connection),
-    VARIABLES: Object.entries(variables(connection)).map(([name, value]) => `${name}=${value}`),
+    VARIABLES: Object.entries({ ...variables(connection), ...miseVariables(connection) }).map(
+      ([name, value]) => `${name}=${value}`,
+    ),
     VERSION_FILES: Object.values(VERSION_FILES).flat(),
     TFLINT_FILES,
     CACHES,

@@ -2,6 +2,9 @@ import { archiveName } from '../address/archive.ts';
 import { Cli } from '../address/cli.ts';
 import { shellWord } from '../text.ts';
 
+/** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
+export const CHECK_NAMESPACE = 'larder-setup-check';
+
 /** How clients reach the mirror. */
 export interface Connection {
   /** Of Larder. */
@@ -16,6 +19,10 @@ export interface Connection {
   readonly gitHosts: readonly string[];
   /** Whether it has the releases of Terragrunt. */
   readonly servesTerragrunt?: boolean;
+  /** The products of HashiCorp that it has, such as `terraform`. */
+  readonly products?: readonly string[];
+  /** The public repositories whose releases it has, as `OWNER/NAME` with `*`. */
+  readonly tools?: readonly string[];
   /** Whether every client needs a token. */
   readonly needsToken: boolean;
   /** Whether some of the company's own modules need a token, even if nothing else does. */

@@ -2,7 +2,8 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import express, { type Request, Router } from 'express';
-import { Tool, ToolList } from '../address/tool.ts';
+import { HASHICORP } from '../address/cli.ts';
+import { parseToolPatterns, Tool, ToolList } from '../address/tool.ts';
 import { unlessLate } from '../async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
@@ -82,6 +83,8 @@ export function connectionTo(url: string, config: Config): Connection {
     otherServices: PUBLIC_SERVICES,
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
     servesTerragrunt: new ToolList(config.tools).includes(`${Tool.parse('terragrunt')}`),
+    products: listClis(config.clis).flatMap(({ hostname, name }) => (hostname === HASHICORP ? [name] : [])),
+    tools: listPublicTools(config),
     needsToken: access.anonymous === 'none',
     ownHostname: new OwnNamespaces(config).hostname,
     hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),
@@ -90,4 +93,12 @@ export function connectionTo(url: string, config: Config): Connection {
     hasOwnAuthority: tls.mode === 'selfsigned',
     mirrorNames: warm.mirrorNames,
   };
+}
+
+/** Lists the entries of `tools.releases` as `OWNER/NAME`. Everybody gets this list, so it has no private repository. */
+function listPublicTools({ tools }: Config): string[] {
+  const list = new ToolList(tools);
+  const patterns = tools.releases.flatMap((entry) => (entry.private ? [] : parseToolPatterns(entry.repository)));
+  const addresses = patterns.map(({ parts }) => parts.join('/')).filter((address) => !list.isPrivate(address));
+  return [...new Set(addresses)].map((address) => address.slice(address.indexOf('/') + 1));
 }

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
-import { Tool, WELL_KNOWN_TOOLS } from '../address/tool.ts';
+import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { LarderError } from '../errors.ts';
 import { explainHiddenOwner, findCliOrTool } from '../kinds/tools/programs.ts';
 import type { Client } from '../policy/client.ts';
@@ -21,7 +21,9 @@ import type { RecordedProgram } from './recorded.ts';
 
 /** mise installs OpenTofu through GitHub's API, so it needs that repository as a tool. Other installers need the CLI. */
 const TOFU_AT_GITHUB = 'github:opentofu/opentofu';
-const TOFU_FOR_MISE = 'mise itself installs OpenTofu from this mirror only if tools.releases lists opentofu/opentofu';
+const TOFU_FOR_MISE = 'mise installs OpenTofu from this mirror only if tools.releases lists opentofu/opentofu';
+/** These backends of mise download by themselves, and ignore its `url_replacements`. */
+const PAST_THE_MIRROR = /^(?:ubi|asdf|vfox):/;
 
 /** A version of a mirrored program that a file asks for. */
 interface Wanted extends ToolEntry {
@@ -170,10 +172,25 @@ export class Programs {
     }
     this.wanted.push({ ...entry, program, file });
     if (!isRequirement) remember(this.chosenIn, `${program}`, () => new Set<string>()).add(scopeOf(file));
+    if (kind === 'mise') this.checkForMise(entry, program, file);
     if (program !== Cli.TOFU || kind === 'cliVersion') return;
     const atGitHub = this.find(TOFU_AT_GITHUB);
     if (atGitHub instanceof Tool) this.wanted.push({ ...entry, program: atGitHub, file });
-    else if (kind === 'mise') this.context.findings.notes.add(TOFU_FOR_MISE);
+    else if (kind === 'mise') this.context.findings.report([{ file, message: TOFU_FOR_MISE }]);
+    else this.context.findings.notes.add(TOFU_FOR_MISE); // asdf and tenv read `.tool-versions` too
+  }
+
+  /** Reports what mise would not ask the mirror for, although the mirror has it. */
+  private checkForMise({ name }: ToolEntry, program: Cli | Tool, file: string): void {
+    const { findings } = this.context;
+    if (PAST_THE_MIRROR.test(name)) {
+      const better = program instanceof Cli ? program.name : `github:${program.path}`;
+      findings.report([{ file, message: `mise downloads ${name} without this mirror; write "${better}" instead` }]);
+    } else if (new ToolList(this.config.tools).isPrivate(`${program}`)) {
+      findings.note(
+        `${file}: the set-up does not lead mise to the mirror for ${name}, which is private; use --install`,
+      );
+    }
   }
 
   private find(name: string): Cli | Tool | undefined {

@@ -1,10 +1,13 @@
 import { type Request, type Response, Router } from 'express';
 import { parseHostname } from '../address/address.ts';
-import { CHECK_NAMESPACE, checkMark } from '../connect/scripts.ts';
+import { TOOL_HOST } from '../address/tool.ts';
+import { MISE_API } from '../connect/mise.ts';
+import { checkMark } from '../connect/scripts.ts';
+import { CHECK_NAMESPACE } from '../connect/snippets.ts';
 import { type Access, clientOf } from '../http/access.ts';
 import type { Policy } from '../policy/policy.ts';
 
-type Params = { hostname: string; number: string };
+type Params = { hostname?: string; number: string };
 
 /**
  * Confirms to the set-up scripts that a client's request has arrived. They let a client ask for the provider, module or
@@ -15,7 +18,7 @@ export function setupCheck(policy: Policy, access: Access): Router {
   const router = Router();
   const versionFor = (req: Request<Params>, res: Response): string => {
     const client = clientOf(res);
-    const registry = { kind: 'provider', address: parseHostname(req.params.hostname) } as const;
+    const registry = { kind: 'provider', address: parseHostname(req.params.hostname ?? TOOL_HOST) } as const;
     // A registry with `credentials.forward` admits clients without a token of the mirror.
     const isAdmitted = client.addresses.length > 0 || !policy.refusal(client, registry);
     res.set('Cache-Control', 'no-store');
@@ -37,6 +40,10 @@ export function setupCheck(policy: Policy, access: Access): Router {
     const packet = (tag.length + 4).toString(16).padStart(4, '0') + tag;
     res.setHeader('Content-Type', 'application/x-git-upload-pack-advertisement');
     res.end(`001e# service=git-upload-pack\n0000${packet}0000`);
+  });
+  router.get<Params>(`${MISE_API}/repos/${name}/releases`, (req, res) => {
+    const release = { draft: false, prerelease: false, created_at: new Date(0), assets: [] };
+    res.json([{ tag_name: versionFor(req, res), ...release }]);
   });
 
   // The clients go on to download that version. This is no failure that an operator should see.

@@ -55,7 +55,13 @@ const cliRoutes = (base, cli) => ({
 const mirror = `/providers/${HOST}/acme/widget`;
 const provider = `/registry/${HOST}/v1/providers/acme/widget`;
 const tool = '/tools/github.com/acme/deployer';
-const toolApi = '/tools/api.github.com/repos/acme/deployer';
+const ofToolApi = (base: string) => ({
+  '/': { name: base },
+  '/releases': { list: `${base}/releases` },
+  '/releases/latest': { list: `${base}/releases/latest` },
+  '/releases/tags/:tag': { version: `${base}/releases/tags/v2.0.0` },
+  '/releases/tags/:tag/assets': { version: `${base}/releases/tags/v2.0.0/assets` },
+});
 const module = `/registry/${HOST}/v1/modules/acme/net/aws`;
 
 /**
@@ -106,13 +112,10 @@ const DOORS = {
     '/releases/latest/download/:file': { list: `${tool}/releases/latest/download/deployer_linux_amd64` },
     '/platforms/:platform/:wanted': { version: `${tool}/platforms/linux_amd64/2.0.0` },
   },
-  '/tools/api.github.com/repos/:owner/:name': {
-    '/': { name: toolApi },
-    '/releases': { list: `${toolApi}/releases` },
-    '/releases/latest': { list: `${toolApi}/releases/latest` },
-    '/releases/tags/:tag': { version: `${toolApi}/releases/tags/v2.0.0` },
-    '/releases/tags/:tag/assets': { version: `${toolApi}/releases/tags/v2.0.0/assets` },
-  },
+  '/tools/api.github.com/repos/:owner/:name': ofToolApi('/tools/api.github.com/repos/acme/deployer'),
+  '/tools/mise/repos/:owner/:name': ofToolApi('/tools/mise/repos/acme/deployer'),
+  '/tools/mise/products/terraform': { '/releases': null, '/tags': { list: '/tools/mise/products/terraform/tags' } },
+  '/tools/mise/products/packer': { '/releases': null, '/tags': { list: '/tools/mise/products/packer/tags' } },
   '/setup/tools': {
     '/': null, // it tells a refusal in a line of its answer, and only names files that the routes above serve
   },

@@ -70,7 +70,9 @@ function Write-OwnFiles($variables) {
   }
   if ($Token) {
     Write-Own (Get-OwnPath token) $Token
-    Write-Own (Get-OwnPath netrc) "machine $($MirrorHosts[-1]) login token password $Token"
+    # mise reads only one such file, so this one ends with the user's own. The first entry for a host counts.
+    $usersOwn = if ($variables.Contains('MISE_NETRC_FILE')) { '_netrc', '.netrc' | ForEach-Object { Read-Text (Join-Path $HOME $_) } | Where-Object { $_ } }
+    Write-Own (Get-OwnPath netrc) ((@("machine $($MirrorHosts[-1]) login token password $Token") + $usersOwn) -join "`n")
   } else {
     'token', 'netrc' | ForEach-Object { Save-State file (Get-OwnPath $_); [IO.File]::Delete((Get-OwnPath $_)) }
   }

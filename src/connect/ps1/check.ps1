@@ -63,11 +63,21 @@ function Test-Terragrunt {
 
 function Test-Tenv {
   if (-not (Find-Program tenv) -or -not (Test-Variables tenv '^(TFENV_|TOFUENV_|TG_(?!TF_))')) { return }
+  $password = (Read-Text (Get-OwnPath token)).Trim()
+  if ($password -and $env:TFENV_REMOTE_PASSWORD -cne $password) {
+    Add-VariableProblem tenv 'tenv has no password for the mirror, because TFENV_REMOTE_PASSWORD is not the token of the set-up.'
+  }
+}
+
+function Test-Mise {
+  if (-not (Find-Program mise) -or -not ($MirrorVariables -like 'MISE_*') -or -not (Test-Variables mise '^MISE_')) { return }
+  Test-Answer (Invoke-Client mise 'ls-remote', "github:$CheckNamespace/n1") 1 "mise's request for versions" '' ''
 }
 
 # Runs a client in the scratch directory, and returns its output.
 function Invoke-Client($name, $arguments) {
   $wanted = @{ TF_DATA_DIR = Join-Path $Scratch 'data'; CHECKPOINT_DISABLE = '1'; GIT_TERMINAL_PROMPT = '0'; TF_LOG = $null; TF_LOG_PATH = $null }
+  foreach ($kind in 'CACHE', 'DATA', 'STATE') { $wanted["MISE_${kind}_DIR"] = Join-Path $Scratch "mise/$kind" }
   $before = @{}
   foreach ($key in $wanted.Keys) { $before[$key] = [Environment]::GetEnvironmentVariable($key); Set-Item "env:$key" $wanted[$key] }
   Push-Location -LiteralPath $Scratch
@@ -163,6 +173,7 @@ function Test-Setup {
   # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
   if (-not $hadFolder) { Remove-EmptyDirectory $CliFolder }
   foreach ($name in $GitHosts) { if ((Find-Program git) -and $Direct -notcontains $name) { Test-Git $name } }
+  Test-Mise
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if ($WithoutToken.Count -and (-not $HasLogin -or $Token -or $Job -or $Check)) {

@@ -82,6 +82,7 @@ function Get-Variables {
   foreach ($line in $MirrorVariables) { $name, $value = $line -split '=', 2; $all[$name] = $value }
   if ($UsesBundle) { $all.SSL_CERT_FILE = Get-OwnPath ca-bundle.pem }
   if ($Token) { $all.TFENV_NETRC_PATH = Get-OwnPath netrc }
+  if ($Token -and $all.Contains('MISE_URL_REPLACEMENTS')) { $all.MISE_NETRC_FILE = Get-OwnPath netrc }
   if ($Job) { $all.TF_CLI_CONFIG_FILE = Get-OwnPath larder.tfrc }
   if (Test-Used tflint-plugins) { $all.TFLINT_PLUGIN_DIR = Get-OwnPath tflint-plugins }
   if ($Job -and $GitHosts) {

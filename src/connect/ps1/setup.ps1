@@ -116,6 +116,9 @@ try {
   if ((Find-Program terragrunt) -and ($NeedsToken -or $Token) -and $TokenRegistries) {
     Write-Line 'warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; -Check in a repository finds such sources.'
   }
+  if ((Find-Program mise) -and ($MirrorVariables -like 'MISE_AQUA_COSIGN=*')) {
+    Write-Line 'note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has none. It still compares checksums.'
+  }
   if ($DryRun) { return }
   if (-not $NoCheck) { Test-Setup }
   if ($Problems.Count) { throw 'not everything could be set up' }

@@ -71,7 +71,7 @@ write_own_files() {
   fi
   if [ -n "$token" ]; then
     write "$directory/token" "$token"
-    write "$directory/netrc" "machine ${MIRROR_HOSTS##*"$NEWLINE"} login token password $token"
+    write "$directory/netrc" "$(print_netrc)"
   elif [ -z "$is_dry" ]; then
     for file in "$directory/token" "$directory/netrc"; do save_state file "$file"; rm -f "$file"; done
   fi

@@ -73,6 +73,17 @@ check_terragrunt() {
 check_tenv() {
   has tenv || return 0
   check_variables tenv TFENV_ TOFUENV_ TG_REMOTE TG_INSTALL_ TG_LIST_ || return 0
+  if [ -f "$directory/token" ] && [ "${TFENV_REMOTE_PASSWORD:-}" != "$(cat "$directory/token")" ]; then
+    variable_problem tenv 'tenv has no password for the mirror, because TFENV_REMOTE_PASSWORD is not the token of the set-up.'
+  fi
+}
+
+check_mise() {
+  has mise && sets_variable MISE_URL_REPLACEMENTS && check_variables mise MISE_ || return 0
+  own=$scratch/check/mise
+  run_client env "MISE_CACHE_DIR=$own/cache" "MISE_DATA_DIR=$own/data" "MISE_STATE_DIR=$own/state" \
+    mise ls-remote "github:$CHECK_NAMESPACE/n1"
+  judge 1 "mise's request for versions" '' ''
 }
 
 # Runs a client in the scratch directory, and sets $output.
@@ -183,6 +194,7 @@ check() {
   # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
   [ -n "$had_folder" ] || rmdir "$HOME/.terraform.d" 2>/dev/null || :
   if has git; then check_git; fi
+  check_mise
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then

@@ -40,13 +40,35 @@ list_variables() {
   # On macOS, the variable would replace the keychain.
   if [ -n "$AUTHORITY" ] && [ "$system" != darwin ]; then printf '%s\n' "SSL_CERT_FILE=$directory/ca-bundle.pem"; fi
   if [ -n "$token" ]; then printf '%s\n' "TFENV_NETRC_PATH=$directory/netrc"; fi
+  if [ -n "$token" ] && sets_variable MISE_URL_REPLACEMENTS; then printf '%s\n' "MISE_NETRC_FILE=$directory/netrc"; fi
   [ -n "$is_job" ] || return 0
   printf '%s\n' "TF_CLI_CONFIG_FILE=$directory/larder.tfrc"
   if is_used tflint-plugins; then printf '%s\n' "TFLINT_PLUGIN_DIR=$directory/tflint-plugins"; fi
   [ -n "$GIT_HOSTS" ] || return 0
   index=${GIT_CONFIG_COUNT:-0}
   case $index in *[!0-9]*) fail 'GIT_CONFIG_COUNT is no number' ;; esac
-  printf '%s\n' "GIT_CONFIG_KEY_$index=include.path" "GIT_CONFIG_VALUE_$index=$directory/gitconfig" "GIT_CONFIG_COUNT=$((index + 1))"
+  printf '%s\n' "GIT_CONFIG_KEY_$index=include.path" "GIT_CONFIG_VALUE_$index=$directory/gitconfig"
+  # For Docker actions, GitHub's runner translates paths in variables, but not those in files.
+  if [ -n "$is_github" ] && [ -n "$AUTHORITY" ]; then
+    index=$((index + 1))
+    printf '%s\n' "GIT_CONFIG_KEY_$index=http.$URL/.sslCAInfo" "GIT_CONFIG_VALUE_$index=$directory/ca-bundle.pem"
+  fi
+  printf '%s\n' "GIT_CONFIG_COUNT=$((index + 1))"
+}
+
+sets_variable() { contains "$NEWLINE$VARIABLES" "$NEWLINE$1="; }
+
+# Prints the prefixes of the variables in which tenv takes a user and a password. tenv sends the password for Terragrunt
+# to GitHub unless TG_REMOTE leads to the mirror.
+list_tenv_logins() {
+  printf '%s\n' TFENV_REMOTE TOFUENV_REMOTE
+  if sets_variable TG_REMOTE; then echo TG_REMOTE; fi
+}
+
+# mise reads only one such file, so this one ends with the user's own. The first entry for a host counts.
+print_netrc() {
+  printf 'machine %s login token password %s\n' "${MIRROR_HOSTS##*"$NEWLINE"}" "$token"
+  if sets_variable MISE_URL_REPLACEMENTS && [ -r "$HOME/.netrc" ]; then cat "$HOME/.netrc"; fi
 }
 
 print_exports() {
@@ -54,15 +76,13 @@ print_exports() {
   # shellcheck disable=SC2016 # for the shell that reads the file
   if is_used bin; then printf 'export PATH=%s:"$PATH"\n' "$(quote_for_sh "$directory/bin")"; fi
   [ -n "$token" ] || return 0
-  # tenv sends the password for Terragrunt to GitHub unless TG_REMOTE leads to the mirror.
-  for_terragrunt=
-  # shellcheck disable=SC2016
-  if contains "$NEWLINE$VARIABLES" "${NEWLINE}TG_REMOTE="; then for_terragrunt=' TG_REMOTE_USER=token TG_REMOTE_PASSWORD="$TFENV_REMOTE_PASSWORD"'; fi
+  logins=
+  for login in $(list_tenv_logins); do logins="$logins ${login}_USER=token ${login}_PASSWORD=\"\$TFENV_REMOTE_PASSWORD\""; done
   cat <<EXPORTS
 # tenv takes a password from variables only. A shell that traces its commands would print it.
 if command -v tenv >/dev/null 2>&1 && [ "\${-#*x}" = "\$-" ]; then
   TFENV_REMOTE_PASSWORD=\$(cat $(quote_for_sh "$directory/token"))
-  export TFENV_REMOTE_USER=token TFENV_REMOTE_PASSWORD TOFUENV_REMOTE_USER=token TOFUENV_REMOTE_PASSWORD="\$TFENV_REMOTE_PASSWORD"$for_terragrunt
+  export$logins
 fi
 EXPORTS
 }

@@ -17,7 +17,11 @@ set_up_job() {
 
 hand_over_variables() {
   if [ -z "$is_github" ]; then cat "$directory/env"; return; fi
-  if [ -n "$token" ]; then printf '::add-mask::%s\n' "$token"; fi
+  if [ -n "$token" ]; then
+    printf '::add-mask::%s\n' "$token"
+    # A later step may install tenv, which takes a password from variables only.
+    for login in $(list_tenv_logins); do printf '%s\n' "${login}_USER=token" "${login}_PASSWORD=$token"; done >>"$GITHUB_ENV"
+  fi
   printf '%s\n' "$variables" >>"$GITHUB_ENV"
   if is_used bin; then printf '%s\n' "$directory/bin" >>"$GITHUB_PATH"; fi
 }

@@ -80,7 +80,8 @@ while [ $# -gt 0 ]; do
     --no-check) skips_check=yes ;;
     --direct) direct=$direct${direct:+$NEWLINE}${2%/}; shift ;;
     --job) is_job=yes directory=${2%/}; shift ;;
-    --github) is_job=yes is_github=yes directory=${RUNNER_TEMP:?is not set: --github is for GitHub Actions}/larder ;;
+    # Of the runner's temporary directory, Docker actions always get _github_home.
+    --github) is_job=yes is_github=yes directory=${RUNNER_TEMP:?is not set: --github is for GitHub Actions}/_github_home/larder ;;
     --install) install=$install$2$NEWLINE; shift ;;
     -h | --help) usage; exit ;;
     *) fail "unknown option ${1%%=*}; see --help" ;;
@@ -151,6 +152,9 @@ done
 # The CLIs need the token under the registry's name, and Terragrunt reads the same files.
 if has terragrunt && [ -n "$NEEDS_TOKEN$token" ] && [ -n "$TOKEN_REGISTRIES" ]; then
   say "warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; --check in a repository finds such sources."
+fi
+if has mise && sets_variable MISE_AQUA_COSIGN; then
+  say "note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has none. It still compares checksums."
 fi
 [ -z "$is_dry" ] || exit 0
 

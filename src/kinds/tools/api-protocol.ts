@@ -1,7 +1,11 @@
 import { type Request, type Response, Router } from 'express';
+import { editionOf } from '../../address/cli.ts';
 import type { Tool } from '../../address/tool.ts';
+import { compareVersions } from '../../address/version.ts';
+import { MISE_API } from '../../connect/mise.ts';
 import type { Access } from '../../http/access.ts';
 import { sendJson } from '../../http/send.ts';
+import type { Mirrored } from '../../mirror/mirrored.ts';
 import { API_HOST } from './github.ts';
 import { downloadPath, type OpenTool, type ToolParams, toolIn, versionIn } from './params.ts';
 import type { Release, ReleaseFile } from './release.ts';
@@ -16,17 +20,23 @@ type Described = Pick<Release, 'tag' | 'publishedAt' | 'isPrerelease' | 'isWithd
 };
 
 /**
- * The part of GitHub's API that version managers and other Larders read. All of its URLs lead to the mirror.
+ * The part of GitHub's API that version managers and other Larders read.
+ * @param filesAt where the URLs of files lead. mise writes them into `mise.lock`, which people commit, and replaces
+ * those of GitHub by itself.
  * @see https://docs.github.com/en/rest/releases/releases
  */
-export function releaseApi(open: OpenTool, access: Access): Router {
+export function releaseApi(open: OpenTool, access: Access, filesAt: 'mirror' | 'github'): Router {
   const router = Router({ mergeParams: true });
-  const baseOf = (req: Request, tool: Tool): string => `${access.origin(req)}/tools/${API_HOST}/repos/${tool.path}`;
+  const baseOf = (req: Request, tool: Tool): string =>
+    `${access.origin(req)}${filesAt === 'mirror' ? `/tools/${API_HOST}` : MISE_API}/repos/${tool.path}`;
 
   const describe = (req: Request, tool: Tool, { tag, publishedAt, isPrerelease, isWithdrawn, files }: Described) => {
     const url = `${baseOf(req, tool)}/releases/tags/${tag}`;
     const assets = files.map(({ name, size, sha256 }) => {
-      const download = access.origin(req) + downloadPath(tool, tag, name);
+      const download =
+        filesAt === 'mirror'
+          ? access.origin(req) + downloadPath(tool, tag, name)
+          : `https://${tool}/releases/download/${tag}/${name}`;
       const digest = sha256 ? `sha256:${sha256}` : null;
       return { name, state: 'uploaded', size, digest, url: download, browser_download_url: download };
     });
@@ -76,6 +86,21 @@ export function releaseApi(open: OpenTool, access: Access): Router {
     sendJson(req, res, selectPage(req, res, release.assets_url, release.assets), stale);
   });
 
+  return router;
+}
+
+/** The versions of a product of HashiCorp as tags of GitHub, which is where mise looks for them. */
+export function productApi(open: (res: Response) => Promise<Pick<Mirrored, 'offer'>>): Router {
+  const router = Router();
+  // A release needs a date, which the publisher's list does not have. mise asks for the tags when it finds no release.
+  router.get('/releases', (_req, res) => void res.json([]));
+  // All versions are on one page, because mise reads no other.
+  router.get('/tags', async (req, res) => {
+    const { value, stale } = await (await open(res)).offer();
+    const versions = value.versions.map(({ version }) => version).filter((version) => editionOf(version) === '');
+    const tags = versions.sort((a, b) => compareVersions(b, a)).map((version) => ({ name: `v${version}` }));
+    sendJson(req, res, tags, stale);
+  });
   return router;
 }
 

@@ -1,6 +1,8 @@
 import type { Router } from 'express';
+import { HASHICORP } from '../../address/cli.ts';
 import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
+import { MISE_API } from '../../connect/mise.ts';
 import { LarderError } from '../../errors.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
@@ -9,12 +11,13 @@ import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import type { StandIn } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
+import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
 import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
 import type { Providers } from '../providers/providers.ts';
-import { releaseApi } from './api-protocol.ts';
+import { productApi, releaseApi } from './api-protocol.ts';
 import { releaseDownloads } from './download-protocol.ts';
 import { API_HOST, GitHub, githubUpstream } from './github.ts';
 import { examineGitHub } from './github-checks.ts';
@@ -71,9 +74,17 @@ export class Tools implements Kind {
 
   protocols(access: Access): Record<string, Router> {
     const open: OpenTool = (res, tool) => openForRequest(res, this.open(tool, this.parts.views.for(clientOf(res))));
+    const products = listClis(this.parts.config.clis)
+      .filter(({ hostname }) => hostname === HASHICORP)
+      .map((cli) => [
+        `${MISE_API}/products/${cli.name}`,
+        productApi((res) => openForRequest(res, this.providers.open(cli, this.parts.views.for(clientOf(res))))),
+      ]);
     return {
       [`/tools/${TOOL_HOST}/:owner/:name`]: releaseDownloads(open, access),
-      [`/tools/${API_HOST}/repos/:owner/:name`]: releaseApi(open, access),
+      [`/tools/${API_HOST}/repos/:owner/:name`]: releaseApi(open, access, 'mirror'),
+      [`${MISE_API}/repos/:owner/:name`]: releaseApi(open, access, 'github'),
+      ...Object.fromEntries(products),
       '/setup/tools': setupTools(this.parts, (client) => {
         const view = this.parts.views.for(client);
         return (program) => (program instanceof Tool ? this.open(program, view) : this.providers.open(program, view));

@@ -147,7 +147,8 @@ test('the secrets of a mise.toml that a script sends as it is are not stored wit
 
 test('OpenTofu is also needed as a tool where that is listed, because mise asks GitHub for it', async () => {
   const needs = await needsIn(writeFiles({ 'mise.toml': 'tools.opentofu = "1.11.5"' }));
-  expect((await gaps(larder, needs)).notes).toEqual([expect.stringContaining('lists opentofu/opentofu')]);
+  const { problems } = await gaps(larder, needs);
+  expect(problems).toMatchObject([{ message: expect.stringContaining('lists opentofu/opentofu') }]);
   const listing = await startInProcess({ registry, config: { ...config, tools: toolSettings(['opentofu/opentofu']) } });
   const { missing, notes } = await gaps(listing, needs);
   expect(missing.map(({ subject }) => subject.address)).toEqual([
@@ -155,4 +156,20 @@ test('OpenTofu is also needed as a tool where that is listed, because mise asks 
     'github.com/opentofu/opentofu',
   ]);
   expect(notes).toEqual([]);
+});
+
+test('a backend of mise that goes past the mirror is a problem', async () => {
+  const needs = await needsIn(writeFiles({ 'mise.toml': 'tools."ubi:gruntwork-io/terragrunt" = "1.0.6"' }));
+  const { problems } = await gaps(larder, needs);
+  expect(problems).toMatchObject([{ message: expect.stringContaining('write "github:gruntwork-io/terragrunt"') }]);
+});
+
+test("mise gets GitHub's URLs for its lock file, and the set-up names no private tool", async () => {
+  const { assets } = (await larder.get('/tools/mise/repos/gruntwork-io/terragrunt/releases/tags/v1.0.6')).json();
+  expect(
+    new Set(assets.flatMap((asset) => [asset.url, asset.browser_download_url]).map((url) => new URL(url).host)),
+  ).toEqual(new Set(['github.com']));
+  const tools = toolSettings(['terragrunt', { repository: 'acme/secret', private: true }]);
+  const withPrivate = await startInProcess({ registry, config: { ...config, tools } });
+  expect((await withPrivate.get('/connect.json')).json().tools).toEqual(['gruntwork-io/terragrunt']);
 });

@@ -18,7 +18,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'terragrunt', 'curl');
+const test = testWith('terraform', 'tofu', 'mise', 'terragrunt', 'curl');
 const mirrors = { open: await startMirror(), tokens: await startMirror({ access: WITH_TOKENS }) };
 
 const UNIT = { 'terragrunt.hcl': 'terraform {\n  source = "tfr:///acme/app/aws?version=1.0.0"\n}\n' };
@@ -37,7 +37,7 @@ describe.for([
       await lineOf(mirrors[access], access === 'tokens' ? TOKEN : undefined),
     );
     expect(exitCode, output).toBe(0);
-    expect(output).toContain('has confirmed 9 requests');
+    expect(output).toContain('has confirmed 10 requests');
     expect(output).not.toContain(TOKEN);
     const modes = Object.values(snapshot(machine.home))
       .filter((file) => file.includes('laptop#1'))

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
@@ -16,6 +16,7 @@ import {
   EVERYTHING,
   HOMES,
   installedIn,
+  locate,
   MAIN_TF,
   PWSH,
   publicHosts,
@@ -29,7 +30,7 @@ import {
   writeFiles,
 } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'curl', 'busybox');
+const test = testWith('terraform', 'tofu', 'mise', 'curl', 'busybox');
 const DEPLOY = join(import.meta.dirname, '../../../deploy');
 
 const issuer = await publishIssuer(upstream, 'https://ci.example.test');
@@ -144,11 +145,13 @@ test('the Action connects later steps, also after the OIDC token has expired', a
   });
   const before = snapshot(machine.home);
   const { exitCode, output, later } = await runAction(machine, INPUTS, OIDC);
-  expect([exitCode, output]).toEqual([0, expect.stringContaining('has confirmed 9 requests')]);
+  expect([exitCode, output]).toEqual([0, expect.stringContaining('has confirmed 10 requests')]);
   expect([snapshot(machine.home), snapshot(machine.project)]).toEqual([before, {}]);
   const token = /^::add-mask::(.+)$/m.exec(output)?.[1] ?? '';
-  for (const secret of [token, idTokens[0]])
-    expect(output.replace(/^::add-mask::.*/m, '') + JSON.stringify(later)).not.toContain(secret);
+  expect(output.replace(/^::add-mask::.*/m, '')).not.toContain(token);
+  expect(output + JSON.stringify(later)).not.toContain(idTokens[0]);
+  const withToken = Object.keys(later).filter((name) => later[name].includes(token));
+  expect(withToken).toEqual(['TFENV_REMOTE_PASSWORD', 'TOFUENV_REMOTE_PASSWORD', 'TG_REMOTE_PASSWORD']);
 
   writeFiles(machine.project, { 'first/main.tf': MAIN_TF, 'second/main.tf': MAIN_TF });
   expect(await machine.run('git config user.email; cd first; terraform init', later)).toEqual({
@@ -196,6 +199,19 @@ test('the Action installs what the repository names, and tools beside that', asy
   const { exitCode, output, later, paths } = await runAction(machine, { ...INPUTS, install: '. tflint@0.62' }, OIDC);
   expect(exitCode, output).toBe(0);
   expect((await machine.run(RUN_TOOLS, { ...later, PATH: `${paths[0]}:/usr/bin:/bin` })).output).toBe(TOOLS_OUTPUT);
+});
+
+test('a Docker action is connected, which gets only one directory, under another path', async () => {
+  const machine = createMachine({}, { PATH: '/usr/bin:/bin' });
+  const { later } = await runAction(machine, INPUTS, OIDC);
+  const [outside, inside] = [join(machine.temporary, '_github_home'), join(machine.root, 'github-home')];
+  renameSync(outside, inside);
+  const translated = Object.entries(later).map(([name, value]) => [name, value.replace(outside, inside)]);
+  writeFiles(machine.project, { 'main.tf': MAIN_TF });
+  const { exitCode, output } = await machine.run(`${locate('tofu')} init`, Object.fromEntries(translated));
+  expect(exitCode, output).toBe(0);
+  expect(installedIn(machine.project)).toEqual(EVERYTHING);
+  expect(takeLeaks()).toEqual([]);
 });
 
 test("GitLab's template connects the job's script, also after the ID token has expired", async () => {

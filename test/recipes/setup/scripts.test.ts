@@ -342,7 +342,7 @@ describe('addresses and names', () => {
 });
 
 describe('setup.ps1', () => {
-  const test = testWith('pwsh', 'terraform', 'tofu', 'curl');
+  const test = testWith('pwsh', 'terraform', 'tofu', 'mise', 'curl');
   const COPY = '& ([scriptblock]::Create((Get-Content -Raw ~/.larder-setup/setup.ps1)))';
   const create = (files) => {
     const PATH = `${createPath([], { 'curl.exe': 'exec curl "$@"' })}:${process.env['PATH']}`;
@@ -363,7 +363,7 @@ describe('setup.ps1', () => {
       `${await lineOf(larder, TOKEN, 'Windows')}\n"left: [$env:LARDER_TOKEN$Token]"\n${cli} init; exit $LASTEXITCODE`,
     );
     expect(exitCode, output).toBe(0);
-    expect(output).toMatch(/has confirmed 9 requests.*left: \[\]/s);
+    expect(output).toMatch(/has confirmed 10 requests.*left: \[\]/s);
     expect([installedIn(machine.project), takeLeaks()]).toEqual([EVERYTHING, []]);
     const after = snapshot(machine.home);
     expect(
@@ -406,7 +406,7 @@ describe('setup.ps1', () => {
     );
     expect(output).not.toContain('a part has run');
     expect(output).toMatch(
-      /would write .*has confirmed 9 requests.*token-of-a-login.*TG_PROVIDER_CACHE is set.*terragrunt\.hcl:1: for tfr:.*thrown: the check has found problems: 2/s,
+      /would write .*has confirmed 10 requests.*token-of-a-login.*TG_PROVIDER_CACHE is set.*terragrunt\.hcl:1: for tfr:.*thrown: the check has found problems: 2/s,
     );
     expect([snapshot(machine.home), takeLeaks()]).toEqual([before, []]);
   });

@@ -114,14 +114,10 @@ test('warm, export and import fill a sealed mirror, from which a job with an emp
 });
 
 test('mise installs OpenTofu, Terragrunt and tflint from that sealed mirror', async () => {
-  const [config, commands] = readBlocks('docs/tools.md', 'mise');
+  const [commands] = readBlocks('docs/tools.md', 'mise');
   const machine = createRunner(['mise']);
-  writeFiles(machine.home, {
-    '.config/mise/config.toml': config.text.replaceAll('https://larder.corp.example', closed.url),
-    '.netrc': `machine localhost login token password ${TOKEN}\n`,
-  });
   const { exitCode, output } = await machine.run(
-    `${commands.text}mise exec -- tofu version\nmise exec -- terragrunt --version`,
+    `${commands.text.replaceAll('https://larder.corp.example', closed.url)}mise exec -- tofu version\nmise exec -- terragrunt --version`,
     { CI: 'true', HTTP_PROXY: publicHosts.proxy },
   );
   expect([exitCode, takeLeaks()], output).toEqual([0, []]);
