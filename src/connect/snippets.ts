@@ -1,5 +1,6 @@
 import { archiveName } from '../address/archive.ts';
 import { Cli } from '../address/cli.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
 import { shellWord } from '../text.ts';
 
 /** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
@@ -139,7 +140,7 @@ function credentials(connection: Connection, hostname: string): string {
 /** Returns a `~/.gitconfig` for modules whose source is a git repository. */
 export function gitConfig(connection: Connection): string {
   const options = [
-    ...(connection.needsToken ? [`  extraHeader = Authorization: Bearer ${tokenOf(connection)}\n`] : []),
+    ...(connection.needsToken ? [`  extraHeader = ${toGit(`Authorization: Bearer ${tokenOf(connection)}`)}\n`] : []),
     ...(connection.hasOwnAuthority ? ['  sslCAInfo = /path/to/larder-ca.pem\n'] : []),
   ];
   return gitRewrites(connection) + (options.length > 0 ? `${gitSection(connection)}\n${options.join('')}` : '');
@@ -226,23 +227,25 @@ export function tfenv(connection: Connection): string {
 /** Returns the variables with which tenv installs the CLIs and Terragrunt from here. */
 export function tenv(connection: Connection): string {
   const login = (tool: string): string =>
-    `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD="${tokenOf(connection)}"\n`;
+    `export ${tool}_REMOTE_USER=token ${tool}_REMOTE_PASSWORD=${shellWord(tokenOf(connection))}\n`;
   const tools = ['TFENV', 'TOFUENV', ...(connection.servesTerragrunt ? ['TG'] : [])];
   return exportAll(tenvVariables(connection)) + (connection.needsToken ? tools.map(login).join('') : '');
 }
 
 /** Returns what a configuration needs to use a version of a provider. For a CLI it is the command that downloads it. */
 export function declaration({ url, needsToken }: Connection, address: string, version: string): string {
-  const [, , name] = address.split('/');
+  const [hostname, namespace, name] = address.split('/');
   const cli = Cli.at(address);
   if (cli) {
     const file = archiveName({ program: cli, version, build: 'linux_amd64' });
-    return `curl -fO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${cli.name}/${cli.directoryOf(version)}/${file}\n`;
+    return `curl -fLO ${needsToken ? '-u "token:$TOKEN" ' : ''}${url}/${cli.name}/${cli.directoryOf(version)}/${file}\n`;
   }
+  // Modules name no registry, and for OpenTofu the same provider at the other registry would be a second one.
+  const source = isPublicRegistry(hostname) ? `${namespace}/${name}` : address;
   return `terraform {
   required_providers {
     ${name} = {
-      source  = "${address}"
+      source  = "${source}"
       version = "${version}"
     }
   }

@@ -73,5 +73,5 @@ test.for([
   ['releases.hashicorp.com/hashicorp/packer', '/packer/1.2.3/packer_1.2.3_linux_amd64.zip'],
 ])('the page of %s shows the command that downloads it', ([address, path]) => {
   const url = 'https://larder.example';
-  expect(declaration({ url, needsToken: false }, address, '1.2.3')).toBe(`curl -fO ${url}${path}\n`);
+  expect(declaration({ url, needsToken: false }, address, '1.2.3')).toBe(`curl -fLO ${url}${path}\n`);
 });
