@@ -41,6 +41,7 @@ HOST_BLOCKS='@HOST_BLOCKS@'
 GIT_HOSTS='@GIT_HOSTS@'
 GIT_REWRITES='@GIT_REWRITES@'
 GIT_SECTION='@GIT_SECTION@'               # the header of git's settings for the mirror
+# shellcheck disable=SC2016 # mise's replacements have $1
 VARIABLES='@VARIABLES@'                   # NAME=VALUE
 VERSION_FILES='@VERSION_FILES@'           # of two that name one tool, the first counts
 TFLINT_FILES='@TFLINT_FILES@'
