@@ -40,11 +40,16 @@ const variables = {
   HTTP_PROXY: publicHosts.proxy,
   CI: 'true', // no check for updates, and no question about trust
 };
-const machine = createMachine({ '.netrc': 'machine own.example.test login me password mine\n' }, variables);
+const HOME = {
+  '.netrc': 'machine own.example.test login me password mine\n',
+  '.config/mise/config.toml': '[settings.url_replacements]\n"https://a.example.test/" = "https://b.example.test/"\n',
+};
+const ARRIVES = /MISE_URL_REPLACEMENTS overrides the url_replacements in .*ok: mise's request for versions reached/s;
+const machine = createMachine(HOME, variables);
 
 test('the set-up proves that mise arrives with the token, and --check notices when it would not', async () => {
   const result = await machine.run(await lineOf(larder, TOKEN));
-  expect(result).toEqual({ exitCode: 0, output: expect.stringContaining("ok: mise's request for versions reached") });
+  expect(result).toEqual({ exitCode: 0, output: expect.stringMatching(ARRIVES) });
   expect((await machine.runInNewShell('cat "$MISE_NETRC_FILE"')).output).toContain('machine own.example.test');
   const check = (name: string) => machine.runInNewShell(`unset ${name}; sh ~/.larder-setup/setup.sh --check`);
   expect((await check('MISE_URL_REPLACEMENTS')).output).toMatch(/problem: mise may go past .*MISE_URL_REPLACEMENTS/);
@@ -53,13 +58,13 @@ test('the set-up proves that mise arrives with the token, and --check notices wh
 });
 
 test('so does setup.ps1', async () => {
-  const other = createMachine({}, { ...variables, LARDER_TOKEN: TOKEN });
+  const other = createMachine(HOME, { ...variables, LARDER_TOKEN: TOKEN });
   writeFileSync(join(other.root, 'setup.ps1'), (await larder.get('/setup.ps1')).body);
   const result = await other.run('../setup.ps1 -Job ../job', variablesForPwsh(other), [
     locate('pwsh'),
     ...PWSH.slice(1),
   ]);
-  expect(result).toEqual({ exitCode: 0, output: expect.stringContaining("ok: mise's request for versions reached") });
+  expect(result).toEqual({ exitCode: 0, output: expect.stringMatching(ARRIVES) });
 });
 
 test.for([

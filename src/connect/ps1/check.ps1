@@ -71,6 +71,9 @@ function Test-Tenv {
 
 function Test-Mise {
   if (-not (Find-Program mise) -or -not ($MirrorVariables -like 'MISE_*') -or -not (Test-Variables mise '^MISE_')) { return }
+  $file = Join-Path $(if ($env:XDG_CONFIG_HOME) { $env:XDG_CONFIG_HOME } else { Join-Path $HOME '.config' }) 'mise/config.toml'
+  if ($env:MISE_GLOBAL_CONFIG_FILE) { $file = $env:MISE_GLOBAL_CONFIG_FILE }
+  if ((Read-Text $file) -match '(?m)^[^#\n]*url_replacements') { Write-Line "warning: MISE_URL_REPLACEMENTS overrides the url_replacements in $file" }
   Test-Answer (Invoke-Client mise 'ls-remote', "github:$CheckNamespace/n1") 1 "mise's request for versions" '' ''
 }
 
@@ -180,6 +183,7 @@ function Test-Setup {
     $requests = Format-Indented ($WithoutToken -join "`n")
     Add-Problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/, or sign in with: tofu login REGISTRY" }).`n$requests"
   }
+  if ($Problems.Count -and $Rollback.Count) { Write-Line 'note: with -NoCheck, the set-up keeps its changes despite these problems' }
   if ($Problems.Count) { throw "the check has found problems: $($Problems.Count)" }
   if ($WithoutToken.Count) {
     Write-Line 'The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:'

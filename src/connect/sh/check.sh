@@ -80,6 +80,8 @@ check_tenv() {
 
 check_mise() {
   has mise && sets_variable MISE_URL_REPLACEMENTS && check_variables mise MISE_ || return 0
+  file=${MISE_GLOBAL_CONFIG_FILE:-${XDG_CONFIG_HOME:-$HOME/.config}/mise/config.toml}
+  if grep -qs '^[^#]*url_replacements' "$file"; then say "warning: MISE_URL_REPLACEMENTS overrides the url_replacements in $file"; fi
   own=$scratch/check/mise
   run_client env "MISE_CACHE_DIR=$own/cache" "MISE_DATA_DIR=$own/data" "MISE_STATE_DIR=$own/state" \
     mise ls-remote "github:$CHECK_NAMESPACE/n1"
@@ -200,7 +202,11 @@ check() {
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then
     problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/, or sign in with: tofu login REGISTRY}.$NEWLINE$(indent "$without_token")"
   fi
-  [ "$problems" = 0 ] || { roll_back; fail "the check has found problems: $problems"; }
+  if [ "$problems" != 0 ]; then
+    [ -z "$rollback" ] || say 'note: with --no-check, the set-up keeps its changes despite these problems'
+    roll_back
+    fail "the check has found problems: $problems"
+  fi
   if [ -n "$without_token" ]; then
     say "The clients reach the mirror, and still need a token. Run the line of each registry that you use, with either CLI:"
     for registry in $TOKEN_REGISTRIES; do say "  tofu login $registry"; done
