@@ -12,7 +12,7 @@ import {
 } from '../inventory/inventory.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
-import type { LastTrouble } from '../upstream/health.ts';
+import type { LastTrouble } from '../upstream/host.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
