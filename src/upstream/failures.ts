@@ -11,6 +11,10 @@ const MAX_QUOTE_CHARACTERS = 300;
 /** The errors of another Larder that mean the same here. Their statuses alone say "gone" or "try again". */
 const PASSED_ON = { BLOCKED: 410, INTEGRITY: 502, UPSTREAM_INVALID: 502 };
 
+/** What GitHub says, in its API and to git, when an owner accepts tokens only from certain IP addresses. */
+export const ALLOW_LIST = /has an IP allow list enabled/;
+export const ALLOW_LIST_HINT = "have the owner of the repository add this mirror's IP address to its allow list";
+
 /**
  * The messages of another Larder that callers treat specially. Its `code` does not tell them from other errors, and released
  * versions cannot be changed, so these messages must stay as they are.
@@ -94,10 +98,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     return fail('UPSTREAM_UNREACHABLE', message, error);
   }
   if (status === 401 || status === 403) {
-    if (meaningOf(text) === 'IP allow list')
-      return fail('UPSTREAM_REFUSED', said, {
-        hint: "have the organization add this mirror's IP address to that list",
-      });
+    if (meaningOf(text) === 'IP allow list') return fail('UPSTREAM_REFUSED', said, { hint: ALLOW_LIST_HINT });
     const hint = authorization
       ? `check the credentials configured for ${url.host}`
       : `no credentials were sent: set ${setting} if it needs a login, else a firewall or CDN blocks this machine`;
@@ -112,7 +113,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
 
 function meaningOf(text: string): FailedAnswer['meaning'] {
   const reason = reasonIn(text) ?? '';
-  if (reason.includes('has an IP allow list enabled')) return 'IP allow list';
+  if (ALLOW_LIST.test(reason)) return 'IP allow list';
   return SAID_BY_LARDER.find(([pattern]) => pattern.test(reason))?.[1];
 }
 

@@ -1,16 +1,15 @@
 /** Reads what git says when it has failed to ask a host. */
 import type { ErrorCode, ErrorDetails } from '../../errors.ts';
+import { ALLOW_LIST, ALLOW_LIST_HINT } from '../failures.ts';
 import type { TracedAnswer } from './trace.ts';
 
 /** What curl, ssh and `streamGit` say about a host that cannot be reached. A status of 502 to 504 comes from its gateway. */
 const NO_ANSWER =
   /unable to access(?!.*returned error)|(?:error:|HTTP) (?:429|50[234])|^ssh: |kex_exchange|timed out|too slow|takes too long/im;
 
-const ALLOW_LIST = /has an IP allow list enabled/;
-
 const MEANINGS = [
   ['BLOCKED', /^remote: (?=.* is blocked: ).*\n.*error: 410/m, undefined], // by another Larder
-  ['UPSTREAM_REFUSED', ALLOW_LIST, "have the owner of the repository add this mirror's IP address to its allow list"],
+  ['UPSTREAM_REFUSED', ALLOW_LIST, ALLOW_LIST_HINT],
   [
     'UPSTREAM_REFUSED',
     /could not read Username|Authentication failed|error: 401/,
