@@ -145,6 +145,6 @@ export function ifStored<T>(answer: Promise<T>): Promise<T> {
 }
 
 /** Returns the body of a request as the bytes of an artifact. */
-export function uploadIn(req: IncomingMessage): Incoming {
+function uploadIn(req: IncomingMessage): Incoming {
   return { body: req, offset: 0, size: Number(req.headers['content-length']) || undefined };
 }

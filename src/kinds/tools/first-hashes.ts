@@ -47,7 +47,7 @@ export async function readFirstHash(
   throw artifacts.disputes.note(path, path, new LarderError('INTEGRITY', `${path} is damaged`, { hint }));
 }
 
-/** Like `readFirstHash` for a file that is not expected to have one, so the store is asked only if it lists one. */
+/** Like `readFirstHash`, but looks at the listing first. That saves a read for files that rarely have a first hash. */
 export async function findFirstHash(
   store: Store,
   tool: Tool,

@@ -22,8 +22,7 @@ export function examineGitHub({ config, client }: DoctorParts, targets: readonly
 
   const github = new GitHub(client, config.tools);
   const steps: Step[] = connectionSteps(client, github.api, new URL(github.apiUrl));
-  if (!github.isLarder)
-    steps.push(['rate limit', () => checkRateLimit(client, github.api, describeCredential(github))]);
+  if (!github.isLarder) steps.push(['rate limit', () => checkRateLimit(client, github.api, github.credential)]);
   const tools = named.length > 0 ? named : list.listNamed();
   const checks = tools.map((tool): Step => [tool.path, () => checkTool(github, list, tool)]);
   const notChecked = `name a tool, as in larder doctor ${TOOL_HOST}/acme/deployer`;
@@ -34,11 +33,6 @@ export function examineGitHub({ config, client }: DoctorParts, targets: readonly
       targets: checks.length > 0 ? checks : [['releases', async () => ({ notChecked })]],
     },
   ];
-}
-
-function describeCredential({ client, hasToken, usesCredential }: GitHub): string | undefined {
-  if (usesCredential) return `${client.github}`;
-  return hasToken ? 'tools.github.token' : undefined;
 }
 
 /** Reads the checksums of the latest release, which also shows that the hosts with the files can be reached. */

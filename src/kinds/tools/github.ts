@@ -1,5 +1,6 @@
 import { TOOL_HOST, ToolList } from '../../address/tool.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
+import { GITHUB_API } from '../../upstream/github-credential.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { readCertificates } from '../../upstream/trust.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
@@ -15,9 +16,8 @@ export class GitHub {
   /** Stands for `https://github.com`. */
   readonly filesUrl: string;
   readonly isLarder: boolean;
-  readonly hasToken: boolean;
-  /** Whether the token is that of the setting `github`, which never goes to another Larder. */
-  readonly usesCredential: boolean;
+  /** The name of the setting that the token comes from; undefined without a token. */
+  readonly credential: string | undefined;
   /** For the documents of the API. */
   readonly api: Upstream;
   /** For release files, whether they come from the API or not. */
@@ -28,20 +28,24 @@ export class GitHub {
     tools: Config['tools'],
   ) {
     const { url, token, tokenFile, ca } = tools.github;
-    const hasOwnToken = Boolean(token || tokenFile);
     this.isLarder = url !== undefined;
-    this.usesCredential = !this.isLarder && !hasOwnToken && client.github.isSet;
-    this.hasToken = hasOwnToken || this.usesCredential;
-    this.apiUrl = url ? `${url}/tools/${API_HOST}` : `https://${API_HOST}`;
+    this.apiUrl = url ? `${url}/tools/${API_HOST}` : GITHUB_API;
     this.filesUrl = url ? `${url}/tools/${TOOL_HOST}` : `https://${TOOL_HOST}`;
-    const list = new ToolList(tools);
-    const isPublic = ({ pathname }: URL): boolean => {
-      const [, repository] = /^\/repos(\/[^/]+\/[^/]+)/.exec(pathname) ?? [];
-      return repository !== undefined && !list.isPrivate(TOOL_HOST + repository);
-    };
+
+    // `tools.github` overrides the setting `github`, whose credential and CA are never used for another Larder.
     const own = githubUpstream(tools.github);
-    const { certificates } = ca || this.isLarder ? own : client.github.upstream;
-    const common = { ...(hasOwnToken || this.isLarder ? own : client.github.upstream), certificates, isPublic };
+    const inherited = this.isLarder ? own : client.github.upstream;
+    if (token || tokenFile) this.credential = 'tools.github.token';
+    else if (!this.isLarder && client.github.isSet) this.credential = `${client.github}`;
+    const list = new ToolList(tools);
+    const common: Upstream = {
+      ...(token || tokenFile ? own : inherited),
+      certificates: (ca ? own : inherited).certificates,
+      isPublic: ({ pathname }) => {
+        const [, repository] = /^\/repos(\/[^/]+\/[^/]+)/.exec(pathname) ?? [];
+        return repository !== undefined && !list.isPrivate(TOOL_HOST + repository);
+      },
+    };
     const probeUrl = url ? undefined : new URL(`${this.apiUrl}/rate_limit`);
     this.api = { ...common, accept: 'application/vnd.github+json', probeUrl };
     this.files = { ...common, accept: 'application/octet-stream' };
@@ -49,7 +53,7 @@ export class GitHub {
 
   /** Whether only 60 requests an hour are answered. Without a token, "not modified" counts as a request too. */
   get isRationed(): boolean {
-    return !this.isLarder && !this.hasToken;
+    return !this.isLarder && !this.credential;
   }
 
   /** Calls the API. @param conditions the headers of a conditional request @throws what `UpstreamClient` throws */

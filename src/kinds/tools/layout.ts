@@ -43,19 +43,15 @@ export function movesPath(tool: Tool): string {
   return `${ROOT}/${tool}/${MOVES}`;
 }
 
-export function assetName(version: Version, file: string): string {
-  return `${version}@${file}${ARTIFACT}`;
-}
-
 export function assetPath(tool: Tool, version: Version, file: string): string {
-  return `${ROOT}/${tool}/${assetName(version, file)}`;
+  return `${ROOT}/${tool}/${version}@${file}${ARTIFACT}`;
 }
 
 export function firstHashPath(tool: Tool, version: Version, file: string): string {
   return `${ROOT}/${tool}/${version}@${file}${FIRST_HASH}`;
 }
 
-/** The inverse of `assetName`; undefined for any other name. */
+/** Reads the last part of an `assetPath`. Returns undefined for any other name. */
 export function parseAssetName(name: string): { version: Version; file: string } | undefined {
   if (!name.endsWith(ARTIFACT)) return undefined;
   const [version = '', file = '', ...rest] = name.slice(0, -ARTIFACT.length).split('@');

@@ -131,8 +131,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
    */
   async findProgram(version: Version, platform: Platform): Promise<string> {
     const [best = ''] = await this.filesFor(version, platform);
-    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
-    const [atHand] = selectPrograms(this.address.name, stored?.fileNames ?? [], platform);
+    const [atHand] = selectPrograms(this.address.name, await this.listStoredNames(version), platform);
     if (!atHand) refuseIfSealed(this.view, `${this.address} ${version} for ${platform}`);
     return atHand ?? best;
   }
@@ -148,9 +147,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const { release, file } = await this.findInRelease(version, name, upload !== undefined);
     const checksums = await this.records.readChecksums(version, release);
     if (file.content !== undefined) return inMemory(contentOf(file), checksums.proofOf(file, file.sha256));
-    const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
-    const proof = checksums.proofOf(file, sha256);
-    const refusal = checksums.refusal(file, proof) ?? this.records.findContradiction(version, file, sha256, checksums);
+    const { sha256, proof, refusal } = await this.records.judge(version, file, checksums);
     if (refusal) throw refusal;
 
     const artifact: Artifact = {
@@ -200,16 +197,12 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   async describe(version: Version): Promise<ToolDetails> {
     const { value: release } = await this.release(version);
     const checksums = await this.records.readChecksums(version, release);
-    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
+    const stored = await this.listStoredNames(version);
     const describeFile = async (file: ReleaseFile): Promise<ToolDetails['files'][number]> => {
       const { name, size: bytes } = file;
-      const sha256 = (await this.records.findSha256(version, file)) ?? checksums.find(name);
-      const verifiedBy = checksums.proofOf(file, sha256);
-      const refusal = (
-        checksums.refusal(file, verifiedBy) ?? this.records.findContradiction(version, file, sha256, checksums)
-      )?.message;
-      const isStored = stored?.fileNames.includes(name) ?? false;
-      return { name, platform: platformOf(name), bytes, sha256, isStored, verifiedBy, refusal };
+      const { sha256, proof: verifiedBy, refusal } = await this.records.judge(version, file, checksums);
+      const isStored = stored.includes(name);
+      return { name, platform: platformOf(name), bytes, sha256, isStored, verifiedBy, refusal: refusal?.message };
     };
     const files = await Promise.all(release.files.filter(({ content }) => content === undefined).map(describeFile));
     const checksumFiles = release.files.filter(({ content }) => content !== undefined).map(({ name }) => name);
@@ -249,7 +242,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return { canBeBackdated: false, hint: 'larder doctor checks GitHub', fetch };
   }
 
-  /** Notes where the repository has moved to before the answer is cached, so that no request gets one without the other. */
+  /** Notes a move of the repository before the answer is cached, so that no request gets the answer without the new rules. */
   protected override async ask<T>(question: (origin: ToolAtGitHub) => Promise<T>): Promise<T> {
     try {
       return await super.ask(question);
@@ -295,9 +288,15 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return (await Promise.all(reading)).flat();
   }
 
+  /** Lists the stored files of a version; none during an outage of the store. */
+  private async listStoredNames(version: Version): Promise<readonly string[]> {
+    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
+    return stored?.fileNames ?? [];
+  }
+
   /**
    * Applies the rules of the addresses that the repository has moved to, and the blocks of those that it has moved from.
-   * @param cached those that a cached answer has, for when the store fails
+   * @param cached the addresses in a cached answer, which are used when the store fails
    * @throws a refusal of the policy; INTEGRITY
    */
   private async applyMoves(cached: readonly string[] = []): Promise<void> {
@@ -305,7 +304,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     this.rules.follow(moves?.movedTo ?? cached, moves?.movedFrom);
   }
 
-  /** @param cached those that the cached list has, in case their note could not be written or cannot be read */
+  /** @param cached the withdrawn versions in the cached list, in case their note could not be written or cannot be read */
   private async listWithdrawn(cached: readonly Version[] | undefined): Promise<Version[]> {
     const noted = await this.store.withoutOutage(readWithdrawn(this.parts.catalog, this.directory)).catch((error) => {
       if (!cached || !hasCode(error, 'INTEGRITY')) throw error;
@@ -320,10 +319,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     isImport: boolean,
   ): Promise<{ release: Release; file: ReleaseFile }> {
     const fileIn = (release: Release | undefined) => release?.files.find((each) => each.name === name);
-    const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
-    const recorded = stored?.fileNames.includes(name)
-      ? await this.store.withoutOutage(this.records.read(version))
-      : undefined;
+    const isStored = (await this.listStoredNames(version)).includes(name);
+    const recorded = isStored ? await this.store.withoutOutage(this.records.read(version)) : undefined;
     if (!recorded && !isImport) await this.checkWithCooldown(version);
     const { value: release, stale } = recorded
       ? { value: recorded, stale: undefined }

@@ -20,7 +20,7 @@ const VISIBILITY_MS = 60_000;
 export class ToolAtGitHub implements Origin {
   /** The dates are part of the list, so `MirroredTool` reads them from its cache. */
   readonly dates = undefined;
-  /** The other addresses under which GitHub has answered this object. */
+  /** The new addresses of the repository that GitHub's answers to this origin have named. */
   readonly movedTo = new Set<string>();
 
   /** @param isPrivate whether the settings say so */
@@ -57,7 +57,8 @@ export class ToolAtGitHub implements Origin {
   }
 
   /**
-   * Returns those of the releases that a list lacks which their publisher has withdrawn.
+   * Returns the versions that their publisher has withdrawn.
+   * @param unlisted the stored releases that the list lacks
    * @param list undefined when there is no such repository
    */
   async selectWithdrawn(unlisted: readonly ListedVersion[], list: ReleaseList | undefined): Promise<Version[]> {
@@ -85,7 +86,7 @@ export class ToolAtGitHub implements Origin {
   /** Returns the tag of the release that GitHub calls the latest. @throws NOT_FOUND */
   async findLatestTag(): Promise<string> {
     const { github, tool } = this;
-    await this.prepare();
+    await this.checkVisibility();
     const url = new URL(`${github.apiUrl}/repos/${tool.path}/releases/latest`);
     const release = parseRelease(tool, (await github.call(url)).json, this.isPrivate);
     if (release) return release.tag;
@@ -120,7 +121,7 @@ export class ToolAtGitHub implements Origin {
   private async followMoves<T extends Pick<ReleaseList, 'movedTo'> | Pick<Release, 'movedTo'>>(
     question: () => Promise<T>,
   ): Promise<T> {
-    await this.prepare();
+    await this.checkVisibility();
     const answer = await question().catch(async (error) => {
       // The refusal may be for the new name, and then it also applies to what this mirror has stored.
       if (hasCode(error, 'BLOCKED', 'NOT_ALLOWED')) await this.readMovesAtLarder().catch(() => {});
@@ -131,7 +132,7 @@ export class ToolAtGitHub implements Origin {
     return answer;
   }
 
-  /** Another Larder keeps the name that it was asked for in its URLs, so that clients stay with one name. */
+  /** Asks another Larder where the repository has moved to. Unlike GitHub's, its URLs keep the name that was asked for. */
   private async readMovesAtLarder(): Promise<void> {
     const { github, tool } = this;
     if (!github.isLarder) return;
@@ -168,12 +169,13 @@ export class ToolAtGitHub implements Origin {
   }
 
   /**
-   * Makes sure that the token shows nothing private that the settings do not call private, as it could for `acme/*`.
+   * Refuses a private repository unless the settings call it private. With a pattern such as `acme/*`, the token would
+   * otherwise show it to everybody. Also notes the name that the repository has now.
    * @throws NOT_FOUND, the same as for a repository that does not exist
    */
-  private async prepare(): Promise<void> {
+  private async checkVisibility(): Promise<void> {
     const { github, tool } = this;
-    if (this.isPrivate || !github.hasToken) return;
+    if (this.isPrivate || !github.credential) return;
     const url = new URL(`${github.apiUrl}/repos/${tool.path}`);
     const { json } = await github.client.getJson(github.api, url, VISIBILITY_MS).catch((error) => this.rethrow(error));
     if (json['private'] === true) throw this.noRepository();

@@ -5,13 +5,19 @@ import type { LarderError } from '../../errors.ts';
 import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { splitPath } from '../../storage/listing.ts';
-import { Checksums } from './checksums.ts';
+import { Checksums, type Proof } from './checksums.ts';
 import { type Arrived, findFirstHash, keepFirstHash, readFirstHash } from './first-hashes.ts';
 import { assetPath, firstHashPath, parseAssetName, recordPath, toolLayout } from './layout.ts';
 import { mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
 
 export interface RecordParts extends FirstReleaseParts {
   readonly tools: ToolList;
+}
+
+interface Verdict {
+  readonly sha256: string | undefined;
+  readonly proof: Proof;
+  readonly refusal: LarderError | undefined;
 }
 
 /** What the store has recorded about the releases of one tool, so that each file stays as it was first. Asks no upstream. */
@@ -47,6 +53,17 @@ export class ReleaseRecords extends FirstReleases<Release> {
     if (!first || first === sha256) return sha256;
     const [record, other] = [recordPath(tool, version), firstHashPath(tool, version, name)];
     throw this.dispute(version, `${record} gives ${name} the SHA-256 ${sha256}, but ${other} gives ${first}`);
+  }
+
+  /**
+   * Returns the SHA-256 that a file must have, how that is proven, and the error if the file must not be served.
+   * @throws as `findSha256`
+   */
+  async judge(version: Version, file: ReleaseFile, checksums: Checksums): Promise<Verdict> {
+    const sha256 = (await this.findSha256(version, file)) ?? checksums.find(file.name);
+    const proof = checksums.proofOf(file, sha256);
+    const refusal = checksums.refusal(file, proof) ?? this.findContradiction(version, file, sha256, checksums);
+    return { sha256, proof, refusal };
   }
 
   /** Returns INTEGRITY when a checksum file of the release, such as one that was added later, contradicts the record. */

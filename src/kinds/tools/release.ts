@@ -28,7 +28,7 @@ export const releaseSchema = z.object({
   isPrerelease: z.boolean(),
   isPrivate: z.boolean(),
   files: z.array(releaseFile),
-  /** These two come with a release in answers and exports. The store has them in notes of the whole tool. */
+  /** `movedTo` and `isWithdrawn` are for answers and exports. The store has them in `moved.json` and `withdrawn.json`. */
   movedTo: movesSchema.optional(),
   isWithdrawn: z.literal(true).optional(),
 });

@@ -111,10 +111,6 @@ export class Tools implements Kind {
     await (await mirrored.findFile(version, name)).store();
   }
 
-  async listWarnings(): Promise<string[]> {
-    return [];
-  }
-
   private openStored({ path, contents }: StoredFile): { mirrored: MirroredTool; version: Version; name: string } {
     const asset = parseAssetName(splitPath(path)[1]);
     if (!asset) throw new LarderError('INVALID_ADDRESS', `${path} is not the path of a tool's release file`);

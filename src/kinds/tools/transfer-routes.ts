@@ -3,7 +3,7 @@ import { parseVersion } from '../../address/version.ts';
 import { type Route, route } from '../../http/route.ts';
 import { fileRoutes, ifStored, recordRoutes, sendStored, type TransferParts } from '../../http/transfer.ts';
 import { toolDetailsSchema } from './details.ts';
-import { assetName, toolLayout } from './layout.ts';
+import { assetPath } from './layout.ts';
 import type { MirroredTool } from './mirrored-tool.ts';
 import { toolIn } from './params.ts';
 import { releaseSchema } from './release.ts';
@@ -40,8 +40,7 @@ export function toolTransferRoutes({ open, openSealed, files }: TransferParts<To
       send: async (params, res) => {
         const [tool, version] = [toolIn(params), parseVersion(params.version)];
         const found = await ifStored(openSealed(tool).findFile(version, params.file));
-        const path = `${toolLayout.directoryOf(`${tool}`)}/${assetName(version, params.file)}`;
-        await sendStored(files, res, path, found, FILE_TYPE);
+        await sendStored(files, res, assetPath(tool, version, params.file), found, FILE_TYPE);
       },
       receive: (params, upload) => open(toolIn(params)).findFile(parseVersion(params.version), params.file, upload),
     }),
