@@ -9,7 +9,7 @@ const LISTED = 20;
 interface Dispute {
   readonly warning: string;
   readonly record: string;
-  /** Of the record. A purge or a restore changes that, and so ends the warning at every replica. */
+  /** The SHA-256 of the record. A purge or a restore changes it, and so ends the warning at every replica. */
   readonly digest: Promise<string | undefined>;
 }
 

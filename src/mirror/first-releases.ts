@@ -132,7 +132,7 @@ export class FirstReleases<R> {
     return `larder purge '${this.form.address} ${version}'`;
   }
 
-  /** Returns the text of a damaged record; undefined for one that is intact or missing. */
+  /** Returns what remains of a damaged record; undefined for one that is intact or missing. */
   private async readRemains(version: Version): Promise<string | undefined> {
     const { catalog } = this.parts;
     const record = this.form.recordOf(version);

@@ -209,7 +209,8 @@ export abstract class Mirrored<
   }
 
   /**
-   * Returns those of the stored versions that the origin does not list which their publisher has withdrawn.
+   * Returns the versions that their publisher has withdrawn.
+   * @param unlisted the stored versions that the origin does not list
    * @param list undefined when the origin does not have the address at all
    */
   protected async selectWithdrawn(
@@ -218,7 +219,7 @@ export abstract class Mirrored<
     earlier: VersionList | undefined,
   ): Promise<Version[]> {
     const versions = unlisted.map(({ version }) => version);
-    // An address that the origin has never had was imported.
+    // Only versions that the origin has listed before count. The others were imported, and it may never have had them.
     if (!list) return versions.filter((version) => earlier?.versions.some((each) => each.version === version));
     const withheld = new Set(readWithheld(`${this.address}`, list).map(({ version }) => version));
     return isPartial(list) ? [] : versions.filter((version) => !withheld.has(version));
@@ -316,6 +317,7 @@ export abstract class Mirrored<
       throw error;
     });
     const namesOf = ({ versions }: VersionList): string => versions.map(({ version }) => version).join();
+    // If the list is unchanged and nothing is withdrawn, the stored versions need not be compared with it again.
     if (isAhead && earlier?.withdrawn?.length === 0 && namesOf(earlier) === namesOf(list)) {
       const listing = await this.parts.catalog.recall(this.directory).catch(() => undefined);
       if (!listing?.has(WITHDRAWN_FILE)) return { ...noteAdditions(earlier, list), withdrawn: [] };

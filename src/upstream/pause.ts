@@ -12,7 +12,7 @@ const GITHUB_PAUSE_MS = 60_000;
 const DATE_PRECISION_MS = 2_000;
 const GITHUB_HOSTS = /(?:^|\.)(?:github|githubusercontent)\.com$/;
 
-/** Goes with `Retry-After` to clients. It tells another Larder that the pause is not for all of this one (RFC 9209). */
+/** Is sent with `Retry-After`. It tells an inner Larder that an upstream has asked for the pause, not this mirror (RFC 9209). */
 export const PASSED_ON_PAUSE = { 'proxy-status': 'larder' };
 
 export const pauseSchema = z.object({
@@ -69,7 +69,10 @@ export function scopeOf({ loginSetting }: Pause): 'all' | 'anonymous' {
   return loginSetting ? 'anonymous' : 'all';
 }
 
-/** Whether another Larder passes on the pause of one of its upstreams. It still serves everything else. 0.4 has only the code. */
+/**
+ * Whether another Larder passes on the pause of one of its upstreams. It still serves everything else.
+ * Release 0.4 does not send the header, so its error code counts too.
+ */
 export function isPassedOn({ headers, text }: Refusal): boolean {
   return /^larder\b/.test(`${headers['proxy-status']}`) || parseObject(text)?.['code'] === 'UPSTREAM_UNREACHABLE';
 }

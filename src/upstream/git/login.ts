@@ -33,8 +33,8 @@ interface Login {
 const ANONYMOUS: Login = { authorization: undefined };
 
 /**
- * Chooses the credentials that git sends during one fetch. A repository that may not be opened with credentials still gets
- * those for GitHub if GitHub lists its refs without them. They then open nothing, and only raise the limit.
+ * Chooses the credentials that git sends during one fetch. Where they may not open a private repository, they are sent only
+ * to GitHub, and only after an anonymous request has shown that the repository is public. They then only raise the limit.
  */
 export class Logins {
   /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
@@ -61,7 +61,7 @@ export class Logins {
       if (!isPublic && error.answer?.meaning !== 'IP allow list') throw error;
       this.failures.set(destination.target.href, error);
       return work({ ...destination, authorization: undefined }).catch((second) => {
-        // A private repository wants a login, and the first error says why it has refused that.
+        // A private repository refuses every anonymous request, so the first error has the real reason.
         throw !isPublic && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
       });
     }
@@ -90,7 +90,7 @@ export class Logins {
     }
   }
 
-  /** A redirect does not count, because its target is checked by itself. */
+  /** Asks GitHub for the refs without credentials. A redirect counts as no, because its target gets a check of its own. */
   private async isPublic({ target, upstream }: Destination, signal: AbortSignal): Promise<boolean> {
     if (!GITHUB_REPOSITORY.test(target.href)) return false;
     const url = new URL(`${target.href.replace(/\/$/, '')}/info/refs?service=git-upload-pack`);

@@ -127,7 +127,7 @@ export class Remote {
           if (!restarting.signal.aborted) throw error;
           return attempt(signal);
         });
-      // A large fetch can itself make its host look silent, so only one that has received nothing is ended.
+      // A large fetch can itself make its host look silent, so a fetch is restarted only if it has received nothing.
       const restart = (isBack: boolean): void => {
         if (isBack && !isReceiving(directory)) restarting.abort();
       };
@@ -201,7 +201,7 @@ export class Remote {
     return this.logins.use(await this.locate(), this.options.signal, work);
   }
 
-  /** Chooses the target, and has it admitted. */
+  /** Chooses the URL to ask and its settings. @throws when the seal or the rules for private addresses forbid the URL */
   private async locate(): Promise<Destination> {
     const { url, options } = this;
     const { client } = options;
