@@ -10,7 +10,7 @@ import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 import { withoutToolSecrets } from '../terraform/request.ts';
-import { isRequest, KeptNeeds, pathOf, type RecordNeeds } from './kept-needs.ts';
+import { isRequest, KeptNeeds, needsPath, type RecordNeeds } from './kept-needs.ts';
 
 /** An operation replaces the fields of its job while it runs. */
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -69,7 +69,7 @@ const KEEP_WAIT_MS = 10_000;
 const REMOVE_FILES_EVERY_MS = 600_000;
 /** Older jobs are removed. */
 const KEPT_JOBS = 50;
-/** Of clients that are no operators, in one replica. Each job holds its request in memory. */
+/** How many jobs of clients without the role admin one replica runs at once. Each job holds its request in memory. */
 const MAX_JOBS_OF_CLIENTS = 16;
 
 /** Checks only what this class reads, and keeps unknown fields, because other releases write job files too. */
@@ -88,7 +88,7 @@ const storedJobSchema = z.looseObject({
 export class Jobs {
   /** The jobs that this process runs, by ID. The value is undefined until the job's file has been read. */
   private readonly own = new Map<string, Job | undefined>();
-  /** The whole requests of the jobs that this process has started and not finished, each once its needs are stored. */
+  /** The requests of this process's unfinished jobs, with their files. Each resolves when its needs are in the store. */
   private readonly requests = new Map<string, Promise<Needs>>();
   private readonly needs: KeptNeeds;
   /** The IDs of the jobs in `requests` that clients have started. */
@@ -110,8 +110,8 @@ export class Jobs {
   /** Starts to look for jobs whose process has ended, and continues them. */
   takeOver(background: Background): void {
     background.every('looking for abandoned jobs', LOOK_EVERY_MS, () => this.runAbandoned(), 0);
-    const removeFiles = (signal: AbortSignal) => this.needs.removeFiles((id) => this.isWanted(id), signal);
-    background.every('removing the files that earlier jobs have kept', REMOVE_FILES_EVERY_MS, removeFiles, 0);
+    const reduce = (signal: AbortSignal) => this.needs.reduceRequests((id) => this.isWanted(id), signal);
+    background.every('removing the files that earlier jobs have kept', REMOVE_FILES_EVERY_MS, reduce, 0);
   }
 
   /** Starts a job and returns its ID. @throws INVALID_REQUEST when clients have too many */
@@ -226,7 +226,7 @@ export class Jobs {
     const signal = AbortSignal.any([this.stopping.signal, cancelling.signal]);
     const running = request
       ? request.then((needs) => this.operations[job.operation](needs, job, signal))
-      : Promise.reject(new Error(`${pathOf(id)} is missing or damaged; start the job again`));
+      : Promise.reject(new Error(`${needsPath(id)} is missing or damaged; start the job again`));
     const working = running
       .catch((error: Error) => {
         job.problems = [...job.problems, { file: id, message: error.message }];

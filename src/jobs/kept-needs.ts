@@ -15,8 +15,8 @@ const storedSchema = z.looseObject({});
 export type RecordNeeds = (request: Needs, signal: AbortSignal, addresses?: readonly string[]) => Promise<Needs>;
 
 /**
- * Keeps what each job needs, so that another replica can continue it, and until nothing is left to retry. The files of a
- * request may hold secrets, so they never get into the store.
+ * Stores what each job needs until nothing is left to retry, so that any replica can continue or repeat the job. The files
+ * of a request may hold secrets, so they never get into the store.
  */
 export class KeptNeeds {
   /** The jobs whose needs have been read and hold no files. */
@@ -29,24 +29,24 @@ export class KeptNeeds {
 
   async write(id: string, request: Needs, signal: AbortSignal, addresses?: readonly string[]): Promise<void> {
     const needs = isRequest(request) ? await this.record(request, signal, addresses) : request;
-    await this.files.writeText(pathOf(id), JSON.stringify(needs));
+    await this.files.writeText(needsPath(id), JSON.stringify(needs));
   }
 
   /** Returns undefined when the file is missing or damaged. A job of an earlier release still has its whole request. */
   async read(id: string): Promise<Needs | undefined> {
-    return parseDisposable(storedSchema, await this.files.readText(pathOf(id)));
+    return parseDisposable(storedSchema, await this.files.readText(needsPath(id)));
   }
 
   async has(id: string): Promise<boolean> {
-    return (await this.files.size(pathOf(id))) !== undefined;
+    return (await this.files.size(needsPath(id))) !== undefined;
   }
 
   remove(id: string): Promise<void> {
-    return this.files.remove(pathOf(id));
+    return this.files.remove(needsPath(id));
   }
 
   /** Replaces the requests that earlier releases have stored by their needs. Replicas of 0.4 may store more at any time. */
-  async removeFiles(isRunning: (id: string) => Promise<boolean>, signal: AbortSignal): Promise<void> {
+  async reduceRequests(isRunning: (id: string) => Promise<boolean>, signal: AbortSignal): Promise<void> {
     const ids = (await this.files.list(DIRECTORY)).map((name) => name.replace(/\.json$/, ''));
     this.clean = new Set(ids.filter((id) => this.clean.has(id)));
     for (const id of ids) {
@@ -70,6 +70,6 @@ export function isRequest(needs: Needs): boolean {
   return !('recorded' in needs) && Object.values(needs).some((value) => value !== undefined);
 }
 
-export function pathOf(id: string): string {
+export function needsPath(id: string): string {
   return `${DIRECTORY}/${id}.json`;
 }

@@ -35,7 +35,7 @@ export const BLOCKS_FILE: StateFile<readonly Block[]> = {
   initial: [],
 };
 
-/** A pattern by which a block applies. A block has several if own modules that it covers have got another name. */
+/** One pattern of a block. A block on own modules has a further pattern for their new name if they were renamed. */
 interface InForce {
   readonly pattern: Pattern;
   /** The only host that the pattern applies to. */

@@ -216,7 +216,7 @@ export class IssuedTokens {
 
   /**
    * Revokes the tokens with these IDs, names or SHA-256 hashes, and returns them. Revokes none if one is unknown.
-   * @param isKnownElsewhere tells the names that need no token here
+   * @param isKnownElsewhere whether a name is no error although it has no issued token, such as that of a CI job
    * @throws NOT_FOUND, STORAGE
    */
   async revoke(names: readonly string[], isKnownElsewhere = (_name: string) => false): Promise<IssuedToken[]> {
@@ -247,12 +247,15 @@ export class IssuedTokens {
     return true;
   }
 
-  /** A failure is reported by the store, and leaves tokens with the roles that were read last. */
+  /** Reads the added roles. If that fails, `StateStore` reports it, and tokens keep the roles that were read last. */
   private async readAdded(): Promise<void> {
     await this.added.state.read().catch(() => {});
   }
 
-  /** 0.4 stores a created token with the role refresh as one without any role. A sign-in, which has no `by`, may really have none. */
+  /**
+   * Returns all roles of a token. A created token without any stored role has the role refresh, because 0.4 stores it so.
+   * That does not hold for a sign-in, which has no `by`.
+   */
   private rolesOf({ id, roles, by }: Entry): Entry['roles'] {
     return roles.length === 0 && by !== undefined ? ['refresh'] : [...roles, ...(this.added.entries[id]?.roles ?? [])];
   }

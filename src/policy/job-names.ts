@@ -27,7 +27,7 @@ export const JOB_NAMES_FILE: StateFile<Names> = {
 
 /**
  * The names under which CI jobs have job tokens, and those whose tokens are revoked. The tokens themselves are not stored.
- * Without the first list, revoking a mistyped name would seem to succeed.
+ * The active names are kept so that revoking a mistyped name is an error.
  */
 export class JobNames {
   private readonly state: State<Names>;

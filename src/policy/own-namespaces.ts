@@ -94,7 +94,7 @@ export class OwnNamespaces {
     return this.history.private.includes(`${hostname}/${namespace}`);
   }
 
-  /** Whether a hostname has such a namespace. */
+  /** Whether a hostname has a private namespace. */
   hasPrivate(hostname: string): boolean {
     const all = [...this.listPrivate(), ...this.history.private];
     return all.some((address) => address.startsWith(`${hostname}/`) && this.isPrivate(address));

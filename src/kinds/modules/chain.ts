@@ -7,7 +7,7 @@ import { type CarriedBinding, carriedBindingSchema } from './record.ts';
 /** Is added to the list of versions of a private module. */
 export const PRIVATE_MARK = { larder: { private: true } } as const;
 
-/** Comes with the location of a version, in the form of a URL's query. */
+/** The response header that has the binding of a version, as `tag=...&commit=...&date=...`. */
 export const BINDING_HEADER = 'larder-binding';
 
 const markedSchema = z.object({ larder: z.object({ private: z.literal(true) }) });
@@ -20,7 +20,11 @@ export function writeBindingHeader({ tag, commit, date }: CarriedBinding): strin
   return `${new URLSearchParams({ tag, commit, date: `${date}` })}`;
 }
 
-/** @param url of the answer @throws UPSTREAM_INVALID */
+/**
+ * Returns undefined for a response without the header.
+ * @param url of the request, for the error message
+ * @throws UPSTREAM_INVALID
+ */
 export function readBindingHeader(headers: IncomingHttpHeaders, url: URL): CarriedBinding | undefined {
   const text = headers[BINDING_HEADER];
   if (text === undefined) return undefined;

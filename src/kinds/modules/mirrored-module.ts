@@ -170,12 +170,12 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const path = `${this.address.path}/${name}`;
     if (isVersion(name)) {
       this.rules.select(name);
-      await this.findStoredIfKnown(name); // refuses a package whose record is not good
+      await this.findStoredIfKnown(name); // throws if the record is damaged or disagrees with the binding
     } else await this.checkShared(path, upload !== undefined);
     return this.openPackage(path, name, upload);
   }
 
-  /** Refuses a shared package if the policy refuses any version of this module that uses it, or that may do so. */
+  /** Refuses a shared package if the policy refuses a version that uses it. A version with a damaged record counts as one. */
   private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.stored.listRecords()) {
       if (!record.isDamaged && record.path !== this.stored.placeOf(path).path) continue;
@@ -236,7 +236,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       .map(({ version }) => version)
       .sort(compareVersions)
       .at(-1);
-    // One record that is not good must not fail the list of all versions.
+    // One damaged record must not fail the list of all versions.
     const release = newest && (await this.store.withoutOutage(this.stored.find(newest).catch(ignoreDamage)));
     return release && 'source' in release.location ? this.findFileHost(release.location.source) : undefined;
   }

@@ -42,6 +42,9 @@ import { StoredPackages } from './stored-packages.ts';
 import { moduleTransferRoutes } from './transfer-routes.ts';
 import { moduleUploadRoutes } from './upload-routes.ts';
 
+/** Of one cause, so that a repository whose tags were all moved, or a failed restore, does not fill `status`. */
+const MAX_WARNINGS = 20;
+
 /** The modules of registries, and the company's own ones. Each version is served as a package that the mirror makes from its source. */
 export class Modules implements Kind {
   static readonly layout = moduleLayout;
@@ -126,8 +129,16 @@ export class Modules implements Kind {
   }
 
   async listWarnings(): Promise<string[]> {
-    const ofOwn = (await this.own?.listWarnings()) ?? [];
-    return [...ofOwn, ...(await this.records.listWarnings()), ...this.parts.policy.listWarnings()];
+    const ofTags = (await this.own?.listWarnings()) ?? [];
+    const ofRecords = await this.records.listWarnings();
+    return [
+      ...shorten(ofTags, (more) => `own modules have ${more} more warnings; see their pages`),
+      ...shorten(
+        ofRecords,
+        (more) => `${more} more records of modules are damaged or disagree with a binding; run larder verify`,
+      ),
+      ...this.parts.policy.listWarnings(),
+    ];
   }
 
   start(background: Background): void {
@@ -163,4 +174,10 @@ export class Modules implements Kind {
       await Promise.all([stored.close(), rm(copy, { force: true })]);
     }
   }
+}
+
+/** Returns the first warnings, and one sentence for the rest. */
+function shorten(warnings: string[], describeRest: (count: number) => string): string[] {
+  const rest = warnings.length - MAX_WARNINGS;
+  return rest > 0 ? [...warnings.slice(0, MAX_WARNINGS), describeRest(rest)] : warnings;
 }

@@ -8,9 +8,6 @@ import type { CarriedBindings } from './own/carried-bindings.ts';
 import { type ModuleRelease, originIn } from './record.ts';
 import type { StoredPackages } from './stored-packages.ts';
 
-/** So that a restore that has gone wrong does not fill `status`. */
-const MAX_WARNINGS = 20;
-
 /**
  * Compares the record of a stored package with the binding of its version. After a restore, one of the two can be older
  * than a `purge --rebind`, and only an operator knows which.
@@ -44,13 +41,8 @@ export class RecordChecks {
   }
 
   /** Returns one sentence for each problem. Returns none while the store fails, which `status` reports by itself. */
-  async listWarnings(): Promise<string[]> {
-    const problems = await this.listProblems().catch((error) =>
-      hasCode(error, 'STORAGE') ? [] : Promise.reject(error),
-    );
-    const more = problems.length - MAX_WARNINGS;
-    if (more <= 0) return problems;
-    return [...problems.slice(0, MAX_WARNINGS), `${more} more records of modules are not good; run larder verify`];
+  listWarnings(): Promise<string[]> {
+    return this.listProblems().catch((error) => (hasCode(error, 'STORAGE') ? [] : Promise.reject(error)));
   }
 
   private async listProblems(): Promise<string[]> {

@@ -35,7 +35,7 @@ export class StoredPackages extends StoredFiles {
   override readonly isSelfContained = false;
   private readonly index: PackageIndex;
 
-  /** @param binders have the bindings of own modules */
+  /** @param binders list and end the bindings of own modules, for `purge --rebind` */
   constructor(
     catalog: Catalog,
     files: Files,

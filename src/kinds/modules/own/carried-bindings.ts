@@ -30,7 +30,7 @@ export class CarriedBindings {
 
   /**
    * Binds a version that comes from another mirror, unless it is bound to the same files already.
-   * @param where such as `in the export`
+   * @param where names the other mirror in the error message, such as `in the export`
    * @throws INTEGRITY when it is bound to other files
    */
   async keep(module: Module, version: Version, binding: CarriedBinding & FilesInGit, where: string): Promise<void> {
@@ -59,8 +59,10 @@ export class CarriedBindings {
     }
     const here = (await this.read(module))[version] ?? (stored && originIn(stored));
     const there = exported.binding && { commit: exported.binding.commit, directory: exported.subdir };
-    if (here && (there ? !isSameFiles(here, there) : !stored))
-      throw conflict(module, version, here, there, 'in the export');
+    if (!here) return;
+    // An export that names no commit is harmless only if the version is stored, because then nothing is imported.
+    const isAcceptable = there ? isSameFiles(here, there) : stored !== undefined;
+    if (!isAcceptable) throw conflict(module, version, here, there, 'in the export');
   }
 
   /** Lists the modules of own namespaces that have bindings. Leaves out those whose bindings cannot be read. */

@@ -14,8 +14,6 @@ import { readTemplates, type Templates } from './templates.ts';
 
 /** The check reads only memory, so it can be frequent. */
 const NOTICE_EVERY_MS = 200;
-/** So that one repository whose tags were all moved does not fill `status`. */
-const MAX_WARNINGS = 20;
 
 /** The modules that this mirror makes from the tags of git repositories. Their addresses are those from `OwnNamespaces.resolve`. */
 export class OwnModules {
@@ -127,11 +125,7 @@ export class OwnModules {
       const conflicts = known.flatMap(({ module, bound }) =>
         Object.entries(bound).flatMap(([version, binding]) => describeConflicts(`${module}`, version, binding)),
       );
-      const all = [...failures.map(explain), ...conflicts.sort()];
-      const more = all.length - MAX_WARNINGS;
-      return more > 0
-        ? [...all.slice(0, MAX_WARNINGS), `own modules have ${more} more warnings; see their pages`]
-        : all;
+      return [...failures.map(explain), ...conflicts.sort()];
     } catch (error) {
       return [`it is not known whether tags of own modules have moved: ${explain(error)}`];
     }

@@ -21,6 +21,7 @@ export interface Commit {
  */
 export type Extent = 'file' | 'configuration' | 'directory' | 'all';
 
+/** A path that has to be checked out. */
 interface Wish {
   readonly path: string;
   readonly extent: Extent;
