@@ -7,6 +7,7 @@ import type { Registry } from './registry.ts';
 import { start, temporaryDirectory } from './resources.ts';
 
 const deadEnd = await startDeadEnd();
+const noAuthorities = temporaryDirectory();
 
 interface InitOptions {
   /** `SOURCE` or `SOURCE CONSTRAINT`, such as `hashicorp/aws ~> 5.0`. */
@@ -63,6 +64,9 @@ export async function init({ providers = [], modules = [], token, ...options }: 
       HOME: directory,
       CHECKPOINT_DISABLE: '1',
       SSL_CERT_FILE: join(inject('identity'), 'ca.pem'),
+      // Go and git would otherwise load all CAs of the machine at each start.
+      SSL_CERT_DIR: noAuthorities,
+      GIT_SSL_CAPATH: noAuthorities,
       TF_CLI_CONFIG_FILE: configFile,
       HTTPS_PROXY: 'registry' in options ? options.registry?.proxy : deadEnd,
       ...options.env,

@@ -63,6 +63,16 @@ test('only cli/print.ts writes to a terminal, so that all text of strangers is e
   expect(files.filter((name) => !own.includes(name) && writes(name))).toEqual([]);
 });
 
+test('the tests in unit/ and mirror/ start neither the built program nor one that may be missing', () => {
+  const tests = resolve(source, '../test');
+  const names = ['unit', 'mirror'].flatMap((folder) =>
+    readdirSync(join(tests, folder), { recursive: true }).map((name) => `${folder}/${name}`),
+  );
+  const needsProgram = (name: string) =>
+    /\b(?:startLarder|testWith|hasPrograms|startRedis|startS3)\(/.test(readFileSync(join(tests, name), 'utf8'));
+  expect(names.filter((name) => name.endsWith('.ts') && needsProgram(name))).toEqual([]);
+});
+
 /** Lists the strings and regular expressions of a file, without those of comments, imports and the paths of URLs. */
 function literalsOf(name: string): string[] {
   const others = /\/\*[^'`\n].*?\*\/|(?:^|\s)\/\/ [^\n]*|\bfrom '[^']*'|\bpath: `\$\{[A-Z]+\}.*?`/gs;
