@@ -33,6 +33,7 @@ export class OwnNamespaces {
   private readonly namespaces = new Map<string, Namespace>();
   private readonly ownNames = new Set<string>();
   private readonly defaultRegistry: string;
+  private readonly registries: readonly string[];
 
   /** @param state left out by callers that only ask about the settings */
   constructor(
@@ -40,6 +41,7 @@ export class OwnNamespaces {
     private readonly state?: State<NamespaceHistory>,
   ) {
     this.defaultRegistry = upstreams.default;
+    this.registries = Object.keys(upstreams.hosts);
     const entries = Object.entries(modules.namespaces);
     if (entries.length === 0 || !modules.hostname) return;
     this.hostname = modules.hostname;
@@ -128,6 +130,24 @@ export class OwnNamespaces {
     const source = this.namespaces.get(namespace)?.source;
     const earlier = this.history.names.filter((name) => name.source === source && !this.namespaces.has(name.namespace));
     return source ? [...new Set(earlier.map((name) => name.namespace).reverse())] : [];
+  }
+
+  /** Returns why the modules stored under an earlier name of an own namespace are not served; undefined for any other name. */
+  explainEarlierName({ hostname, namespace }: NamespaceName): LarderError | undefined {
+    const own = this.namespaces.get(namespace);
+    if (own?.hostname === hostname || this.registries.includes(hostname)) return undefined;
+    const wasOwn = this.history.names.some(
+      (name) => name.source && name.hostname === hostname && name.namespace === namespace,
+    );
+    if (!wasOwn) return undefined;
+    const settings = [
+      ...(hostname === this.hostname ? [] : [`set modules.hostname to ${hostname}`]),
+      ...(own ? [] : [`restore modules.namespaces.${namespace}`]),
+    ];
+    const name = `${hostname}/${namespace}`;
+    return new LarderError('NOT_ALLOWED', `the own modules stored under the earlier name ${name} are not served`, {
+      hint: `to serve and export them, ${settings.join(' and ')}; to drop them, run larder purge '${name}/*/*'`,
+    });
   }
 
   /** Whether a pattern fits a hostname that own namespaces have or ever had. */

@@ -35,6 +35,7 @@ import { ModuleAtLarder } from './own/chained-origin.ts';
 import { examineNamespaces } from './own/doctor.ts';
 import { OwnModules } from './own/own-modules.ts';
 import { refreshRoute } from './own/refresh-route.ts';
+import { describeStranded } from './own/stranded.ts';
 import type { OpenModule } from './params.ts';
 import { RecordChecks } from './record-checks.ts';
 import { moduleRegistry } from './registry-protocol.ts';
@@ -104,7 +105,7 @@ export class Modules implements Kind {
   }
 
   adminRoutes(): Route[] {
-    const parts = transferPartsOf(this.parts, (module: Module, view) => this.open(module, view));
+    const parts = transferPartsOf(this.parts, (module: Module, view) => this.openForTransfer(module, view));
     const view = this.parts.views.forMaintenance();
     const refresh = refreshRoute({
       own: this.own,
@@ -137,6 +138,7 @@ export class Modules implements Kind {
         ofRecords,
         (more) => `${more} more records of modules are damaged or disagree with a binding; run larder verify`,
       ),
+      ...(await describeStranded(this.stored, this.parts.ownNamespaces)),
       ...this.parts.policy.listWarnings(),
     ];
   }
@@ -147,6 +149,14 @@ export class Modules implements Kind {
 
   close(): Promise<void> {
     return this.stored.close();
+  }
+
+  /** Like `open`, and tells an operator when a module is under an earlier name of an own namespace. */
+  private openForTransfer(module: Module, view: View): MirroredModule {
+    const { ownNamespaces } = this.parts;
+    const error = !ownNamespaces.includes(ownNamespaces.resolve(module)) && ownNamespaces.explainEarlierName(module);
+    if (error) throw error;
+    return this.open(module, view);
   }
 
   private originOf(module: Module, token: string | undefined): ModuleOrigin {
