@@ -10,7 +10,7 @@ import type { Server } from './admin-client.ts';
 import { carry, reportCarried } from './carry.ts';
 import { hasStored, serverCommand } from './command.ts';
 import { upgradeManifest } from './export-format-1.ts';
-import { importBlocks } from './import-blocks.ts';
+import { completeBlocks, importBlocks } from './import-blocks.ts';
 import { type BlockPreview, previewBlocks } from './import-preview.ts';
 
 interface ImportOptions {
@@ -26,9 +26,10 @@ export const importCommand = serverCommand<ImportOptions>(
   async (server, [directory = ''], options) => {
     const reader = await openExport(directory, options.sha256);
     // First, because a version whose block has been lifted may come with the same export.
-    const blocks = await importBlocks(server, reader.manifest, options.dryRun);
+    let blocks = await importBlocks(server, reader.manifest, options.dryRun);
     const preview = options.dryRun && (await previewBlocks(server, blocks.changes));
     const items = await new Import(server, reader, options, preview).run();
+    if (!options.dryRun) blocks = await completeBlocks(server, reader.manifest, blocks);
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
     if (items.length === 0 && !reader.manifest.blocks)
@@ -38,7 +39,7 @@ export const importCommand = serverCommand<ImportOptions>(
       ...report,
       value: { ...(report.value as object), blocks: blocks.changes },
       rows: [...blocks.rows, ...report.rows],
-      notes: blocks.notes,
+      notes: [...blocks.notes, ...(blocks.leftOut ?? [])],
       isChanged: !options.dryRun && (hasStored(items) || blocks.rows.length > 0),
     };
   },

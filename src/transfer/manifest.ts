@@ -4,7 +4,7 @@ import { dirname, join, sep } from 'node:path';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
-import { blockListSchema } from '../policy/block-list.ts';
+import { blockListSchema, passedBlockSchema } from '../policy/block-list.ts';
 import { hashFile as hashExistingFile } from '../storage/files.ts';
 import { decodeText } from '../text.ts';
 
@@ -29,6 +29,8 @@ const manifestSchema = z.object({
   absent: z.record(z.string(), z.string()),
   /** The blocks at the time of the export, and that time. Missing before 0.4. */
   blocks: blockListSchema.optional(),
+  /** The blocks that `blocks` leaves out, because a mirror of 0.4 would show them to anonymous clients. */
+  privateBlocks: z.array(passedBlockSchema).optional(),
   /** The time of the export that `--since` has named. */
   since: z.iso.datetime().optional(),
   /** The files that are left out, by path, each with the time of the export that had it. */
@@ -36,7 +38,12 @@ const manifestSchema = z.object({
   /** The refs and their objects in each bundle, by path. A mirror writes its own bundles, so their SHA-256 tells nothing. */
   refs: z.record(exportedPath, z.array(z.string())).optional(),
 });
-export type Manifest = Omit<z.infer<typeof manifestSchema>, 'format'>;
+type WrittenManifest = Omit<z.infer<typeof manifestSchema>, 'format'>;
+/** Its `blocks` include the private ones. */
+export type Manifest = Omit<WrittenManifest, 'privateBlocks'>;
+
+/** The entry of `absent` by which the commands of 0.3 and 0.4 report the blocks that they do not see. */
+const PRIVATE_BLOCKS = 'the blocks on private content';
 
 /** Returns undefined when a directory has no manifest. */
 export function readManifestFile(root: string): Promise<Buffer | undefined> {
@@ -48,7 +55,7 @@ export function parseManifest(root: string, bytes: Buffer | undefined): Manifest
   if (!bytes) return { files: {}, absent: {} };
   const [file, text] = [join(root, MANIFEST_FILE), decodeText(bytes)];
   const manifest = parseDisposable(manifestSchema, text);
-  if (manifest) return manifest;
+  if (manifest) return joinBlocks(manifest);
   const { format = 0 } = parseDisposable(z.object({ format: z.number() }), text) ?? {};
   if (format > FORMAT_SINCE)
     throw new LarderError('INVALID_REQUEST', `${file} has the format ${format}`, { hint: 'use a later Larder' });
@@ -72,10 +79,34 @@ export function explainRefusedManifest(bytes: Buffer): string {
   return `its field ${manifestSchema.safeParse(value).error?.issues[0]?.path.join('.')} is missing or wrong`;
 }
 
-export function writeManifest(root: string, { files, absent, blocks, since, earlier, refs }: Manifest): Promise<void> {
+export function writeManifest(root: string, manifest: Manifest): Promise<void> {
+  const { files, absent, blocks, privateBlocks, since, earlier, refs } = splitBlocks(manifest);
   const format = Object.keys(earlier ?? {}).length > 0 ? FORMAT_SINCE : FORMAT;
-  const text = JSON.stringify({ format, since, absent, blocks, files, earlier, refs }, null, 2);
+  const text = JSON.stringify({ format, since, absent, blocks, privateBlocks, files, earlier, refs }, null, 2);
   return writeWhole(join(root, MANIFEST_FILE), `${text}\n`);
+}
+
+/** Moves the private blocks out of sight of earlier commands. `addresses` keeps these from lifting what they do not see. */
+function splitBlocks(manifest: Manifest): WrittenManifest {
+  const { blocks: list, absent } = manifest;
+  const privateBlocks = list?.blocks.filter(({ isPrivate }) => isPrivate) ?? [];
+  if (!list || privateBlocks.length === 0) return manifest;
+  const blocks = list.blocks.filter(({ isPrivate }) => !isPrivate);
+  const reason = 'only the import of a release after 0.4 takes them, and lifts blocks';
+  return {
+    ...manifest,
+    absent: { ...absent, [PRIVATE_BLOCKS]: reason },
+    blocks: { ...list, blocks, addresses: blocks.map(({ pattern }) => pattern) },
+    privateBlocks,
+  };
+}
+
+/** The inverse of `splitBlocks`. */
+function joinBlocks({ privateBlocks, ...manifest }: WrittenManifest): Manifest {
+  if (!manifest.blocks || !privateBlocks) return manifest;
+  const { mirror, at, blocks } = manifest.blocks;
+  const { [PRIVATE_BLOCKS]: _reason, ...absent } = manifest.absent;
+  return { ...manifest, absent, blocks: { mirror, at, blocks: [...blocks, ...privateBlocks] } };
 }
 
 /** Writes a file atomically, so that an interruption leaves no partial file under its name. */

@@ -235,7 +235,17 @@ const renameOfMirror: Border = {
   'first bytes': {
     ...TAGS_MOVE,
     ...answer([PROVIDER, MODULE, TOOL], expectFirst),
-    [OWN]: (larder, entry) => expectFirst(larder, entry, atHost(entry.addresses.kept, NEW_HOST)),
+    [OWN]: async (larder, entry) => {
+      await expectFirst(larder, entry, atHost(entry.addresses.kept, NEW_HOST));
+      const words = `earlier name ${OWN_HOST}/open are not served; to serve and export them, set modules.hostname to ${OWN_HOST};`;
+      expect((await larder.command(['status'])).output).toContain(words);
+      expect(await larder.command(['export', temporaryDirectory(), entry.addresses.kept])).toEqual({
+        exitCode: 1,
+        output: expect.stringContaining(words),
+      });
+      await larder.admin('POST', '/purge', { patterns: [`${OWN_HOST}/open/*/*`] });
+      expect((await larder.command(['status'])).output).not.toContain(words);
+    },
   },
 };
 
@@ -410,6 +420,10 @@ const earlierImporter: Border<string[]> = {
     ...NEVER_PRIVATE,
     [REPOSITORY]: async (exports) => {
       for (const directory of exports) expect(listExported(directory, SECRET_REPOSITORY)).toEqual([]);
+      // 0.4 shows every block to anonymous clients. Its command reports what is absent.
+      const { blocks, absent } = readExported(chainedWithBlocks, 'larder-export.json');
+      expect(JSON.stringify(blocks)).not.toContain('secret');
+      expect(absent).toHaveProperty(['the blocks on private content']);
     },
     // Both refuse a record without `package`, and the package beside such a record.
     [OWN]: async (exports, { addresses, recordOf }) => {

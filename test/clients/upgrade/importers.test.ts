@@ -40,6 +40,7 @@ describe.runIf(hasHistory)('an export with private content', () => {
     for (const { fetch, addresses } of world.entries)
       for (const address of [addresses.kept, addresses.secret ?? []].flat()) await fetch(second, address, TOKEN);
     await vi.waitFor(async () => expect(await second.admin('GET', '/inventory')).toHaveLength(7), 15_000);
+    await second.admin('PUT', '/blocks', { patterns: [`${own.addresses.secret} 9.9.9`], reason: 'it leaks' });
     expect(await second.command(['export', exported])).toMatchObject({ exitCode: 0 });
   });
 
@@ -73,6 +74,9 @@ describe.runIf(hasHistory)('an export with private content', () => {
     expect(exitCode, output).toBe(1);
     expect(output).toContain(own.addresses.secret);
     expect(JSON.stringify(await server.admin('GET', '/inventory'))).not.toContain('secret');
+    expect(JSON.stringify(await server.admin('GET', '/blocks'))).not.toContain('secret');
+    if (releases.command !== 'today') expect(output).toContain('the blocks on private content');
+    else if (releases.server === '0.4') expect(output).toContain(`${own.addresses.secret} 9.9.9 is left out`);
     const hasTools = releases.command !== '0.3' && releases.server !== '0.3';
     for (const entry of world.entries.filter((each) => hasTools || each !== tool))
       expect(await entry.fetch(server, entry.addresses.kept), entry.name).toBe('first');
@@ -81,6 +85,10 @@ describe.runIf(hasHistory)('an export with private content', () => {
   test("is taken whole by a server of 0.4 that keeps it private, with today's command", async () => {
     const server = await startServer('0.4', false);
     expect(await runImport('today', server)).toMatchObject({ exitCode: 0 });
+    const blocks = [{ pattern: `${own.addresses.secret} 9.9.9` }];
+    expect(await server.admin('GET', '/blocks')).toMatchObject({ blocks });
+    await runImport('0.4', server); // which does not see that block, and must not lift it
+    expect(await server.admin('GET', '/blocks')).toMatchObject({ blocks });
     for (const { fetch, addresses } of [own, tool]) {
       await expect(fetch(server, addresses.secret)).rejects.toThrow(/^401 /);
       expect(await fetch(server, addresses.secret, TOKEN)).toBe('first');
