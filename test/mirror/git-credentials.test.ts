@@ -56,7 +56,9 @@ test.for(['direct', 'submodule', 'redirect'])(
   async (name) => {
     expect(await download(larder, PRIVATE, name)).toContain('confidential');
     const { length } = registry.requests;
-    expect(await download(larder, PUBLIC, name)).toContain('only if git.git.example.test.registries names it');
+    expect(await download(larder, PUBLIC, name)).toContain(
+      'only if git.git.example.test.registries names it; do not add it, because anybody',
+    );
     expect(registry.requests.slice(length).filter(({ authorization }) => authorization)).toEqual([]);
   },
 );

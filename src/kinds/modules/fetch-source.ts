@@ -78,7 +78,10 @@ export function rightsOf(
   url: Pick<URL, 'host'>,
 ): Rights {
   const isListed = settingsOf(hosts, url).registries?.includes(hostname) ?? !isPublicRegistry(hostname);
-  const hint = `modules of ${hostname} get credentials only if git.${url.host}.registries names it`;
+  const warning = isPublicRegistry(hostname)
+    ? '; do not add it, because anybody could then publish a module there that names your private repositories'
+    : '';
+  const hint = `modules of ${hostname} get credentials only if git.${url.host}.registries names it${warning}`;
   return { privateNetwork, withheld: isListed ? undefined : hint };
 }
 

@@ -313,7 +313,7 @@ export function gitUpstream(
     hostname: 'git', // a label of metrics, and modules can name any host
     gitHost: name,
     token: async () => undefined,
-    loginSetting: withheld ? `git.${name}.token and .registries` : `git.${name}.token`,
+    loginSetting: withheld ? `git.${name}.token, and .registries unless the registry is public` : `git.${name}.token`,
     forwardsToken: false,
     certificates: () => ({ ca: readTrusted(variables, name, host), cert: undefined, key: undefined }),
     privateNetwork: privateNetwork || host.url !== undefined, // an operator has named it
