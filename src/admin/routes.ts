@@ -67,7 +67,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...(await parts.disputes.describe()),
     ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
-  const getStatus = () => readStatus(inventory, traffic, base, listWarnings);
+  const getStatus = () => readStatus(inventory, blocks, traffic, base, listWarnings);
   return [
     ...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }),
     ...lockRoutes(mirrors.for(OPERATOR)),

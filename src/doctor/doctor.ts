@@ -74,6 +74,9 @@ export async function diagnose(
       ...(notChecked
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
         : remote),
+      ...(await client.listPauses()).map(({ host, message }) =>
+        single(host, 'pause', async () => ({ warning: message })),
+      ),
       ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
       ...config.access.issuers.flatMap(ofAdminRules),
       ...(signIn ? [ofSignIn(signIn)] : []),

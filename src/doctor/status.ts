@@ -10,8 +10,10 @@ import {
   type Store,
   storedCountsSchema,
 } from '../inventory/inventory.ts';
+import type { Blocks } from '../policy/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
+import { GITHUB_API } from '../upstream/github-credential.ts';
 import type { LastTrouble } from '../upstream/host.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
@@ -50,6 +52,7 @@ type Figures = Status['unknown'][number];
  */
 export async function readStatus(
   inventory: Store,
+  blocks: Blocks,
   traffic: Traffic,
   { config, client, redis, store, isSealed }: Dependencies,
   listWarnings: () => Promise<readonly string[]>,
@@ -73,13 +76,14 @@ export async function readStatus(
   };
   const readStored = async () => ({
     stored: await countStored(inventory),
-    withdrawn: await describeWithdrawn(inventory),
+    withdrawn: await describeWithdrawn(inventory, (subject) => blocks.find(subject) !== undefined),
   });
   const { stored, withdrawn } = await fromStore('stored', readStored, { stored: NOTHING_STORED, withdrawn: [] });
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
-  const troubles = client.health.listLastTroubles();
+  const pauses = await client.listPauses();
+  const troubles = [...pauses.flatMap((pause) => asTroubles(pause, config)), ...client.health.listLastTroubles()];
   return {
     sealed: isSealed(),
     store: { id: store.storeId, announcement: store.announceIfNew() },
@@ -88,7 +92,7 @@ export async function readStatus(
       ...store.warnings(),
       ...auditLogWarnings,
       ...(await listWarnings()),
-      ...client.health.describe(),
+      ...new Set([...client.health.describe(), ...pauses.map(({ message }) => message)]),
       ...withdrawn,
       ...unknownWarnings,
     ],
@@ -98,6 +102,22 @@ export async function readStatus(
     traffic: minutes,
     unknown,
   };
+}
+
+/** Returns a running pause as the trouble of each upstream of the settings that is asked at its host. */
+function asTroubles(
+  { host, message }: { host: string; message: string },
+  { upstreams, clis, tools, git }: Dependencies['config'],
+): LastTrouble[] {
+  const namesAt = (hosts: Record<string, { url?: string | undefined } | undefined>): string[] =>
+    Object.entries(hosts).flatMap(([name, settings]) =>
+      (settings?.url ? new URL(settings.url).host : name) === host ? name : [],
+    );
+  const ofTools = { [TOOL_HOST]: { url: tools.github.url ?? GITHUB_API } };
+  return [
+    ...[upstreams.hosts, clis, ofTools].flatMap(namesAt).map((hostname) => ({ hostname })),
+    ...namesAt(git).map((gitHost) => ({ hostname: 'git', gitHost })),
+  ].map((upstream) => ({ upstream, at: Date.now(), message }));
 }
 
 function describeHost(hostname: string, troubles: readonly LastTrouble[], isGit = false): Status['registries'][number] {

@@ -62,11 +62,16 @@ export async function listInventory(
     .map((entry) => (isPinned(entry) ? { ...entry, pinned: true } : entry));
 }
 
-/** Returns the warnings of `status` about stored versions that are withdrawn, one for each address. @throws STORAGE */
-export async function describeWithdrawn({ catalog, kinds }: Store): Promise<string[]> {
+/** Returns the warnings of `status` about stored versions that are withdrawn and not blocked, one for each address. @throws STORAGE */
+export async function describeWithdrawn(
+  { catalog, kinds }: Store,
+  isBlocked: (subject: Subject) => boolean,
+): Promise<string[]> {
   const describe = async (kind: StoredFiles, directory: string): Promise<string[]> => {
     const stored = toEntries(await kind.listIn(directory, await catalog.recall(directory)));
-    const withdrawn = (await markWithdrawn(catalog, directory, stored)).filter(({ withdrawn }) => withdrawn);
+    const withdrawn = (await markWithdrawn(catalog, directory, stored)).filter(
+      (entry) => entry.withdrawn && !isBlocked(entry),
+    );
     if (!withdrawn[0]) return [];
     const { address } = withdrawn[0];
     const versions = withdrawn.map(({ version }) => version);

@@ -50,7 +50,7 @@ export class HostHealth {
   /** Remembers an error for `listLastTroubles`, if it is the fault of the upstream. */
   noteLastTrouble(url: URL, upstream: AskedFor, error: unknown): void {
     if (hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'INTEGRITY'))
-      this.hostAt(url).lastTroubles.set(nameOf(upstream), { upstream, at: Date.now(), message: error.message });
+      this.hostAt(url).lastTroubles.set(nameOf(upstream), { upstream, at: Date.now(), message: explain(error) });
   }
 
   /** Returns the state of some hosts. @param listHosts is called for each question, because answers may name new hosts */

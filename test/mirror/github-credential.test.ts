@@ -65,6 +65,7 @@ describe('without a credential', async () => {
     await expect(install(larder)).rejects.toThrow(
       /^502 .*limits git without credentials.*set github\.token or github\.app/,
     );
+    expect((await larder.command(['status'])).output).toMatch(/^github\.com \(git\) .*set github\.token/m);
   });
 
   test('doctor warns of the limit', async () => {

@@ -133,7 +133,13 @@ test('a request waits for the end of a short pause', async () => {
 
 test('neither the probes, nor doctor, nor a restart have asked a host during its pause', async () => {
   await second.restart();
-  await second.admin('POST', '/doctor');
+  const { output } = await second.command(['status']);
+  for (const row of ['lists.example.test', 'releases.hashicorp.com', 'github.com .tools.', 'clones.example.test'])
+    expect(output).toMatch(new RegExp(`^${row} .*until \\d{4}-`, 'm'));
+  expect(output).toMatch(/^warning +files\.example\.test .*pause until/m);
+  expect((await second.admin('POST', '/doctor')).checks).toContainEqual(
+    expect.objectContaining({ subject: 'files.example.test', name: 'pause', verdict: 'warning' }),
+  );
   expect(countsAtPause.size).toBe(KINDS.length);
   for (const [host, count] of countsAtPause) expect(registry.count(` ${host}/`), host).toBe(count);
 });

@@ -155,6 +155,8 @@ describe('a withdrawn release', () => {
       expect(output).toContain(`the publisher of ${address} has withdrawn 1.0.1`);
       const { items } = await larder.admin('GET', `/versions?address=${address}`);
       expect(items).toMatchObject([{ version: '1.0.1', stored: { withdrawn: true } }, { version: '1.0.0' }]);
+      await larder.admin('PUT', '/blocks', { patterns: [`${address} 1.0.1`], reason: 'withdrawn' });
+      expect((await larder.command(['status'])).output).not.toContain(`the publisher of ${address} has withdrawn`);
     }
   });
 });
