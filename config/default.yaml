@@ -156,6 +156,7 @@ modules:
     #   repository: git.corp.example/infra/modules.git   # credentials are those under git
     #   tag: "{name}/v{version}"     # by default "{version}", which fits 1.2.3 and v1.2.3
     #   directory: modules/{name}    # by default the whole repository
+    #   include: [go.mod, pkg]       # further paths of the repository for each package, such as those that scripts read
     #   system: aws                  # the last part of its addresses; needed when no template has {system}
     #   anonymous: none              # read: clients need no token, unless access.anonymous is none
     # shared: { registry: larder.dmz.example }   # instead of a repository: the Larder that has this namespace

@@ -258,6 +258,7 @@ const ownNamespace = z.preprocess(
       repository: z.string().optional(),
       tag: z.string("write a text in quotes, such as '{name}/v{version}'").default('{version}'),
       directory: z.string("write a text in quotes, such as '{name}'").default(''),
+      include: z.array(z.string(), 'write a list of paths, such as [go.mod, pkg]').optional(),
       system: z
         .string()
         .regex(/^[a-z0-9]{1,64}$/, 'write lower-case letters and digits, such as aws')
@@ -270,7 +271,8 @@ const ownNamespace = z.preprocess(
       'set one of repository and registry',
     )
     .refine(
-      ({ registry, tag, directory, system }) => !registry || (tag === '{version}' && !directory && !system),
+      ({ registry, tag, directory, include, system }) =>
+        !registry || (tag === '{version}' && !directory && !include && !system),
       'tag, directory and system need a repository; with registry, the other mirror has them',
     ),
 );

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { create, type WriteEntry } from 'tar';
-import { createCounter, type Limits, unpack } from './unpack.ts';
+import { createCounter, type Limits, listWay, unpack } from './unpack.ts';
 
 /** Where a module is among the files that were fetched. */
 export interface Layout {
@@ -70,12 +70,13 @@ function listFiles(
   const names: string[] = [];
   const leftOut: string[] = [];
   const count = createCounter(limits);
+  const isSelected = select(only ?? ['']);
   /** @param parents are being listed, so links to them are left out */
   const visit = (path: string, directory: string, parents: string[]): void => {
     const before = names.length;
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
       const [name, own] = [join(path, entry.name), join(directory, entry.name)];
-      if (entry.name === '.git' || (only && !only.some((wanted) => overlap(wanted, name)))) continue;
+      if (entry.name === '.git' || !isSelected(name)) continue;
       const place = entry.isSymbolicLink() ? resolveInside(root, own) : own;
       const stat = place === undefined ? undefined : statSync(place);
       count(stat?.isFile() ? stat.size : 0, name);
@@ -90,9 +91,10 @@ function listFiles(
   return { names: names.sort(), leftOut };
 }
 
-/** Whether one of two paths is in the other. The empty path is the top. */
-function overlap(a: string, b: string): boolean {
-  return a === '' || `${a}/`.startsWith(`${b}/`) || b.startsWith(`${a}/`);
+/** Returns a test for whether a path is in one of the wanted paths, or above one. The empty path is the top. */
+function select(paths: readonly string[]): (path: string) => boolean {
+  const [wanted, ways] = [new Set(paths), new Set(paths.flatMap(listWay))];
+  return (path) => ways.has(path) || listWay(path).some((place) => wanted.has(place));
 }
 
 /** Follows the links in a path. Returns undefined when they lead nowhere, into `.git` or out of the root. */

@@ -154,3 +154,10 @@ async function* decompressWith(program: 'xz' | 'bzip2', archive: string): AsyncG
     child.kill();
   }
 }
+
+/** Lists the top, the directories down to a path, and the path itself. */
+export function listWay(path: string): string[] {
+  const way = [''];
+  for (let slash = path.indexOf('/'); slash >= 0; slash = path.indexOf('/', slash + 1)) way.push(path.slice(0, slash));
+  return [...way, path];
+}

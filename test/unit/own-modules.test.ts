@@ -89,6 +89,8 @@ describe('templates', () => {
     [{ ...MONOREPO, tag: '{name}' }, 'tag: it needs {version}'],
     [{ ...MONOREPO, directory: '../{name}' }, 'directory: write it like'],
     [{ ...MONOREPO, directory: '/{name}' }, 'directory: write it like'],
+    [{ ...MONOREPO, directory: '{name}', include: ['../src'] }, 'include: write paths from the top'],
+    [{ ...MONOREPO, tag: '{name}-{version}', include: ['src'] }, 'include: without directory'],
     [{ registry: 'larder.dmz.example' }, 'add it to upstreams.hosts'],
     [{ registry: 'registry.terraform.io' }, 'cannot come from a public registry'],
     [{}, 'set one of repository and registry'],

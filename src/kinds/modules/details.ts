@@ -7,7 +7,10 @@ export const moduleDetailsSchema = z.object({
   kind: z.literal('module'),
   sha256: z.string().optional().describe('Of the package, once it is stored'),
   commit: z.string().optional().describe('The commit that the version of an own module is bound to'),
-  warnings: z.array(z.string()).optional().describe('The tags of an own module that disagree with that commit'),
+  warnings: z
+    .array(z.string())
+    .optional()
+    .describe('The tags of an own module that disagree with that commit, and the paths that its package lacks'),
   isElsewhere: z.literal(true).optional().describe('Set when its source cannot be mirrored'),
   ...readmeSchema.shape,
 });

@@ -26,6 +26,7 @@ import { moduleLayout, packagePath, recordBeside } from './layout.ts';
 import type { ModuleOrigin } from './origin.ts';
 import type { Bound } from './own/bindings.ts';
 import type { CarriedBindings } from './own/carried-bindings.ts';
+import { readOmissions } from './own/omissions.ts';
 import { type BoundLocation, type ExportedVersion, type ModuleRelease, moduleReleaseSchema } from './record.ts';
 import { requireAgreement } from './record-checks.ts';
 import { StoredModule, type StoredModuleParts, type StoredRelease } from './stored-module.ts';
@@ -71,6 +72,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const facts = { commit: binding?.commit, ...(await this.origin.describe?.(version)) };
     if (!sha256) return { kind: 'module', ...facts, note: 'The README is shown once this version is stored.' };
     const open = async (): Promise<OpenFile> => (await this.findVersion(version)).open();
+    const omissions = subdir && this.parts.ownNamespaces.includes(this.address) ? await readOmissions(open) : [];
+    if (omissions.length > 0) facts.warnings = [...(facts.warnings ?? []), ...omissions];
     return { kind: 'module', ...facts, sha256, ...(await this.parts.readmes.read(sha256, subdir, open)) };
   }
 

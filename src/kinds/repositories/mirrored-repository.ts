@@ -8,6 +8,7 @@ import type { View } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { Timing } from '../../timing.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
+import { type DirectoryAt, findDirectories } from '../../upstream/git/directories.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
 import { listMoves, MOVES } from '../../upstream/git/moves.ts';
@@ -152,8 +153,13 @@ export class MirroredRepository {
     return { directory: this.directory, commit, requireLargeFiles: (pointers) => this.requireLargeFiles(pointers) };
   }
 
+  /** Returns how each commit spells a directory; undefined where it has none in any case of its letters. */
+  findDirectories(wanted: readonly DirectoryAt[]): Promise<(string | undefined)[]> {
+    return findDirectories(this.directory, wanted);
+  }
+
   /** Returns the names of refs and objects that the clone lacks. */
-  async listMissing(names: readonly string[]): Promise<string[]> {
+  private async listMissing(names: readonly string[]): Promise<string[]> {
     const found = await findObjects(this.directory, names);
     return names.filter((_, index) => !found[index]);
   }

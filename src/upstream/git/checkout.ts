@@ -43,6 +43,8 @@ interface TreeOptions {
   readonly checkSubmodule?: (address: string, url: URL) => void;
   /** Selects paths of the checkout. It has to select the directories above each of them, too. */
   readonly isWanted?: (path: string) => boolean;
+  /** Selects the submodules to fetch, by their paths in the checkout; by default all that are wanted. */
+  readonly entersSubmodule?: (path: string) => boolean;
   /** An absolute directory that the caller removes. */
   readonly scratch: string;
   readonly signal: AbortSignal;
@@ -84,7 +86,10 @@ export async function readTrees(url: URL, ref: string | undefined, options: Tree
   const entries = hasLargeFiles ? await replacePointers(git, listed, revision, { count, signal }) : listed;
 
   const trees: Tree[] = [{ path, directory, entries, getIndex }];
-  for (const submodule of await listSubmodules(git, commit, entries)) {
+  const isSkipped = (entry: Entry): boolean =>
+    entry.mode === '160000' && options.entersSubmodule?.(posix.join(path, entry.path)) === false;
+  const entered = entries.filter((entry) => !isSkipped(entry));
+  for (const submodule of await listSubmodules(git, commit, entered)) {
     try {
       const place = posix.join(path, submodule.path);
       const source = resolveSubmodule(submodule.address, url);

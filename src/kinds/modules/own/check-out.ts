@@ -1,115 +1,175 @@
 import { join, posix } from 'node:path';
 import { explain, hasCode } from '../../../errors.ts';
 import { readModule } from '../../../terraform/configuration.ts';
-import { kindOf } from '../../../terraform/file-kinds.ts';
-import { CLI_NAMES, problemOf } from '../../../terraform/input.ts';
+import { CLI_NAMES, type ConfigFile, problemOf } from '../../../terraform/input.ts';
+import { findNamedPaths, type NamedPath } from '../../../terraform/module-paths.ts';
 import { Parser, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
 import { isWithin, writeTrees } from '../../../upstream/git/checkout.ts';
-import { parentOf, readTreeFiles, type TreeFile } from '../../../upstream/git/tree-files.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';
 import type { Layout } from '../../../upstream/repack.ts';
+import { listWay } from '../../../upstream/unpack.ts';
+import { type Omission, type Reason, writeOmissions } from './omissions.ts';
 import { type Commit, joinPath, PartialCheckout } from './partial-checkout.ts';
 
 /** The nested modules that clients may name as a subdirectory. Any other may be an example or a test, whatever its name. */
 const NESTED_MODULE = /^\/modules\//;
 const NOT_INSTALLED = /\/(?:examples?|tests?|\.[^/]+)(?:\/|$)/;
-/** Matches the literal start of a path, as in `"${path.module}/files/${var.name}"` or `fileset(path.module, "files/*")`. */
-const NAMED_PATH = /\bpath\.(?:module|root)(?:\}\/|, *"(?:%s\/)?)([^"\\$%*?{[\n]{1,1000})(?=["/])/g;
-/** Of the configuration files in one directory. */
-const MAX_BYTES = 64 * 2 ** 20;
 
 interface Source extends Commit {
   /** Of the module; empty for the whole repository. */
   readonly directory: string;
+  /** The setting `include`: further paths for the package. */
+  readonly include: readonly string[];
   readonly workers: Workers;
-  /** Gets the directories outside the module that only its nested modules call, if there are any. */
+  /** Gets the paths outside the module that only its nested modules call or read, if there are any. */
   readonly onExtraDirectories: (directories: string[]) => void;
+  /** Gets the paths that the module names and the package lacks, if there are any. */
+  readonly onOmissions: (omissions: Omission[]) => void;
 }
 
 /** What the configuration files of one directory refer to. */
 interface References {
   readonly calls: readonly { readonly file: string; readonly target: string }[];
-  /** The paths within the directory that they name after `path.module`. */
-  readonly names: readonly string[];
+  readonly paths: readonly (NamedPath & { readonly file: string })[];
 }
 
 /**
- * Writes the files of an own module for `Packer.pack`: its directory, and all directories that its relative calls reach.
- * They keep their paths, so that the calls work. Nothing else of a monorepo is read, not even its submodules.
+ * Writes the files of an own module for `Packer.pack`: its directory, and all that its relative calls and paths reach.
+ * They keep their paths, so that the calls work. Nothing else of a monorepo is fetched, not even its submodules.
  * @throws RangeError for a module that clients could not use
  */
 export async function checkOutModule(source: Source, workspace: Workspace): Promise<Layout> {
-  const checkout = new PartialCheckout(source, workspace);
+  const checkout = await PartialCheckout.open(source, workspace);
   const { directory } = source;
   await checkout.add([directory], directory === '' ? 'all' : 'directory');
-  const only = directory === '' ? undefined : await followCalls(checkout, source, workspace.signal);
-  await writeTrees(checkout.trees, join(workspace.scratch, 'files'), workspace.signal);
-  return { subdir: directory, stripTop: false, only };
+  const selection = new Selection(checkout, source, workspace.signal);
+  if (directory !== '') await selection.collect();
+  const files = join(workspace.scratch, 'files');
+  await writeTrees(await checkout.readTrees(), files, workspace.signal);
+  const { packed, omissions } = selection;
+  if (omissions.length > 0) {
+    packed.add(await writeOmissions(files, omissions));
+    source.onOmissions(omissions);
+  }
+  return { subdir: directory, stripTop: false, only: [...packed] };
 }
 
-/** Adds what a module calls to the checkout. Returns the paths that its package has. */
-async function followCalls(checkout: PartialCheckout, source: Source, signal: AbortSignal): Promise<string[]> {
-  const parser = new Parser(source.workers, signal);
-  const top = source.directory;
-  const reached = new Set<string>();
-  const packed = new Set([top]);
+/** Adds what a module calls and reads to a checkout. */
+class Selection {
+  /** The paths that the package has. */
+  readonly packed: Set<string>;
+  readonly omissions: Omission[] = [];
+  private readonly modules = new Set<string>();
+  /** The directories that are called, and the paths that are read outside of them. */
+  private readonly reached = new Set<string>();
+  private readonly included: ReadonlySet<string>;
+  private readonly top: string;
+  private readonly parser: Parser;
+
+  constructor(
+    private readonly checkout: PartialCheckout,
+    private readonly source: Source,
+    private readonly signal: AbortSignal,
+  ) {
+    this.top = source.directory;
+    this.packed = new Set([this.top]);
+    this.included = new Set(source.include.map((path) => joinPath(path)));
+    this.parser = new Parser(source.workers, signal);
+  }
+
+  async collect(): Promise<void> {
+    const { top } = this;
+    for (const path of this.included) if (!(await this.addPath(path))) this.omissions.push({ path, reason: 'missing' });
+    await this.addModule(top, top, true);
+    const needed = new Set(this.reached);
+    for (const directory of this.checkout.listDirectories(top)) {
+      const below = directory.slice(top.length);
+      if (NESTED_MODULE.test(below) && !NOT_INSTALLED.test(below)) await this.addModule(directory, top, false);
+    }
+    const extra = [...this.reached].filter((path) => !needed.has(path) && !isWithin(top, path));
+    if (extra.length > 0) this.source.onExtraDirectories(extra);
+  }
+
   /**
    * @param isNeeded false for a nested module that the module itself does not call. A fault in it does not fail the
    * package, and a client that names it as a subdirectory gets the CLI's own error.
    * @returns whether the commit has the directory
    */
-  const visit = async (directory: string, caller: string, isNeeded: boolean): Promise<boolean> => {
-    if (reached.has(directory)) return true;
+  private async addModule(directory: string, caller: string, isNeeded: boolean): Promise<boolean> {
+    const { checkout, top } = this;
+    if (this.modules.has(directory)) return true;
     // A directory above its caller also holds what is beside the caller, up to the whole monorepo.
     const isAbove = !isWithin(top, directory) && (isWithin(directory, caller) || isWithin(directory, top));
     await checkout.add([directory], isAbove ? 'configuration' : 'directory');
-    const files = await checkout.listFiles(directory);
-    if (files.length === 0) return false;
-    reached.add(directory);
+    if (!checkout.has(directory)) return false;
+    this.modules.add(directory);
+    this.reached.add(directory);
     const report = (problem: string): void => {
       if (isNeeded) throw new RangeError(problem);
     };
-    const own = files.filter(({ path }) => parentOf(path) === directory && kindOf(path) === 'module');
-    const { calls, names } = await readReferences(own, parser, signal, report);
-    // A script may read the files beside it, so the links of its whole subdirectory are followed.
-    const named = names.map((name) => joinPath(directory, isAbove ? name : name.replace(/\/.*/, '')));
-    await checkout.add(named, 'all');
-    for (const path of isAbove ? [...own.map(({ path }) => path), ...named] : [directory]) packed.add(path);
+    const files = await checkout.readFiles(checkout.listConfiguration(directory));
+    for (const path of isAbove ? files.map(({ path }) => path) : [directory]) this.packed.add(path);
+    const { calls, paths } = await readReferences(files, this.parser, this.signal, report);
+    for (const named of paths) await this.addNamedPath(directory, isAbove, named);
     for (const { file, target } of calls) {
       const called = joinPath(directory, target.replaceAll('\\', '/'));
       const call = `${file} calls ${JSON.stringify(target)}`;
       if (isWithin('..', called)) report(`${call}, which is outside the repository`);
-      else if (!(await visit(called, directory, isNeeded))) report(`${call}, which the commit does not have`);
+      else if (!(await this.addModule(called, directory, isNeeded))) report(`${call}, which the commit does not have`);
     }
     return true;
-  };
-  await visit(top, top, true);
-  const needed = new Set(reached);
-  for (const nested of listNestedModules(await checkout.listFiles(top), top)) await visit(nested, top, false);
-  const extra = [...reached].filter((directory) => !needed.has(directory) && !isWithin(top, directory));
-  if (extra.length > 0) source.onExtraDirectories(extra);
-  return [...packed];
-}
+  }
 
-function listNestedModules(files: readonly TreeFile[], top: string): string[] {
-  const directories = new Set(files.filter(({ path }) => kindOf(path) === 'module').map(({ path }) => parentOf(path)));
-  return [...directories].filter((directory) => {
-    const below = directory.slice(top.length);
-    return NESTED_MODULE.test(below) && !NOT_INSTALLED.test(below);
-  });
+  /** Adds a path that a file of the directory names, or notes why the package lacks it. */
+  private async addNamedPath(directory: string, isAbove: boolean, named: References['paths'][number]): Promise<void> {
+    const { file, line, firstWord, isComputed, isOfRoot } = named;
+    let omission: Omission | undefined;
+    // In `run.sh ${var.flag}`, only the command is computed, and not its path.
+    for (const written of isComputed ? [firstWord, named.path] : [named.path, firstWord]) {
+      if (written === undefined) continue;
+      const [name, path] = [joinPath('.', written), joinPath(directory, written)];
+      if (name === '') continue;
+      if (!isWithin('..', name)) {
+        // A script may read the files beside it, so the links of its whole subdirectory are followed.
+        await this.checkout.add([isAbove ? path : joinPath(directory, name.replace(/\/.*/, ''))], 'all');
+        if (isAbove) this.packed.add(path);
+      } else if (!isOfRoot) {
+        const reason = await this.addOutside(path, directory, isComputed && written !== firstWord);
+        if (!reason) return;
+        omission = { file, line, path, reason };
+      }
+    }
+    if (omission) this.omissions.push(omission);
+  }
+
+  /** Adds a path outside the directory that names it. Returns the reason if it does not. */
+  private async addOutside(path: string, directory: string, isComputed: boolean): Promise<Reason | undefined> {
+    if (isWithin('..', path)) return 'outside';
+    if (!isWithin(this.top, path) && !listWay(path).some((place) => this.included.has(place))) {
+      if (isComputed && (isWithin(path, directory) || isWithin(path, this.top))) return 'computed';
+      if (path === '') return 'top';
+    }
+    if (!(await this.addPath(path))) return 'missing';
+    this.reached.add(path);
+    return undefined;
+  }
+
+  /** Adds a file or a directory. Links in its subdirectories add nothing. @returns whether the commit has it */
+  private async addPath(path: string): Promise<boolean> {
+    await this.checkout.add([path], 'directory');
+    if (this.checkout.has(path)) this.packed.add(path);
+    return this.packed.has(path);
+  }
 }
 
 /** Reads the files of one directory as either CLI does. */
 async function readReferences(
-  listed: readonly TreeFile[],
+  files: readonly ConfigFile[],
   parser: Parser,
   signal: AbortSignal,
   report: (problem: string) => void,
 ): Promise<References> {
-  if (listed.reduce((bytes, { size }) => bytes + size, 0) > MAX_BYTES)
-    throw new RangeError('the configuration files of one directory have more than 64 MiB');
-  const files = await readTreeFiles(listed, signal);
   for (const file of files) {
     await parser.parseFile(file).catch((error) => {
       // A package is kept for good, so a parser that is only past a limit must not make it smaller.
@@ -121,9 +181,8 @@ async function readReferences(
   const byName = new Map(files.map((file) => [posix.basename(file.path), file]));
   const read = await Promise.all(CLI_NAMES.map((cli) => readModule(byName, { cli, tests: false, parser })));
   const calls = read.flatMap(({ modules }) => modules).filter(({ source }) => isLocal(source));
-  const names = files.flatMap(({ text }) => Array.from(text.matchAll(NAMED_PATH), ([, name = '']) => joinPath(name)));
   return {
     calls: calls.map(({ file, source }) => ({ file, target: source })),
-    names: [...new Set(names)].filter((name) => name !== '' && !name.startsWith('/') && !isWithin('..', name)),
+    paths: files.flatMap(({ path: file, text }) => findNamedPaths(text).map((named) => ({ ...named, file }))),
   };
 }

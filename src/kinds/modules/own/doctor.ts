@@ -5,8 +5,8 @@ import { LarderError } from '../../../errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
+import { findDirectories } from '../../../upstream/git/directories.ts';
 import { fetchRevision } from '../../../upstream/git/fetch.ts';
-import { findObjects } from '../../../upstream/git/process.ts';
 import { ALL_RIGHTS, gitUpstream, Remote, type RemoteOptions, settingsOf } from '../../../upstream/git/remote.ts';
 import type { DoctorParts } from '../../kind.ts';
 import { repositoryUrl } from '../../repositories/address.ts';
@@ -47,7 +47,8 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
 }
 
 async function checkModule(parts: DoctorParts, templates: Templates, module: Module): Outcome {
-  if (!templates.admits(module)) throw new LarderError('NOT_FOUND', 'the namespace can have no such module');
+  const reason = templates.explainRefusal(module);
+  if (reason) throw new LarderError('NOT_FOUND', `the namespace can have no such module; ${reason}`);
   return checkTags(parts, templates, templates.repositoryOf(module), module);
 }
 
@@ -86,8 +87,8 @@ async function readTags(url: URL, options: RemoteOptions, templates: Templates, 
   if (directory === '') return found;
   if (directory.includes('{')) return { notChecked: `${found}; name a module to have its directory checked` };
   const revision = await fetchRevision(url, `refs/tags/${newest.tag}`, options);
-  const [object] = await findObjects(revision.directory, [`${revision.commit}:${directory}`]);
-  if (object) return `${found}, and ${newest.tag} has the directory ${directory}`;
+  const [spelling] = await findDirectories(revision.directory, [{ commit: revision.commit, directory }]);
+  if (spelling) return `${found}, and ${newest.tag} has the directory ${spelling}`;
   throw new LarderError('NOT_FOUND', `the tag ${newest.tag} of ${remote} has no directory ${directory}`, {
     hint: 'a tag without that directory does not count as a version; check the name of the module, and the setting directory',
   });

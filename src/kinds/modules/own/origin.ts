@@ -21,6 +21,7 @@ import type { ModuleOrigin, VersionFacts } from '../origin.ts';
 import type { BoundLocation } from '../record.ts';
 import { type Bindings, type Bound, bind, type Candidate, describeConflicts, shortCommit } from './bindings.ts';
 import { checkOutModule } from './check-out.ts';
+import { describeOmissions, type Omission } from './omissions.ts';
 import type { Refreshes } from './refreshes.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
 import type { Templates } from './templates.ts';
@@ -130,8 +131,24 @@ export class ModuleInGit implements ModuleOrigin {
       const message = 'a package has directories that only its nested modules call';
       this.parts.logger.warn(message, { module: `${module} ${version}`, directories });
     };
-    const checkout = { url: repository.url, revision, directory: subdir, openSubmodule, workers, onExtraDirectories };
-    const layout = await checkOutModule(checkout, workspace);
+    const onOmissions = (omissions: Omission[]): void => {
+      const paths = describeOmissions(omissions);
+      this.parts.logger.warn('a package lacks paths that its module names', { module: `${module} ${version}`, paths });
+    };
+    const { include = [] } = this.templates.settings;
+    const layout = await checkOutModule(
+      {
+        url: repository.url,
+        revision,
+        directory: subdir,
+        include,
+        openSubmodule,
+        workers,
+        onExtraDirectories,
+        onOmissions,
+      },
+      workspace,
+    );
     await this.confirmBinding(version, revision.commit);
     return layout;
   }
@@ -204,10 +221,13 @@ export class ModuleInGit implements ModuleOrigin {
       const directory = templates.directoryOf({ ...module, ...parsed });
       return { version: parsed.version, tag, commit, date, directory };
     });
-    const objectOf = ({ commit, directory }: Candidate): string => `${commit}^{commit}:${directory}`;
     const unbound = all.filter(({ version }) => !bound[version]);
-    const missing = new Set(await this.repository.listMissing(unbound.map(objectOf)));
-    return all.filter((candidate) => !missing.has(objectOf(candidate)));
+    const found = await this.repository.findDirectories(unbound);
+    const spellings = new Map(unbound.map((candidate, index) => [candidate, found[index]]));
+    return all.flatMap((candidate) => {
+      const directory = bound[candidate.version]?.directory ?? spellings.get(candidate);
+      return directory === undefined ? [] : { ...candidate, directory };
+    });
   }
 
   private noVersion(tags: TagList): LarderError {

@@ -58,9 +58,8 @@ export class OwnModules {
     const templates = this.templates.get(module.namespace);
     if (module.hostname === this.hostname && templates?.admits(module))
       return new ModuleInGit(this.originParts, module, templates, this.open(templates.repositoryOf(module)));
-    const only = templates?.settings.system;
-    const reason = only && only !== module.system ? `; the addresses of this namespace end with /${only}` : '';
-    throw new LarderError('NOT_FOUND', `there is no own module ${module}${reason}`);
+    const reason = templates?.explainRefusal(module);
+    throw new LarderError('NOT_FOUND', `there is no own module ${module}${reason ? `; ${reason}` : ''}`);
   }
 
   /** Returns the repositories of own modules that have the path of a URL. A webhook may know its host by another name. */

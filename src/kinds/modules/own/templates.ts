@@ -53,8 +53,20 @@ export class Templates {
   }
 
   /** Whether the namespace can have a module. Only such names may be given to the other methods. */
-  admits({ name, system }: Names): boolean {
-    return NAME.test(name) && SYSTEM.test(system) && system === (this.settings.system ?? system);
+  admits(names: Names): boolean {
+    return this.explainRefusal(names) === undefined;
+  }
+
+  /** Returns why the namespace can have no module with these names; undefined when it can. */
+  explainRefusal({ name, system }: Names): string | undefined {
+    const only = this.settings.system ?? system;
+    if (system !== only) return `the addresses of this namespace end with /${only}`;
+    if (!SYSTEM.test(system)) {
+      const remedy = `write ${system} into the templates of another namespace, and set its system`;
+      return `the CLIs allow only letters and digits in the last part of an address, so ${remedy}`;
+    }
+    if (NAME.test(name)) return undefined;
+    return 'the CLIs allow only letters and digits in the name of a module, with dashes and underscores between them';
   }
 
   repositoryOf(names: Names): URL {
@@ -98,7 +110,7 @@ export function readTemplates({ namespaces }: Config['modules']): Map<string, Te
 }
 
 /** Finds what is wrong with the templates of a namespace that has a repository. */
-export function checkTemplates({ repository = '', tag, directory, system }: NamespaceSettings): Problem[] {
+export function checkTemplates({ repository = '', tag, directory, system, include }: NamespaceSettings): Problem[] {
   const problems: Problem[] = [];
   const check = (
     setting: Problem[0],
@@ -126,6 +138,9 @@ export function checkTemplates({ repository = '', tag, directory, system }: Name
   );
   check('tag', tag, ['name', 'system', 'version'], /^[^\p{C} ~^:?*[\\]+$/u, "'{name}/v{version}'");
   check('directory', directory, ['name', 'system'], /^(?:[\p{L}\p{N}_.@+ -]+(?:\/|$))*$/u, "'modules/{name}'");
+  if (include?.some((path) => /^$|^\/|[*?{}\\\p{C}]/u.test(path) || path.split('/').includes('..')))
+    problems.push(['include', 'write paths from the top of the repository, without wildcards and placeholders']);
+  if (include && !directory) problems.push(['include', 'without directory, a package has the whole repository']);
   if (problems.length > 0) return problems;
 
   const used = placeholdersIn([address, tag, directory].join(' '));

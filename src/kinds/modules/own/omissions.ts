@@ -1,0 +1,68 @@
+/**
+ * The paths that an own module names and its package lacks. They are listed in a file of the package, so the list is
+ * true of the stored bytes whatever the settings are now, and it goes along through chains and exports.
+ */
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import * as z from 'zod';
+import type { OpenFile } from '../../../storage/files.ts';
+import { scanPackage } from '../page/scan-package.ts';
+
+const FILE = '.larder-omissions.json';
+const MAX_BYTES = 4 * 2 ** 20;
+const MAX_SHOWN = 20;
+
+const omissionSchema = z.object({
+  /** Where the path is named; not set for a path of the setting `include`. */
+  file: z.string().optional(),
+  line: z.number().optional(),
+  /** From the top of the repository. */
+  path: z.string(),
+  reason: z.enum(['missing', 'outside', 'top', 'computed']),
+});
+export type Omission = z.infer<typeof omissionSchema>;
+export type Reason = Omission['reason'];
+
+const REMEDY = "add what the module reads to the namespace's setting include";
+const EXPLANATIONS: Record<Reason, (path: string) => string> = {
+  missing: (path) => `${path}, which the commit does not have`,
+  outside: () => 'a path outside the repository',
+  top: () => `the whole repository, which is not packed; ${REMEDY}`,
+  computed: (path) => `a computed path in ${path || 'the repository'}, which cannot be followed; ${REMEDY}`,
+};
+
+/** Returns sentences for the log and for the page of the version. */
+export function describeOmissions(omissions: readonly Omission[]): string[] {
+  const shown = omissions.slice(0, MAX_SHOWN).map(({ file, line, path, reason }) => {
+    return `${file ? `${file}:${line}` : 'the setting include'} names ${EXPLANATIONS[reason](path)}`;
+  });
+  const more = omissions.length - shown.length;
+  return more > 0 ? [...shown, `${FILE} in the package lists ${more} more paths that the package lacks`] : shown;
+}
+
+/** Writes the list to the top of a checkout, and returns its path there. */
+export async function writeOmissions(checkout: string, omissions: readonly Omission[]): Promise<string> {
+  await rm(join(checkout, FILE), { recursive: true, force: true }); // the repository may have a link with this name
+  await writeFile(join(checkout, FILE), `${JSON.stringify(omissions, undefined, 2)}\n`, { flag: 'wx' });
+  return FILE;
+}
+
+/** Describes the list of a stored package. @throws STORAGE */
+export async function readOmissions(open: () => Promise<OpenFile>): Promise<string[]> {
+  let described: string[] = [];
+  let isPast = false;
+  const visit = (path: string, size: number): ((content: Buffer) => void) | undefined => {
+    isPast ||= path > FILE; // the files of a package are sorted
+    if (path !== FILE) return undefined;
+    described = [`${FILE} in the package lists paths that the package lacks, and cannot be shown`];
+    if (size > MAX_BYTES) return undefined;
+    return (content) => {
+      try {
+        described = describeOmissions(z.array(omissionSchema).parse(JSON.parse(content.toString())));
+      } catch {} // the warning above stays
+    };
+  };
+  const file = await open();
+  await scanPackage(file, '', { visit, isDone: () => isPast }).finally(() => file.close());
+  return described;
+}

@@ -1,0 +1,31 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are templates of HCL
+import { expect } from 'vitest';
+import { writeFiles } from '../support/freeze.ts';
+import { MONOREPO } from '../support/own-modules.ts';
+import { startWithReleases } from '../support/own-modules-clients.ts';
+import { testWith } from '../support/resources.ts';
+
+const test = testWith('terraform');
+
+test('terraform plans a module that reads files outside its directory, and one with capitals in its directory', async () => {
+  const { repositories, git, larder, run } = await startWithReleases();
+  const files = {
+    'modules/shared/policy.tftpl': 'team ${team} may read',
+    'modules/teams/main.tf': [
+      'output "policy" { value = templatefile("${path.module}/../shared/policy.tftpl", { team = "blue" }) }',
+      'output "code" { value = file("${path.module}/../../src/index.js") }',
+    ].join('\n'),
+    'src/index.js': 'exports.handler = () => 1;',
+    'modules/SqlServer/main.tf': 'output "name" { value = "sql" }',
+  };
+  repositories.commit(MONOREPO, files, 'modules/teams/v1.0.0');
+  git(MONOREPO, ['tag', 'modules/sqlserver/v1.0.0']);
+  const use = (name) =>
+    `module "${name}" { source = "${larder.name}/infra/${name}/aws" }\noutput "${name}" { value = module.${name} }\n`;
+  const directory = writeFiles({ 'main.tf': use('teams') + use('SqlServer') });
+  await run(['terraform', 'init', '-no-color'], directory);
+  const plan = await run(['terraform', 'plan', '-no-color'], directory);
+  expect(plan).toMatch(/policy += "team blue may read"/);
+  expect(plan).toContain('"exports.handler = () => 1;"');
+  expect(plan).toMatch(/name += "sql"/);
+});

@@ -1,0 +1,70 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are templates of HCL
+/** The paths of a monorepo, asked over HTTP: how its directories are spelled, and what its packages lack. */
+import { expect, test } from 'vitest';
+import { startInProcess } from '../support/in-process.ts';
+import { askAsReader, download, GIT_HOST, startCompanyGit } from '../support/own-modules.ts';
+
+const { repositories, startOwn } = await startCompanyGit(startInProcess);
+const files = {
+  'Azure/SqlServer/main.tf': '# sql',
+  'Azure/sqlserver.md': '',
+  'Azure/Twin/main.tf': '# upper',
+  'Azure/twin/main.tf': '# lower',
+  'Azure/build/main.tf': 'locals {\n  top = "${path.module}/../.."\n}\n',
+  'go.mod': '',
+};
+repositories.commit('paths.git', files, 'v1.0.0');
+repositories.commit(
+  'large.git',
+  {
+    '.gitattributes': '*.json filter=lfs\n',
+    'azure/large/main.tf.json': repositories.pointer('{ "locals": { "a": "${path.module}/../../data.json" } }'),
+    'data.json': repositories.pointer('[1]'),
+  },
+  'v1.0.0',
+);
+const settings = { repository: `${GIT_HOST}/paths.git`, directory: '{system}/{name}' };
+const larder = await startOwn({
+  namespaces: {
+    part: settings,
+    large: { ...settings, repository: `${GIT_HOST}/large.git` },
+    whole: { ...settings, include: ['.'] },
+  },
+});
+const describeVersion = (module) => larder.admin('GET', `/release?address=${larder.name}/${module}&version=1.0.0`);
+
+test('a directory is found in any case, and the exact spelling comes first', async () => {
+  expect(await download(larder, 'part/SqlServer/azure', '1.0.0')).toMatchObject({
+    subdir: 'Azure/SqlServer',
+    files: { 'Azure/SqlServer/main.tf': '# sql' },
+  });
+  expect((await download(larder, 'part/Twin/azure', '1.0.0')).subdir).toBe('Azure/twin');
+});
+
+test.for([
+  ['part/nfs/file-system', 'only letters and digits in the last part of an address, so write file-system into'],
+  ['part/größe/azure', 'only letters and digits in the name of a module'],
+  ['part/other/azure', 'with the directory azure/other'],
+])('the 404 for %s says why', async ([module, reason]) => {
+  const { status, body } = await askAsReader(larder, encodeURI(`${module}/versions`));
+  expect(status).toBe(404);
+  expect(`${body}`).toContain(reason);
+});
+
+test('the log and the page name a path to the whole repository, which only include packs', async () => {
+  const warning = 'Azure/build/main.tf:2 names the whole repository';
+  await download(larder, 'part/build/azure', '1.0.0');
+  expect(larder.log).toContain(warning);
+  await expect
+    .poll(() => describeVersion('part/build/azure'))
+    .toHaveProperty('warnings', [expect.stringContaining(warning)]);
+
+  expect((await download(larder, 'whole/build/azure', '1.0.0')).files).toEqual(files);
+  await expect
+    .poll(() => describeVersion('whole/build/azure'))
+    .toMatchObject({ sha256: expect.any(String), warnings: [] });
+});
+
+test('a configuration file in Git LFS is read for its paths', async () => {
+  expect((await download(larder, 'large/large/azure', '1.0.0')).files['data.json']).toBe('[1]');
+});
