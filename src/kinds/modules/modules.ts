@@ -187,7 +187,7 @@ export class Modules implements Kind {
 }
 
 /** Returns the first warnings, and one sentence for the rest. */
-function shorten(warnings: string[], describeRest: (count: number) => string): string[] {
+export function shorten(warnings: string[], describeRest: (count: number) => string): string[] {
   const rest = warnings.length - MAX_WARNINGS;
   return rest > 0 ? [...warnings.slice(0, MAX_WARNINGS), describeRest(rest)] : warnings;
 }
