@@ -25,7 +25,7 @@ export type UsageReport = Infer<typeof usageReportSchema>;
 interface UsageQuery extends Paging {
   /** They match as the patterns of blocks do, so that the report shows all that a block would refuse. */
   readonly patterns: readonly string[];
-  /** Leaves out all other addresses. */
+  /** Leaves out all other addresses. Its hostname may be `*`. */
   readonly address?: string | undefined;
 }
 
@@ -47,10 +47,16 @@ export class Usage extends Tally<[kind: Subject['kind'], address: string, versio
     const { since, rows } = await this.read();
     const found = rows.flatMap(([[kind, address, version, client], count, lastAt]) => {
       const subject = { kind, address, version: version || undefined };
-      if (query.address && query.address.toLowerCase() !== address.toLowerCase()) return [];
+      if (query.address && !isSameAddress(query.address, address)) return [];
       if (!patterns.some((pattern) => pattern.covers(subject))) return [];
       return { ...subject, client, count, lastAt: new Date(lastAt).toISOString() };
     });
     return { since: new Date(since).toISOString(), ...pageOf(found, query) };
   }
+}
+
+/** @param wanted may have `*` as its hostname */
+function isSameAddress(wanted: string, address: string): boolean {
+  const compared = wanted.startsWith('*/') ? address.replace(/^[^/]*/, '*') : address;
+  return wanted.toLowerCase() === compared.toLowerCase();
 }

@@ -28,12 +28,15 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
       ...common,
       method: 'get',
       summary: 'List the blocks',
-      query: proposalQuery,
-      answer: common.answer.extend({ proposals: proposals.optional() }),
-      handle: ({ query: { pattern } }) => ({
-        ...list(),
-        proposals: pattern.length > 0 ? blocks.propose(pattern) : undefined,
+      query: proposalQuery.extend({
+        check: z.enum(['add', 'lift']).optional().describe('Fail as adding or lifting these patterns would'),
       }),
+      answer: common.answer.extend({ proposals: proposals.optional() }),
+      handle: async ({ query: { pattern, check } }) => {
+        if (check === 'add') blocks.checkAdding(pattern);
+        if (check === 'lift') await blocks.checkLifting(pattern);
+        return { ...list(), proposals: pattern.length > 0 ? blocks.propose(pattern) : undefined };
+      },
     }),
     route({
       ...common,

@@ -73,7 +73,10 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...lockRoutes(mirrors.for(OPERATOR)),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
-    ...doctorRoutes(base),
+    ...doctorRoutes({
+      ...base,
+      listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
+    }),
     ...storeRoutes(files, inventory, pins, jobs),
     ...browseRoutes(browse),
     ...usageRoutes(usage, failures),

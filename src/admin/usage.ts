@@ -14,7 +14,7 @@ export function usageRoutes(usage: Usage, failures: Failures): Route[] {
       role: 'admin',
       query: pagingSchema.extend({
         pattern: z.union([z.string(), patterns]).default('*').describe('As for a block; may be repeated'),
-        address: z.string().optional().describe('Leaves out all other addresses'),
+        address: z.string().optional().describe('Leaves out all other addresses; its hostname may be *'),
       }),
       answer: usageReportSchema,
       handle: ({ query }) => usage.report({ ...query, patterns: [query.pattern].flat() }),

@@ -8,6 +8,7 @@ import { Connections } from '../upstream/connections.ts';
 import { Network } from '../upstream/network.ts';
 import { readAuthorities } from '../upstream/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
+import type { Target } from './target.ts';
 
 const CONNECT_MS = 10_000;
 
@@ -16,6 +17,7 @@ export interface ServerOptions {
   readonly token?: string;
   readonly ca?: string;
   readonly config?: string;
+  readonly json?: true;
 }
 
 /** A token, and where it comes from, so that a refusal can say what to correct. */
@@ -23,9 +25,6 @@ export interface Credential {
   readonly token: string;
   readonly source: '--token' | 'LARDER_TOKEN' | 'login' | 'input';
 }
-
-/** What a command works on: the URL of a mirror, or the directory or the bucket of a store. */
-export type Target = { readonly server: string } | { readonly store: string };
 
 interface RequestOptions {
   readonly method?: Method;

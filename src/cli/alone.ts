@@ -16,6 +16,7 @@ import { actForOwnerOf, createForOwner } from '../storage/owner.ts';
 import type { Check } from '../upstream/examination.ts';
 import { loadConfig } from './load-config.ts';
 import { printError } from './print.ts';
+import { announceTarget, confirmNewStore, HOW_TO_NAME_A_TARGET, hasStore, type Target } from './target.ts';
 
 /**
  * Calls a function with the URL and a token of a server that runs in this process meanwhile, and the place of its store.
@@ -28,9 +29,12 @@ export async function withOwnServer<T>(
   use: (url: string, token: string, store: string) => Promise<T>,
 ): Promise<T> {
   const config = loadWithWarnings(file, environment);
-  if (!mayCreate && config.s3.bucket === null && !existsSync(config.data)) {
-    const hint = 'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
-    throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, { hint });
+  if (config.s3.bucket === null && !hasStore(config.data)) {
+    if (!mayCreate && !existsSync(config.data))
+      throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, {
+        hint: HOW_TO_NAME_A_TARGET,
+      });
+    await confirmNewStore(config.data);
   }
   await actForOwnerOf(config.data);
   if (config.log.audit) await createForOwner(config.log.audit);
@@ -45,23 +49,27 @@ export async function withOwnServer<T>(
   );
   await once(app.server.listen(0, '127.0.0.1'), 'listening');
   const { port } = app.server.address() as AddressInfo;
-  const { bucket, prefix } = config.s3;
-  const store = bucket ? `s3://${bucket}/${prefix}` : resolve(config.data);
-  return use(`http://127.0.0.1:${port}`, own, store).finally(() => app.close());
+  return use(`http://127.0.0.1:${port}`, own, placeOfStore(config)).finally(() => app.close());
 }
 
 /** Starts no server, because the fault may keep one from starting. */
 export async function diagnoseAlone(
-  file: string | undefined,
+  options: { readonly config?: string; readonly json?: true },
   environment: Environment,
   targets: readonly string[],
-): Promise<Check[]> {
-  const config = loadWithWarnings(file, environment);
+): Promise<{ checks: Check[]; target: Target }> {
+  const config = loadWithWarnings(options.config, environment);
+  const target = { store: placeOfStore(config) };
+  announceTarget(target, options);
   await actForOwnerOf(config.data);
   const logger = createLogger(config.log, environment.log);
   logger.silent = true; // the checks say it all
   const base = await createBase(config, logger, environment);
-  return diagnose(base, targets).finally(base.close);
+  return { checks: await diagnose(base, targets).finally(base.close), target };
+}
+
+function placeOfStore({ s3: { bucket, prefix }, data }: Config): string {
+  return bucket ? `s3://${bucket}/${prefix}` : resolve(data);
 }
 
 function loadWithWarnings(file: string | undefined, { variables }: Environment): Config {

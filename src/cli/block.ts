@@ -26,12 +26,14 @@ export const blockCommand: Command = serverCommand<Options>(
   'refuse releases to all clients, stored or not; without patterns, list the blocks',
   "larder block '*/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
   async (server, patterns, options) => {
+    if (patterns.length === 0 && (options.remove || options.reason))
+      throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
     const isBlocking = patterns.length > 0 && !options.remove;
     const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
     const downloads = usage ? [...describeUsage(usage), []] : [];
     const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
     // The block goes before `noteIfUnknown`, which takes time in a large store.
-    const answer = options.dryRun ? undefined : await send(server, patterns, options);
+    const answer = await (options.dryRun ? check : send)(server, patterns, options);
     const notes = describeProposals(proposals ?? []);
     for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
     if (!answer)
@@ -75,9 +77,14 @@ function describeOrigin({ source, by, at, origin }: Block): string {
     .join(' ');
 }
 
+/** Fails as `send` would, except that a review needs no reason yet. An older server ignores `check`. */
+async function check(server: Server, patterns: string[], { remove }: Options): Promise<undefined> {
+  const query = new URLSearchParams({ check: remove ? 'lift' : 'add' });
+  for (const pattern of patterns) query.append('pattern', pattern);
+  await server.json(`/admin/blocks?${query}`);
+}
+
 function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<BlockAnswer> {
-  if (patterns.length === 0 && (remove || reason))
-    throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
   if (patterns.length === 0) return server.json('/admin/blocks');
   if (remove) return server.json('/admin/blocks', 'DELETE', { patterns });
   if (!reason)

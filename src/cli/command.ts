@@ -1,15 +1,13 @@
-import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import type { Environment } from '../environment.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
-import { moduleLayout } from '../kinds/modules/layout.ts';
-import { providerLayout } from '../kinds/providers/layout.ts';
 import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
-import { type Credential, type Server, type ServerOptions, type Target, withServer } from './admin-client.ts';
+import { type Credential, type Server, type ServerOptions, withServer } from './admin-client.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
+import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
 
 /** The command `larder`, from which its subcommands get the environment. */
 export class Program extends Command {
@@ -30,7 +28,7 @@ export interface Report {
   readonly isBad?: boolean;
   /** For a command that has written a file to standard output. */
   readonly toStderr?: boolean;
-  /** Set by a command that was asked for a change: whether it has made one. Its server or store is named then. */
+  /** Whether it has made a change. Set by changes and by verdicts, whose JSON then names the server or the store. */
   readonly isChanged?: boolean | undefined;
 }
 
@@ -44,7 +42,11 @@ export function serverCommand<Options>(
   description: string,
   example: string,
   ask: (server: Server, args: string[], options: Options) => Promise<Report>,
-  workAlone?: (args: string[], options: ServerOptions, environment: Environment) => Promise<Report>,
+  workAlone?: (
+    args: string[],
+    options: ServerOptions,
+    environment: Environment,
+  ) => Promise<Report & { target: Target }>,
 ): Command {
   const [name, ...args] = usage.split(' ');
   const command = new Command(name);
@@ -71,19 +73,19 @@ export function serverCommand<Options>(
       // The command line wins over the environment: --config must not reach the mirror in LARDER_SERVER.
       const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
       if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
-      const options = command.opts<ServerOptions & { json?: true } & Options>();
+      const options = command.opts<ServerOptions & Options>();
       if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
       const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
       const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
       const { environment } = command.parent as Program;
       const mayCreate = name === 'warm' || name === 'import';
-      const asked: Promise<Report & { target?: Target }> =
+      const asked: Promise<Report & { target: Target }> =
         workAlone && !options.server
           ? workAlone(command.args, options, environment)
-          : withServer(options, credential, environment, mayCreate, async (server, target) => ({
-              ...(await ask(server, command.args, options)),
-              target,
-            }));
+          : withServer(options, credential, environment, mayCreate, async (server, target) => {
+              announceTarget(target, options);
+              return { ...(await ask(server, command.args, options)), target };
+            });
       printReport(await asked.finally(() => showProgress('')), options.json);
     });
 }
@@ -92,22 +94,18 @@ export function serverCommand<Options>(
 async function findDefaultServer(): Promise<string | undefined> {
   if (process.env['LARDER_DATA']) return undefined;
   const login = await findLogin();
-  const hasStore = ['state', providerLayout.root, moduleLayout.root].some((name) => existsSync(resolve('data', name)));
-  if (!login || !hasStore) return login?.server;
+  if (!login || !hasStore('data')) return login?.server;
   printError([`larder: this works on the store in ${resolve('data')}; for your login, add --server ${login.server}`]);
   return undefined;
 }
 
 /** Names the target of a change on standard error, or as a further field, because scripts read standard output. */
-function printReport(report: Report & { target?: Target }, asJson = false): void {
-  const target = report.isChanged === undefined ? undefined : report.target;
-  const value = target ? { ...(report.value as object), target } : report.value;
+function printReport(report: Report & { target: Target }, asJson = false): void {
+  const { target, isChanged } = report;
+  const value = isChanged === undefined ? report.value : { ...(report.value as object), target };
   (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(report.rows));
   if (!asJson) printError((report.notes ?? []).map((note) => `larder: ${note}`));
-  if (target && !asJson) {
-    const place = 'server' in target ? `the mirror at ${target.server}` : `the store in ${target.store}`;
-    printError([`larder: ${report.isChanged ? 'changed' : 'worked on'} ${place}`]);
-  }
+  if (isChanged && !asJson) printError([`larder: changed ${describeTarget(target)}`]);
   if (report.isBad) process.exitCode = 1;
 }
 

@@ -11,13 +11,14 @@ export const doctorCommand: Command = serverCommand(
     const headers = { 'larder-url': server.url }; // a proxy on the way may change the Host header and the path
     return report((await server.json<Diagnosis>('/admin/doctor', 'POST', { targets }, headers)).checks);
   },
-  async (targets, { config }, environment) => {
+  async (targets, options, environment) => {
     const { diagnoseAlone } = await import('./alone.ts');
-    return report(await diagnoseAlone(config, environment, targets));
+    const { checks, target } = await diagnoseAlone(options, environment, targets);
+    return { ...report(checks), target };
   },
 );
 
 function report(checks: readonly Check[]): Report {
   const rows = checks.map(({ verdict, subject, name, detail }) => [verdict, subject, name, detail]);
-  return { value: { checks }, rows, isBad: checks.some(({ verdict }) => verdict === 'failed') };
+  return { value: { checks }, rows, isBad: checks.some(({ verdict }) => verdict === 'failed'), isChanged: false };
 }

@@ -72,7 +72,7 @@ function reportGaps(gaps: Gaps): Report {
       ['This fetches what is not stored (if the mirror is sealed, run larder seal --off first):'],
       [`  ${warmInstead(process.argv)}`],
     );
-  return { value: gaps, rows, isBad };
+  return { value: gaps, rows, isBad, isChanged: false };
 }
 
 function describeRoots(roots: readonly string[]): string {

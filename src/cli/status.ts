@@ -11,11 +11,11 @@ export const statusCommand = serverCommand<ServerOptions>(
     const value = await server.json<Status>('/admin/status');
     const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored, store = {} } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
-    const withoutTrouble = options.server
-      ? 'no trouble'
-      : 'not checked; only the running mirror knows, so use --server';
-    const describeTrouble = ({ lastTrouble }: Status['registries'][number]): string =>
-      lastTrouble ? `${lastTrouble.at}: ${lastTrouble.message}` : withoutTrouble;
+    const describeTrouble = ({ lastTrouble, isAsked }: Status['registries'][number]): string => {
+      if (lastTrouble) return `${lastTrouble.at}: ${lastTrouble.message}`;
+      if (!options.server) return 'not checked; only the running mirror knows, so use --server';
+      return isAsked === false ? 'not asked since the start; larder doctor checks it' : 'no trouble';
+    };
     const rows = [
       ...warnings.map((warning) => ['warning', warning]),
       ['sealed', sealed ? 'yes' : 'no'],
@@ -28,7 +28,7 @@ export const statusCommand = serverCommand<ServerOptions>(
       ...(store.announcement ? [['note', store.announcement]] : []),
       ...(store.id ? [['store ID', store.id]] : []),
     ];
-    return { value, rows };
+    return { value, rows, isChanged: false };
   },
 );
 

@@ -8,6 +8,7 @@ import { compareVersions } from '../address/version.ts';
 import { within } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { KIND_CLASSES } from '../kinds/index.ts';
+import type { DoctorParts } from '../kinds/kind.ts';
 import { withCooldown } from '../mirror/cooldown-check.ts';
 import { checkFirstSeen } from '../mirror/first-seen.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
@@ -37,7 +38,7 @@ import { ofRegistry } from './registry.ts';
 const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 
-export interface Dependencies {
+export interface Dependencies extends Pick<DoctorParts, 'listOffered'> {
   readonly config: Config;
   readonly files: Files;
   readonly redis: Redis | undefined;
@@ -52,7 +53,7 @@ export interface Dependencies {
 }
 
 /**
- * Checks all that the mirror depends on. Changes nothing.
+ * Checks all that the mirror depends on. Changes nothing, except that it lists a named own module that has a cooldown.
  * @param targets private addresses of any kind, and URLs of repositories, with which credentials are checked
  * @param arrival how the request has reached the server; undefined when `doctor` runs without one
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target

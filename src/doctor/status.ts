@@ -14,7 +14,7 @@ import type { Blocks } from '../policy/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
 import { GITHUB_API } from '../upstream/github-credential.ts';
-import type { LastTrouble } from '../upstream/host.ts';
+import type { AskedFor, LastTrouble } from '../upstream/host.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
@@ -22,6 +22,7 @@ const AUDIT_LOG_MS = 2_000;
 
 const hostSchema = z.object({
   hostname: z.string(),
+  isAsked: z.boolean().optional().describe('Whether this replica has sent it a request since its start'),
   lastTrouble: z.object({ at: time, message: z.string() }).optional(),
 });
 
@@ -43,6 +44,7 @@ export const statusSchema = z.object({
     .describe('The fields whose figures could not be read, and mean nothing'),
 });
 export type Status = Infer<typeof statusSchema>;
+type HostStatus = Status['registries'][number];
 type Figures = Status['unknown'][number];
 
 /**
@@ -84,6 +86,11 @@ export async function readStatus(
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
   const pauses = await client.listPauses();
   const troubles = [...pauses.flatMap((pause) => asTroubles(pause, config)), ...client.health.listLastTroubles()];
+  const describeHost = (upstream: AskedFor): HostStatus => ({
+    hostname: upstream.gitHost ?? upstream.hostname,
+    isAsked: client.health.hasAsked(upstream),
+    lastTrouble: findLastTrouble(upstream, troubles),
+  });
   return {
     sealed: isSealed(),
     store: { id: store.storeId, announcement: store.announceIfNew() },
@@ -96,8 +103,8 @@ export async function readStatus(
       ...withdrawn,
       ...unknownWarnings,
     ],
-    registries: Object.keys(upstreams.hosts).map((hostname) => describeHost(hostname, troubles)),
-    otherHosts: listOtherHosts(config, troubles),
+    registries: Object.keys(upstreams.hosts).map((hostname) => describeHost({ hostname })),
+    otherHosts: listOtherHosts(config, troubles, describeHost),
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
     unknown,
@@ -120,18 +127,24 @@ function asTroubles(
   ].map((upstream) => ({ upstream, at: Date.now(), message }));
 }
 
-function describeHost(hostname: string, troubles: readonly LastTrouble[], isGit = false): Status['registries'][number] {
-  const last = troubles.find(({ upstream }) => hostname === (isGit ? upstream.gitHost : upstream.hostname));
-  return { hostname, lastTrouble: last && { at: new Date(last.at).toISOString(), message: last.message } };
+function findLastTrouble({ hostname, gitHost }: AskedFor, troubles: readonly LastTrouble[]): HostStatus['lastTrouble'] {
+  const last = troubles.find(({ upstream }) =>
+    gitHost ? upstream.gitHost === gitHost : upstream.hostname === hostname,
+  );
+  return last && { at: new Date(last.at).toISOString(), message: last.message };
 }
 
 function listOtherHosts(
   { clis, tools, git }: Dependencies['config'],
   troubles: readonly LastTrouble[],
+  describeHost: (upstream: AskedFor) => HostStatus,
 ): Status['otherHosts'] {
   const troubledGitHosts = troubles.flatMap(({ upstream }) => upstream.gitHost ?? []);
   const describe = (serves: 'CLIs' | 'tools' | 'git', hostnames: string[]) =>
-    Array.from(new Set(hostnames), (hostname) => ({ ...describeHost(hostname, troubles, serves === 'git'), serves }));
+    Array.from(new Set(hostnames), (hostname) => ({
+      ...describeHost(serves === 'git' ? { hostname, gitHost: hostname } : { hostname }),
+      serves,
+    }));
   return [
     ...describe(
       'CLIs',

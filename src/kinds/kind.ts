@@ -5,6 +5,7 @@ import type { Access } from '../http/access.ts';
 import type { Door } from '../http/door.ts';
 import type { Route } from '../http/route.ts';
 import type { Mirrored, VersionParts } from '../mirror/mirrored.ts';
+import type { Offer } from '../mirror/offer.ts';
 import type { StandIn } from '../mirror/outer-blocks.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
@@ -53,6 +54,8 @@ export interface DoctorParts {
   readonly client: UpstreamClient;
   readonly upstreams: Upstreams;
   readonly store: StateStore;
+  /** Lists a module with all rules applied. Undefined when `doctor` runs without a server. */
+  readonly listOffered?: (address: string) => Promise<{ value: Offer }>;
 }
 
 /** An artifact is `damaged` when it has other bytes than it should, and `unverified` when no valid hash file vouches for it. */

@@ -127,9 +127,14 @@ export class Blocks {
     await Promise.all([this.state.read(), this.inherited.refresh()]);
   }
 
+  /** @throws INVALID_ADDRESS for a pattern that `add` refuses */
+  checkAdding(patterns: readonly string[]): void {
+    for (const pattern of patterns) checkBlock(pattern, this.config);
+  }
+
   /** Adds blocks, or replaces their reason. @throws INVALID_ADDRESS, STORAGE */
   async add(patterns: readonly string[], reason: string, by: string): Promise<void> {
-    for (const pattern of patterns) checkBlock(pattern, this.config);
+    this.checkAdding(patterns);
     const at = new Date().toISOString();
     const added = Array.from(new Set(patterns), (pattern): Block => ({ pattern, reason, source: 'api', by, at }));
     await this.state.update((blocks) => [...without(blocks, patterns), ...added]);
@@ -137,6 +142,13 @@ export class Blocks {
 
   /** Lifts all of these blocks or none. @throws NOT_FOUND, INVALID_REQUEST, STORAGE */
   async lift(patterns: readonly string[]): Promise<void> {
+    await this.checkLifting(patterns);
+    await this.inherited.lift(patterns);
+    await this.state.update((blocks) => without(blocks, patterns));
+  }
+
+  /** Changes nothing. @throws as `lift` */
+  async checkLifting(patterns: readonly string[]): Promise<void> {
     await this.refresh();
     // Reversed, so that a block of the settings wins over a stored one with the same pattern.
     const blocks = new Map(
@@ -153,8 +165,6 @@ export class Blocks {
         throw new LarderError('INVALID_REQUEST', `${pattern} is blocked in the settings`, { hint });
       }
     }
-    await this.inherited.lift(patterns);
-    await this.state.update((blocks) => without(blocks, patterns));
   }
 
   private listOwn(): Block[] {

@@ -72,7 +72,9 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
   const { kind, address, selected, warnings } = value;
   const published = selected && dates?.dates[selected.version];
   const describe = ({ version, stored, withheld }: VersionRow): VNode | undefined => {
-    const downloads = isAdmin && <Downloads address={address} version={version} />;
+    const downloads = isAdmin && (
+      <Downloads address={atAllRegistries(address, connection.registries)} version={version} />
+    );
     const release = { address, version };
     if (withheld)
       return (
@@ -159,6 +161,11 @@ function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
   );
 }
 
+/** OpenTofu and Terraform get the same release from different registries. */
+function atAllRegistries(address: string, registries: readonly string[]): string {
+  return address.replace(/^[^/]*/, (host) => (registries.includes(host) ? '*' : host));
+}
+
 function Downloads({ address, version }: { address: string; version: string }): VNode {
   const [scope, setScope] = useState('This version');
   const pattern = scope === 'This version' ? `${address} ${version}` : address;
@@ -183,8 +190,7 @@ interface ActionsProps extends Versions {
 function Actions({ kind, address, row, registries, onChange }: ActionsProps): VNode {
   const { version, stored, withheld } = row;
   const pattern = `${address} ${version}`;
-  // OpenTofu and Terraform get the same release from different registries.
-  const everywhere = pattern.replace(/^[^/]*/, (host) => (registries.includes(host) ? '*' : host));
+  const everywhere = `${atAllRegistries(address, registries)} ${version}`;
   return (
     <div class="actions">
       {!stored && !withheld && <Action name="Warm" run={() => startJob('warm', { [`${kind}s`]: [pattern] })} />}

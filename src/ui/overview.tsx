@@ -18,12 +18,11 @@ const HOST_COLUMNS: Column<Host>[] = [
   {
     name: 'State',
     type: 'short',
-    cell: (registry) =>
-      troubleAt(registry) < Date.now() - TROUBLE_MS ? (
-        <span class="tag good">no trouble</span>
-      ) : (
-        <span class="tag bad">in trouble</span>
-      ),
+    cell: (host) => {
+      if (troubleAt(host) >= Date.now() - TROUBLE_MS) return <span class="tag bad">in trouble</span>;
+      if (host.isAsked === false) return <span class="tag">not asked yet</span>;
+      return <span class="tag good">no trouble</span>;
+    },
   },
   {
     name: 'Last trouble',

@@ -7,7 +7,7 @@ import { type Column, Pager, Table } from './table.tsx';
 
 interface UsageProps {
   readonly pattern: string;
-  /** Leaves out other addresses that the pattern covers. */
+  /** Leaves out other addresses that the pattern covers. With `*` as its hostname, each row names its registry. */
   readonly address?: string;
 }
 
@@ -18,6 +18,7 @@ export function Usage({ pattern, address }: UsageProps): VNode {
   if (!value) return <Loading error={error} />;
   const columns: (Column<UsageRow> | false)[] = [
     !address && { name: 'Name', cell: (row) => <Address {...row} /> },
+    Boolean(address?.startsWith('*/')) && { name: 'Registry', cell: (row) => row.address.split('/')[0] },
     { name: 'Client', cell: ({ client }) => client },
     { name: 'Version', type: 'number', cell: ({ version }) => version },
     { name: 'Downloads', type: 'number', cell: ({ count }) => count.toLocaleString() },

@@ -21,6 +21,8 @@ const RECENT_FAILURE_MS = 60_000;
  */
 export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>(upTo(1_000));
+  /** The names of the upstreams that a request has been sent for. */
+  private readonly asked = new LRUCache<string, true>(upTo(1_000));
 
   constructor(
     private readonly timing: Timing,
@@ -35,7 +37,13 @@ export class HostHealth {
   async watch<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
     const host = this.hostAt(request.url);
     host.admit(request);
+    this.asked.set(nameOf(request.upstream), true);
     return host.observe(request, send);
+  }
+
+  /** Whether this process has sent a request for an upstream. Without one, the lack of trouble means nothing. */
+  hasAsked(upstream: AskedFor): boolean {
+    return this.asked.has(nameOf(upstream));
   }
 
   notePause(url: URL, pause: Pause): void {

@@ -13,7 +13,7 @@ test('a login serves its own mirror only, and a change names its server or its s
   const { home, logins, run } = createPerson();
   const ca = ['--ca', join(inject('identity'), 'ca.pem')];
   const needsToken = (url: string) =>
-    `larder: ${url} needs a token for this command; set LARDER_TOKEN, or run larder login ${url}\n`;
+    `larder: working on the mirror at ${url}\nlarder: ${url} needs a token for this command; set LARDER_TOKEN, or run larder login ${url}\n`;
   expect(await run(['login', larder.url, ...ca], { input: 'wrong\n' })).toMatchObject({ exitCode: 2 });
   expect(existsSync(logins)).toBe(false);
   const login = await run(['login', larder.host, ...ca], { input: `${LARDER_ADMIN_TOKEN}\n` });
@@ -24,7 +24,7 @@ test('a login serves its own mirror only, and a change names its server or its s
   expect(await run(['create-token', 'bot'])).toEqual({
     exitCode: 0,
     stdout: expect.stringMatching(/^larder_\S+\n$/),
-    stderr: `larder: changed the mirror at ${larder.url}\n`,
+    stderr: `larder: working on the mirror at ${larder.url}\nlarder: changed the mirror at ${larder.url}\n`,
   });
   const { stdout, stderr } = await run(['seal', '--off', '--json']);
   expect(JSON.parse(stdout)).toMatchObject({ sealed: false, target: { server: larder.url } });
@@ -38,7 +38,10 @@ test('a login serves its own mirror only, and a change names its server or its s
   const store = join(home, 'data');
   mkdirSync(join(store, 'state'), { recursive: true });
   const local = await run(['seal']);
-  expect(local.stderr).toContain(`for your login, add --server ${larder.url}\nlarder: changed the store in ${store}\n`);
+  expect(local.stderr).toContain(
+    `for your login, add --server ${larder.url}\nlarder: working on the store in ${store}\n`,
+  );
+  expect(local.stderr).toContain(`larder: changed the store in ${store}\n`);
   expect(await larder.admin('GET', '/seal')).toMatchObject({ sealed: false });
 
   expect(await run(['logout'])).toEqual({ exitCode: 0, stdout: `signed out of ${larder.url}\n`, stderr: '' });

@@ -128,7 +128,11 @@ test('larder login signs commands in through the browser, and logout revokes the
   expect(login.stderr).toContain('That is not the address');
   const [{ token }] = JSON.parse(readFileSync(logins, 'utf8')).logins;
   expect(login.stdout + login.stderr).not.toContain(token);
-  expect(await run(['seal', '--status'])).toEqual({ exitCode: 1, stdout: 'not sealed\n', stderr: '' });
+  expect(await run(['seal', '--status'])).toEqual({
+    exitCode: 1,
+    stdout: 'not sealed\n',
+    stderr: expect.stringMatching(/^larder: working on the mirror at \S+\n$/),
+  });
 
   const createOwn = async (secret: string, request = {}) => {
     const headers = { authorization: `Bearer ${secret}`, 'content-type': 'application/json' };

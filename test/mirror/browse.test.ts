@@ -163,6 +163,11 @@ test('downloads and failures of all replicas add up, and outlast a replica', asy
     { address: WIDGET, version: '5.31.0', client: 'team', count: 1 },
     { address: NET, version: '1.0.0', client: 'ci', count: 1 },
   ]);
+  const atAll = `${WIDGET}`.replace(HOST, '*');
+  expect((await larder.admin('GET', `/usage?pattern=*&address=${atAll}`)).items).toMatchObject([
+    { address: WIDGET, version: '5.100.0' },
+    { address: WIDGET, version: '5.31.0' },
+  ]);
   expect(await larder.admin('GET', '/failures')).toMatchObject({
     failed: [{ status: 502, reason: expect.stringContaining('answered 403'), path, client: 'ci', count: 2 }],
     refused: [{ status: 403, reason: `team may not read ${SECRET}` }],

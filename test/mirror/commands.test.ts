@@ -1,7 +1,9 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
-import { startInProcess } from '../support/in-process.ts';
+import { Readable } from 'node:stream';
+import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { runCommand, startInProcess } from '../support/in-process.ts';
+import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';
 import { startProxy } from '../support/proxy.ts';
 import { over, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';
@@ -87,6 +89,65 @@ test('a command exits with 2 and names its server or its store when that is gone
   const lost = { exitCode: 2, output: expect.stringContaining(`there is no store in ${larder.data}`) };
   expect(await larder.command(['seal'], '')).toEqual(lost);
   expect(existsSync(larder.data)).toBe(false);
+});
+
+test.for(['gaps', 'status'])('%s names its mirror first, and in JSON', async (name) => {
+  const env = {
+    LARDER_SERVER: larder.url,
+    LARDER_TOKEN: LARDER_ADMIN_TOKEN,
+    LARDER_CA: join(inject('identity'), 'ca.pem'),
+  };
+  const args = name === 'gaps' ? [name, '--provider', 'hashicorp/unstored'] : [name];
+  expect((await runCommand(args, env)).output.split('\n')[0]).toBe(`larder: working on the mirror at ${larder.url}`);
+  expect(JSON.parse((await runCommand([...args, '--json'], env)).output).target).toEqual({ server: larder.url });
+});
+
+describe('a new store', () => {
+  const warm = (data: string) =>
+    runCommand(['warm', temporaryDirectory()], { LARDER_DATA: data, LARDER_SEALED: 'true' });
+
+  /** Makes the process look as if a person answered at a terminal. Returns what they are shown. */
+  function answer(line: string) {
+    const input = Object.assign(Readable.from([line]), { isTTY: true });
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+    const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(input);
+    const { isTTY } = process.stderr;
+    process.stderr.isTTY = true;
+    onTestFinished(() => {
+      process.stderr.isTTY = isTTY;
+      for (const spy of [write, stdin]) spy.mockRestore();
+    });
+    return write;
+  }
+
+  test('is created for a script with a warning, and the next verdict names it first', async () => {
+    const data = join(temporaryDirectory(), 'data');
+    expect((await warm(data)).output).toContain(
+      `larder: warning: there is no store in ${data}, so a new one is created`,
+    );
+    const { output } = await runCommand(['gaps', '--provider', 'hashicorp/aws'], { LARDER_DATA: data });
+    expect(output.split('\n')[0]).toBe(`larder: working on the store in ${data}`);
+  });
+
+  test.for([
+    { line: '\n', isCreated: false },
+    { line: 'y\n', isCreated: true },
+  ])('is created at a terminal only after a yes: $isCreated', async ({ line, isCreated }) => {
+    const data = join(temporaryDirectory(), 'data');
+    const shown = answer(line);
+    await warm(data);
+    expect(shown).toHaveBeenCalledWith(expect.stringContaining(`there is no store in ${data}, and no mirror is asked`));
+    expect(existsSync(data)).toBe(isCreated);
+  });
+});
+
+test.for([
+  { args: ['unknown.example/acme/widget', '--reason', 'bad'], refusal: 'unknown.example is not mirrored here' },
+  { args: ['*/acme/never', '--remove'], refusal: 'there is no block */acme/never' },
+])('a dry run of block is refused as the real run is: $refusal', async ({ args, refusal }) => {
+  const real = await larder.command(['block', ...args]);
+  expect(real).toEqual({ exitCode: 2, output: expect.stringContaining(refusal) });
+  expect(await larder.command(['block', ...args, '--dry-run'])).toEqual(real);
 });
 
 test('a command without a server and a server on the same data do not run the same job', async () => {

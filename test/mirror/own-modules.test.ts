@@ -98,7 +98,16 @@ describe('versions', () => {
     git(repositoryOf('cool'), ['tag', '--annotate', '--message=old', 'v1.0.0'], old);
     expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
     git(repositoryOf('cool'), ['tag', '--annotate', '--message=backdated', 'v1.0.2'], old);
-    await refresh('platform/cool/aws', cooled);
+    const held = /1\.0\.2 is new and held back until \d{4}-\d\d-\d\d, 1\.0\.1 is new and held back until/;
+    const refreshed = await cooled.command(['refresh', 'platform/cool/aws']);
+    expect(refreshed).toEqual({ exitCode: 0, output: expect.stringMatching(held) });
+    expect(refreshed.output).toContain(
+      `fetched 1 repository\nlarder: ${cooled.name}/platform/cool/aws has 1.0.2, 1.0.1, 1.0.0;`,
+    );
+    const diagnosis = (await cooled.command(['doctor', `${cooled.name}/platform/cool/aws`])).output;
+    expect(diagnosis.match(/^warning .* cooldown of platform\/cool\/aws .*/m)?.[0]).toMatch(held);
+    expect(diagnosis).toMatch(/^warning .*\/infra +cooldown +the cooldown holds back new tags/m);
+    expect(cooled.output().match(/^.*cool\/aws 1\.0\.2.*held back until.*$/gm)).toHaveLength(1);
     expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
     await expect(download(cooled, 'platform/cool/aws', '1.0.2')).rejects.toThrow('held back');
 
@@ -345,6 +354,21 @@ describe('the refresh request', async () => {
     ];
     expect(ignored.map((answer) => answer.json().repositories)).toEqual([0, 0]);
     expect(registry.count('website.git')).toBe(0);
+  });
+
+  test('is bad news for a named module without a tag that fits, and for a monorepo without one', async () => {
+    release('untagged', 'release-1');
+    expect(await larder.command(['refresh', 'platform/untagged/aws'])).toEqual({
+      exitCode: 1,
+      output: expect.stringContaining('terraform-aws-untagged has no tag'),
+    });
+    const odd = { repository: `${GIT_HOST}/infra/odd.git`, tag: '{name}/{version}', system: 'aws' };
+    const own = await startOwn({ modules: { namespaces: { odd } } });
+    repositories.commit('infra/odd.git', { 'main.tf': '' }, 'net-1.0.0');
+    expect(await own.command(['refresh'])).toEqual({
+      exitCode: 1,
+      output: expect.stringContaining('infra/odd fits {name}/{version}; one of them is "net-1.0.0"'),
+    });
   });
 
   test('covers all known modules when it names none, and is refused while the mirror is sealed', async () => {

@@ -109,7 +109,7 @@ export abstract class Larder {
   }
 
   /**
-   * Runs a command such as `ls`. `output` is without the line that names the server or the store of a change, which
+   * Runs a command such as `ls`. `output` is without the lines that name the server or the store, which
    * commands.test.ts checks.
    * @param server which it asks; empty when it shall work by itself on the same data
    */
@@ -117,7 +117,7 @@ export abstract class Larder {
     const options = { LARDER_SERVER: server, LARDER_TOKEN: LARDER_ADMIN_TOKEN, LARDER_CONFIG: this.configFile };
     const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca, ...changes };
     const { exitCode, output } = await this.run(args, env);
-    return { exitCode, output: output.replace(/^larder: (?:changed|worked on) the .*\n/m, '') };
+    return { exitCode, output: output.replace(/^larder: (?:changed|working on) the .*\n/gm, '') };
   }
 
   /** Requests a path and reads the whole answer. Rejects when it breaks off. */

@@ -9,6 +9,8 @@ import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
 import { Mirrored } from '../../mirror/mirrored.ts';
+import type { News } from '../../mirror/new-versions.ts';
+import type { Offer } from '../../mirror/offer.ts';
 import type { View } from '../../mirror/view.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
@@ -62,6 +64,12 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   /** Whether it is an own module, of this mirror or another one, that anonymous clients may not read. */
   get isPrivate(): boolean {
     return this.parts.ownNamespaces.isPrivate(`${this.address}`);
+  }
+
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+    const answer = await super.versions(suffices);
+    this.origin.noteWithheld?.(answer.value.withheld);
+    return answer;
   }
 
   async describe(version: Version): Promise<ModuleDetails> {

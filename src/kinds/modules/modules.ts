@@ -112,6 +112,7 @@ export class Modules implements Kind {
       namespaces: this.parts.ownNamespaces,
       isSealed: view.isSealed,
       list: (module) => this.open(module, view).versions(),
+      listOffered: (module) => this.open(module, this.parts.views.for(OPERATOR)).versions(),
       timing: this.parts.timing,
     });
     return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];

@@ -2,6 +2,7 @@ import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
+import type { Withheld } from '../../mirror/withheld.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { Workspace } from '../../upstream/module-packer.ts';
 import type { ModulePackage } from '../../upstream/module-source.ts';
@@ -29,6 +30,8 @@ export interface ModuleOrigin extends Origin {
   fetchFiles(location: ModulePackage & BoundLocation, workspace: Workspace, name: string): Promise<Layout>;
   /** Returns what the page of a version shows about its origin. Asks no upstream. @throws STORAGE */
   describe?(version: Version): Promise<VersionFacts>;
+  /** Is told which versions a list leaves out. */
+  noteWithheld?(withheld: readonly Withheld[]): void;
 }
 
 /** A module at its registry. */

@@ -157,6 +157,10 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   expect(await download()).toBe(410);
   const ofOpenTofu = `/providers/registry.opentofu.org/acme/bad/${provider.archive().name}`;
   expect((await larder.get(ofOpenTofu)).status).toBe(410);
+  // The block covers both registries, so the page at the other one counts the download too.
+  registry.provider('registry.opentofu.org/acme/bad');
+  await page.goto(`${larder.url}/#/browse/registry.opentofu.org/acme/bad?version=1.0.0`);
+  await page.getByRole('row', { name: /registry\.terraform\.io.*anonymous/ }).waitFor();
 
   for (const name of ['Overview', 'See why']) await follow(name);
   await page.getByText(`${provider} 1.0.0 is blocked: <b>deletes</b>`).waitFor();

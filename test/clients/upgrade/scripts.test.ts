@@ -28,6 +28,6 @@ test('commands trust --ca, and NODE_EXTRA_CA_CERTS beside SSL_CERT_FILE', async 
     start(process.execPath, args, { env: { NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: empty } }),
   ]) {
     expect(await exited, output()).toBe(1);
-    expect(output()).toBe('not sealed\n');
+    expect(output()).toBe(`larder: working on the mirror at ${larder.url}\nnot sealed\n`);
   }
 });

@@ -3,6 +3,7 @@ import { Module } from '../../../address/address.ts';
 import { compareVersions } from '../../../address/version.ts';
 import { LarderError } from '../../../errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
+import { readRules } from '../../../policy/rules.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../../upstream/examination.ts';
 import { findDirectories } from '../../../upstream/git/directories.ts';
@@ -12,6 +13,8 @@ import type { DoctorParts } from '../../kind.ts';
 import { repositoryUrl } from '../../repositories/address.ts';
 import { createScratch, GIT_MS } from '../../repositories/host-checks.ts';
 import { Bindings } from './bindings.ts';
+import { describeReleases } from './describe-releases.ts';
+import { readReleases } from './releases.ts';
 import { readTemplates, type Templates } from './templates.ts';
 
 /** Checks the git host of each own namespace, and the modules among the targets. @throws INVALID_ADDRESS */
@@ -40,10 +43,36 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       steps: usesSsh ? [] : connectionSteps(client, upstream, new URL(settings.url ?? `https://${host}`)),
       targets: [
         ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
+        ...listCooldownChecks(parts, subject, named),
         ['bindings', () => checkBindings(parts, namespace)],
       ],
     };
   });
+}
+
+/** Has a check for each named module that has a cooldown, or else for the namespace if it has one. */
+function listCooldownChecks(parts: DoctorParts, namespace: string, named: readonly Module[]): Step[] {
+  const { ages } = readRules(parts.config);
+  const hasCooldown = (address: string): boolean =>
+    Boolean(ages.find(({ pattern, age }) => (age ? pattern.matches(address) : pattern.covers({ address })))?.age);
+  if (named.length === 0) return hasCooldown(namespace) ? [['cooldown', async () => warnOfCooldown('MODULE')]] : [];
+  return named
+    .filter((module) => hasCooldown(`${module}`))
+    .map((module) => [`cooldown of ${module.path}`, () => checkCooldown(parts, module)]);
+}
+
+/** Lists only a module that has been listed before, because the first list binds its versions to their commits. */
+async function checkCooldown({ store, listOffered }: DoctorParts, module: Module): Outcome {
+  const isKnown = Object.keys(await new Bindings(store).read(module.path)).length > 0;
+  if (!listOffered || !isKnown) return warnOfCooldown(module.path);
+  const releases = await readReleases(`${module}`, () => listOffered(`${module}`));
+  const found = describeReleases(releases);
+  return releases.held.length > 0 || releases.refusal ? { warning: found } : `${found}; none is held back now`;
+}
+
+function warnOfCooldown(module: string): { warning: string } {
+  const fix = `larder refresh ${module} says until when; to offer them at once, exempt own modules in cooldown.patterns`;
+  return { warning: `the cooldown holds back new tags; ${fix}` };
 }
 
 async function checkModule(parts: DoctorParts, templates: Templates, module: Module): Outcome {

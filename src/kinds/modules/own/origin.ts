@@ -1,8 +1,10 @@
+import type { LRUCache } from 'lru-cache';
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { hasCode, LarderError } from '../../../errors.ts';
 import type { Logger } from '../../../logger.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
+import type { Withheld } from '../../../mirror/withheld.ts';
 import type { Config } from '../../../settings/schema.ts';
 import type { Workers } from '../../../terraform/parser.ts';
 import type { Timing } from '../../../timing.ts';
@@ -23,6 +25,7 @@ import { type Bindings, type Bound, bind, type Candidate, describeConflicts, sho
 import { checkOutModule } from './check-out.ts';
 import { describeOmissions, type Omission } from './omissions.ts';
 import type { Refreshes } from './refreshes.ts';
+import { selectHeld } from './releases.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
 import type { Templates } from './templates.ts';
 
@@ -35,6 +38,8 @@ export interface GitOriginParts {
   readonly workers: Workers;
   readonly timing: Timing;
   readonly logger: Logger;
+  /** The versions of which the log has said that they are held back. */
+  readonly loggedAsHeld: LRUCache<string, true>;
 }
 
 /** What one fetch tells about a module. */
@@ -89,6 +94,16 @@ export class ModuleInGit implements ModuleOrigin {
       asOf: tags.asOf,
       refresh: tags.refresh,
     };
+  }
+
+  noteWithheld(withheld: readonly Withheld[]): void {
+    const { logger, loggedAsHeld } = this.parts;
+    for (const { version, reason } of selectHeld(withheld)) {
+      const module = `${this.module} ${version}`;
+      if (!loggedAsHeld.has(module))
+        logger.info('the cooldown holds back a version of an own module', { module, reason });
+      loggedAsHeld.set(module, true);
+    }
   }
 
   isCurrent({ refresh = 0 }: VersionList): boolean {

@@ -1,7 +1,8 @@
+import { LRUCache } from 'lru-cache';
 import { Module } from '../../../address/address.ts';
 import type { Background } from '../../../background.ts';
 import { explain, LarderError } from '../../../errors.ts';
-import { remember } from '../../../remember.ts';
+import { remember, upTo } from '../../../remember.ts';
 import type { Content } from '../../../storage/layout.ts';
 import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
@@ -38,6 +39,7 @@ export class OwnModules {
       upstreamClient,
       workers: parsers,
       logger: parts.logger,
+      loggedAsHeld: new LRUCache(upTo(10_000)),
       timing,
     };
   }
@@ -85,9 +87,24 @@ export class OwnModules {
     this.parts.views.forMaintenance().metadata.forgetAbsent();
   }
 
-  /** Fetches the tags of a repository, unless that has been done since `expire`. @throws what git throws */
-  async fetch(repository: MirroredRepository): Promise<void> {
-    await this.originParts.tagLists.read(repository);
+  /**
+   * Fetches the tags of a repository, unless that has been done since `expire`. Returns a warning if it is a monorepo
+   * that has tags, and none of them fits a namespace.
+   * @throws what git throws
+   */
+  async fetch(repository: MirroredRepository): Promise<string[]> {
+    const tags = await this.originParts.tagLists.read(repository);
+    const { address } = repository;
+    const own = [...this.templates.values()].filter(
+      ({ monorepo }) => monorepo && this.open(monorepo).address === address,
+    );
+    const examples = own.map((templates) => tags.findUnfitting(templates));
+    if (own.length === 0 || examples.includes(undefined)) return [];
+    const forms = own.map(({ settings }) => settings.tag).join(' or ');
+    const example = JSON.stringify(examples[0]?.slice(0, 100));
+    const warning = `no tag of ${address} fits ${forms}; one of them is ${example}; correct the setting tag`;
+    this.parts.logger.warn('no tag of a repository of own modules fits', { warning });
+    return [warning];
   }
 
   /** Lists the modules that have a bound version, and that the settings still describe. @throws STORAGE */

@@ -7,12 +7,14 @@ import { unlessLate } from '../../../async.ts';
 import { explain, ignoreNotFound, LarderError } from '../../../errors.ts';
 import { clientOf } from '../../../http/access.ts';
 import { addToAudit, type Route, route } from '../../../http/route.ts';
+import type { Offer } from '../../../mirror/offer.ts';
 import { type Client, EVERYTHING } from '../../../policy/client.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { Infer } from '../../../schemas.ts';
 import type { Timing } from '../../../timing.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { OwnModules } from './own-modules.ts';
+import { type Releases, readReleases, releasesSchema } from './releases.ts';
 
 /** GitHub and GitLab give a webhook 10 s. */
 const LONGEST_MS = 8_000;
@@ -37,6 +39,13 @@ const refreshedSchema = z.object({
   repositories: z.number().describe('How many are fetched again'),
   isDone: z.boolean().describe('False when that takes more than 8 s, and goes on; also with a failure'),
   failure: z.string().optional().describe('Only for a webhook, in place of an error of the mirror or the git host'),
+  modules: z
+    .array(releasesSchema)
+    .optional()
+    .describe(
+      'The versions of the named modules; for an admin who names none, of all known modules in the repositories',
+    ),
+  warnings: z.array(z.string()).optional().describe('Names each monorepo that has tags, of which none fits'),
 });
 export type Refreshed = Infer<typeof refreshedSchema>;
 
@@ -47,6 +56,8 @@ interface RefreshParts {
   readonly isSealed: () => boolean;
   /** Lists the versions of a module into the cache. */
   readonly list: (module: Module) => Promise<unknown>;
+  /** Lists them with all rules applied. */
+  readonly listOffered: (module: Module) => Promise<{ value: Offer }>;
   readonly timing: Timing;
 }
 
@@ -83,7 +94,12 @@ export function refreshRoute(parts: RefreshParts): Route {
           modules: [...new Set([...modules, ...selection.known].map(String))].sort(),
           repositories: selection.repositories.map(({ address }) => address),
         });
-        return await refresh(own, parts, selection);
+        // A token that may only refresh is not told the names of modules.
+        const isReported = ({ address }: Releases): boolean =>
+          modules.length > 0 ? modules.some((module) => `${module}` === address) : Boolean(client.isAdmin);
+        const { modules: all = [], ...outcome } = await refresh(own, parts, selection);
+        const reported = all.filter(isReported);
+        return { ...outcome, ...(reported.length > 0 && { modules: reported }) };
       } catch (error) {
         // GitLab turns a webhook off after a few errors, and then it stays off when the freeze or the outage is over.
         if (!(error instanceof LarderError) || !isWebhook(req, body)) throw error;
@@ -129,19 +145,28 @@ async function select(own: OwnModules, client: Client, modules: readonly Module[
 }
 
 /** Fetches repositories, and lists their known modules, which binds new versions and finds moved tags. */
-async function refresh(own: OwnModules, { list, timing }: RefreshParts, selection: Selection): Promise<Refreshed> {
+async function refresh(
+  own: OwnModules,
+  { list, listOffered, timing }: RefreshParts,
+  selection: Selection,
+): Promise<Refreshed> {
   const { modules, known, repositories, isAll } = selection;
   if (repositories.length === 0 && !isAll) return { repositories: 0, isDone: true };
   await own.expire(isAll ? undefined : repositories.map(({ address }) => address));
   const hasSpread = delay(timing.allReplicasMs);
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);
+  const found = new Map<string, Releases>();
+  const warnings: string[] = [];
   const look = (module: Module): Promise<void> =>
     limit.execute(async () => {
       await own.originOf(module).versions(undefined); // reports the failures that an old list would hide
       await list(module);
+      found.set(`${module}`, await readReleases(`${module}`, () => listOffered(module)));
     });
   const work = async (): Promise<true> => {
-    const fetches = repositories.map((repository) => limit.execute(() => own.fetch(repository)));
+    const fetches = repositories.map((repository) =>
+      limit.execute(async () => warnings.push(...(await own.fetch(repository)))),
+    );
     await Promise.allSettled(fetches);
     // A known module may have lost its last tag, which is no failure of this request.
     const looks = [...modules.map(look), ...known.map((module) => look(module).catch(ignoreNotFound))];
@@ -149,7 +174,9 @@ async function refresh(own: OwnModules, { list, timing }: RefreshParts, selectio
     await Promise.all([...looks, ...fetches]); // only now, so that one failure keeps nothing else from being done
     return true;
   };
-  return { repositories: repositories.length, isDone: (await unlessLate(LONGEST_MS, work())) ?? false };
+  const isDone = (await unlessLate(LONGEST_MS, work())) ?? false;
+  const releases = [...found.values()].sort((a, b) => (a.address < b.address ? -1 : 1));
+  return { repositories: repositories.length, isDone, modules: releases, ...(warnings.length > 0 && { warnings }) };
 }
 
 /** @param address may have `*`, which only a `*` of the client's patterns fits */

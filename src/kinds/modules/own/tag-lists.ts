@@ -38,6 +38,11 @@ export class TagList {
     });
     return index.get(templates.keyOf(names)) ?? [];
   }
+
+  /** Returns one of the tags if none of them fits the template, which is then probably wrong. */
+  findUnfitting(templates: Templates): string | undefined {
+    return this.tags.some(({ name }) => templates.parseTag(name)) ? undefined : this.tags.at(-1)?.name;
+  }
 }
 
 interface Fetch {
