@@ -13,6 +13,8 @@ export interface NamedPath {
 
 /** Also matches strings, so that a `#` in one of them starts no comment. */
 const STRING_OR_COMMENT = /"[^"\n]*"?|(?<!\S)(?:(?:#|\/\/).*|\/\*[\s\S]*?(?:\*\/|$))/g;
+/** The file that `archive_file` writes, and that no commit needs to have. */
+const OUTPUT_PATH = /^[ \t]*output_path[ \t]*=.*/gm;
 const BASE = String.raw`(?<!\$\$\{)\bpath\.(?<base>module|root)\b`;
 const TEXT = String.raw`(?<text>[^"\\$%*?{[\r\n]{0,1000})(?<next>.?)`;
 const FORMS = [
@@ -26,7 +28,9 @@ const LEADS_ABOVE = /\bdirname\((?:abspath\()?path\.module\b|\bpath\.module(?=,\
 
 export function findNamedPaths(source: string): NamedPath[] {
   if (!source.includes('path.')) return [];
-  const code = source.replace(STRING_OR_COMMENT, (text) => (text.startsWith('"') ? text : text.replace(/.+/g, '')));
+  const code = source
+    .replace(OUTPUT_PATH, '')
+    .replace(STRING_OR_COMMENT, (text) => (text.startsWith('"') ? text : text.replace(/.+/g, '')));
   const matches = [...FORMS, LEADS_ABOVE].flatMap((form) => [...code.matchAll(form)]);
   const byIndex = new Map(matches.map((match) => [match.index, match])); // of two forms at one place, the later counts
   let [line, counted] = [1, 0];

@@ -75,6 +75,7 @@ const commit = repositories.commit('mono.git', {
     '  computed = "${path.module}/../../templates/${var.name}.tpl" # "${path.module}/../../live"',
     '  /* "${path.module}/../../live" */',
     '  escaped = "$${path.module}/../../live"',
+    '  output_path = "${path.module}/../../src.zip"',
     '  root = "${path.root}/../../live"',
     '}',
   ].join('\n'),
