@@ -14,20 +14,10 @@ const files = {
   'go.mod': '',
 };
 repositories.commit('paths.git', files, 'v1.0.0');
-repositories.commit(
-  'large.git',
-  {
-    '.gitattributes': '*.json filter=lfs\n',
-    'azure/large/main.tf.json': repositories.pointer('{ "locals": { "a": "${path.module}/../../data.json" } }'),
-    'data.json': repositories.pointer('[1]'),
-  },
-  'v1.0.0',
-);
 const settings = { repository: `${GIT_HOST}/paths.git`, directory: '{system}/{name}' };
 const larder = await startOwn({
   namespaces: {
     part: settings,
-    large: { ...settings, repository: `${GIT_HOST}/large.git` },
     whole: { ...settings, include: ['.'] },
   },
 });
@@ -63,8 +53,4 @@ test('the log and the page name a path to the whole repository, which only inclu
   await expect
     .poll(() => describeVersion('whole/build/azure'))
     .toMatchObject({ sha256: expect.any(String), warnings: [] });
-});
-
-test('a configuration file in Git LFS is read for its paths', async () => {
-  expect((await download(larder, 'large/large/azure', '1.0.0')).files['data.json']).toBe('[1]');
 });

@@ -14,13 +14,14 @@ import { atEnd, temporaryDirectory } from '../support/resources.ts';
 const call = (source: string) => `module "m${source.length}" {\n  source = "${source}"\n}\n`;
 const read = (path: string) => `output "o${path.length}" {\n  value = file("\${path.module}/${path}")\n}\n`;
 
-/** A chain of calls in which each directory reads two files: `count` directories and paths in all. */
+/** A chain of calls in which each directory reads nine files: `count` directories and paths in all. */
 function chainOf(count: number) {
   const files = { [`modules/chain-${count}/main.tf`]: call(`../../chain-${count}/0`) };
-  for (let index = 0; index < count / 3; index++) {
-    const next = index + 1 < count / 3 ? call(`../${index + 1}`) : '';
-    files[`chain-${count}/${index}/main.tf`] = next + read(`../${index}.a`) + read(`../${index}.bb`);
-    for (const ending of ['a', 'bb']) files[`chain-${count}/${index}.${ending}`] = '';
+  for (let index = 0; index < count / 10; index++) {
+    const paths = Array.from({ length: 9 }, (_, number) => `${index}-${number}.txt`);
+    const next = index + 1 < count / 10 ? call(`../${index + 1}`) : '';
+    files[`chain-${count}/${index}/main.tf`] = next + paths.map((path) => read(`../${path}`)).join('');
+    for (const path of paths) files[`chain-${count}/${path}`] = '';
   }
   return files;
 }
@@ -214,6 +215,6 @@ test.for([30, 300])(
     expect(files).toHaveLength(count + 1);
     const commands = started.map(({ spawnargs }) => spawnargs[2]);
     expect(commands.filter((command) => command === 'ls-tree')).toHaveLength(2);
-    expect(commands).toHaveLength(count / 3 + 6);
+    expect(commands).toHaveLength(count / 10 + 6);
   },
 );
