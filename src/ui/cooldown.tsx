@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
 import type { AllowanceList, OutcomeList } from '../admin/allowances.ts';
+import type { HeldList } from '../kinds/modules/own/held-route.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import { json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Time } from './components.tsx';
@@ -19,6 +20,7 @@ const STATES = {
 /** Lets versions in that the cooldown holds back, lists them, and takes them back. */
 export function Cooldown(): VNode {
   const { value, error, reload } = useData<AllowanceList>('allowed');
+  const held = useData<HeldList>('held', { isLive: false });
   const [{ pattern: linked }, setLinked] = useParameters({ pattern: '' });
   const [pattern, setPattern] = useState(linked);
   const [reason, setReason] = useState('');
@@ -27,6 +29,7 @@ export function Cooldown(): VNode {
     const { outcomes } = await json<OutcomeList>(method, 'allowed', request);
     setLast({ outcomes, isRemoval: method === 'DELETE' });
     reload();
+    held.reload();
   };
   const letIn = async (): Promise<void> => {
     await change('PUT', { patterns: [pattern], reason: reason.trim() || undefined });
@@ -85,6 +88,8 @@ export function Cooldown(): VNode {
           </p>
         ))}
       </div>
+      <Failure message={held.error} />
+      {held.value && <HeldVersions {...held.value} />}
       <h2>Let in</h2>
       <Failure message={error} />
       {value && (
@@ -95,6 +100,29 @@ export function Cooldown(): VNode {
           empty="No version was let in."
         />
       )}
+    </>
+  );
+}
+
+const HELD_COLUMNS: Column<HeldList['held'][number]>[] = [
+  { name: 'Version', cell: ({ address, version }) => <code>{`${address} ${version}`}</code> },
+  { name: 'State', cell: ({ reason }) => reason },
+];
+
+function HeldVersions({ held, unchecked }: HeldList): VNode | null {
+  if (held.length === 0 && unchecked.length === 0) return null;
+  return (
+    <>
+      <h2>Own modules that are held back</h2>
+      {unchecked.length > 0 && (
+        <p class="notice warning">The current versions of these modules could not be listed: {unchecked.join(', ')}</p>
+      )}
+      <FilteredTable
+        columns={HELD_COLUMNS}
+        items={held}
+        keyOf={({ address, version }) => `${address} ${version}`}
+        empty="No version of the other modules is held back."
+      />
     </>
   );
 }

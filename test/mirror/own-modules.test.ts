@@ -104,6 +104,11 @@ describe('versions', () => {
     expect(refreshed.output).toContain(
       `fetched 1 repository\nlarder: ${cooled.name}/platform/cool/aws has 1.0.2, 1.0.1, 1.0.0;`,
     );
+    const reason = expect.stringContaining('held back until');
+    expect(await cooled.admin('GET', '/held')).toEqual({
+      held: ['1.0.2', '1.0.1'].map((version) => ({ address: `${cooled.name}/platform/cool/aws`, version, reason })),
+      unchecked: [],
+    });
     const diagnosis = (await cooled.command(['doctor', `${cooled.name}/platform/cool/aws`])).output;
     expect(diagnosis.match(/^warning .* cooldown of platform\/cool\/aws .*/m)?.[0]).toMatch(held);
     expect(diagnosis).toMatch(/^warning .*\/infra +cooldown +the cooldown holds back new tags/m);
