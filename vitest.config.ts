@@ -8,8 +8,10 @@ export const shared = {
 
 const withServers = {
   ...shared,
-  // All cores are busy with tests, so helper threads of the garbage collector only add work.
-  execArgv: ['--single-threaded-gc', '--min-semi-space-size=32', '--max-semi-space-size=64'],
+  // A worker starts git thousands of times, and the cost of each start grows with the worker's memory pages. These keep
+  // the pages few. They also turn off the garbage collector's helper threads, because all cores are busy with tests.
+  execArgv: ['--single-threaded-gc', '--max-semi-space-size=8', '--heap-growing-percent=50'],
+  env: { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1' },
   // These end a test that hangs. How fast something is belongs in bench/.
   testTimeout: 120_000,
   hookTimeout: 120_000,
