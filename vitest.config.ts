@@ -8,9 +8,9 @@ export const shared = {
 
 const withServers = {
   ...shared,
-  // A worker starts git thousands of times, and the cost of each start grows with the worker's memory pages. These keep
-  // the pages few. They also turn off the garbage collector's helper threads, because all cores are busy with tests.
-  execArgv: ['--single-threaded-gc', '--max-semi-space-size=8', '--heap-growing-percent=50'],
+  // All cores are busy with tests, so helper threads of the garbage collector only add work.
+  execArgv: ['--single-threaded-gc'],
+  // A worker starts git thousands of times, and each start costs more the more memory pages the worker has.
   env: { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1' },
   // These end a test that hangs. How fast something is belongs in bench/.
   testTimeout: 120_000,

@@ -2,6 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { vi } from 'vitest';
@@ -34,11 +36,16 @@ const QUICK: Timing = {
   warmPausesMs: [100, 300],
 };
 
+// Larder lowers the priority of git and of its worker threads. Beside other test files they would then get too little of
+// the processor to meet their deadlines. clients/git-priority.test.ts checks the priority.
+os.setPriority = () => {};
+syncBuiltinESMExports();
+
 const pools = new Map<unknown, ReturnType<CreateThreads>>();
 
 /** Gives all Larders of this process the same worker threads. They end when they are idle, or with the process. */
 const createThreads: CreateThreads = (options) => {
-  const pool = remember(pools, options?.maxThreads, () => startThreads(options));
+  const pool = remember(pools, options?.maxThreads, () => startThreads({ ...options, niceIncrement: 0 }));
   return { run: (task, runOptions) => pool.run(task, runOptions), destroy: async () => {} };
 };
 
