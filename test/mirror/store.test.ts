@@ -44,6 +44,7 @@ test('operators see what is stored, and purge it', async () => {
     registries: expect.arrayContaining([
       {
         hostname: 'registry.terraform.io',
+        isAsked: true,
         lastTrouble: { at: expect.any(String), message: expect.stringContaining('answered 503 for') },
       },
     ]),
