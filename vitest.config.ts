@@ -20,6 +20,7 @@ const withServers = {
 
 /** A test's folder says what it needs; see "Tests" in docs/architecture.md. */
 const projects = [
+  { name: 'checks', include: ['test/checks.test.ts'], testTimeout: 300_000 },
   {
     name: 'unit',
     include: ['test/unit/**/*.test.ts'],

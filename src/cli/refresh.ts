@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { hasCode } from '../errors.ts';
 import { describeReleases } from '../kinds/modules/own/describe-releases.ts';
 import type { Refreshed } from '../kinds/modules/own/refresh-route.ts';
 import { type Report, serverCommand } from './command.ts';
@@ -8,10 +7,10 @@ export const refreshCommand: Command = serverCommand(
   'refresh [modules...]',
   'look for new tags of own modules now; a token with the role refresh is enough',
   'larder refresh platform/network/aws',
-  (server, modules) => {
+  async (server, modules) => {
     const query = new URLSearchParams(modules.map((module): [string, string] => ['module', module]));
-    const answer = server.json<Refreshed>(`/admin/refresh?${query}`, 'POST', {});
-    return answer.then((value) => reportRefreshed(value, modules.length > 0), reportMissingTag);
+    const answer = await server.json<Refreshed>(`/admin/refresh?${query}`, 'POST', {});
+    return reportRefreshed(answer, modules.length > 0);
   },
 );
 
@@ -22,11 +21,4 @@ function reportRefreshed(value: Refreshed, areNamed: boolean): Report {
   const shown = modules.filter(({ held, refusal }) => areNamed || held.length > 0 || refusal);
   const notes = [...shown.map(describeReleases), ...warnings];
   return { value, rows: [[outcome]], notes, isBad: warnings.length > 0, isChanged: true };
-}
-
-/** The API answers 404 for a module without a tag, so that a pipeline fails. The command has its answer: bad news. */
-function reportMissingTag(error: Error): Report {
-  if (!hasCode(error, 'NOT_FOUND') || !error.message.includes(' has no tag ')) throw error;
-  const note = `${error.message}; push such a tag, or correct the setting tag`;
-  return { value: { failure: error.message }, rows: [], notes: [note], isBad: true, isChanged: false };
 }

@@ -361,10 +361,10 @@ describe('the refresh request', async () => {
     expect(registry.count('website.git')).toBe(0);
   });
 
-  test('is bad news for a named module without a tag that fits, and for a monorepo without one', async () => {
+  test('fails for a named module without a tag that fits, and is bad news for a monorepo without one', async () => {
     release('untagged', 'release-1');
     expect(await larder.command(['refresh', 'platform/untagged/aws'])).toEqual({
-      exitCode: 1,
+      exitCode: 2,
       output: expect.stringContaining('terraform-aws-untagged has no tag'),
     });
     const odd = { repository: `${GIT_HOST}/infra/odd.git`, tag: '{name}/{version}', system: 'aws' };

@@ -88,6 +88,7 @@ const LOOKALIKES = [
   /: (?:catalog|state)\//,
   /^kinds\/modules\/own\/bindings\.ts: \.json$/, // in state/
   /^kinds\/modules\/[\w/-]+\.ts: modules\/(?:\{name\})?$/, // a directory within a module
+  /^kinds\/modules\/own\/omissions\.ts: \.larder-omissions\.json$/, // a file within a package
   /^kinds\/tools\/transfer\.ts: tools\//, // an export has other names than the store
 ];
 
