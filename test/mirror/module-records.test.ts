@@ -1,5 +1,5 @@
 /** The cases of records, bindings and exports that the table in borders.test.ts does not reach. */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { copyStore, GIT_HOST, OWN_HOST, REGISTRY, startBorders, TOKEN } from '../support/borders.ts';
@@ -15,6 +15,10 @@ const readJson = (file: string) => JSON.parse(readFileSync(file, 'utf8'));
 async function store(larder, entry, address: string): Promise<void> {
   await entry.fetch(larder, address, TOKEN);
   await expect.poll(() => larder.admin('GET', `/inventory?pattern=${address}`)).toHaveLength(1);
+  // A package is listed a moment before its hash file is written, and a copy of the store needs both.
+  const lacksHash = (path: string) =>
+    /^modules\/.*\.tar\.gz$/.test(path) && !existsSync(join(larder.data, `${path}.sha256`));
+  await expect.poll(() => readdirSync(larder.data, { recursive: true }).filter(lacksHash)).toEqual([]);
 }
 
 /** Exports an own module, and changes its record into what 0.4 wrote. */
