@@ -42,7 +42,12 @@ test('a git module is carried, an export is no use, and an import names what is 
   });
   const before = await observe();
   expect(await run(full, 0, 'export', directory)).toBe('4 stored\n');
-  expect(await observe()).toEqual(before);
+  // A time of use may become a few milliseconds earlier, when the file's own time replaces the one in memory.
+  const inventory = before.inventory.map((entry) => ({
+    ...entry,
+    usedAt: expect.toSatisfy((time) => time <= entry.usedAt, `not after ${entry.usedAt}`),
+  }));
+  expect(await observe()).toEqual({ ...before, inventory });
 
   const damaged = temporaryDirectory();
   cpSync(directory, damaged, { recursive: true });
