@@ -14,7 +14,7 @@ export const refreshCommand: Command = serverCommand(
   },
 );
 
-/** Unless modules were named, it describes only those with a version that clients do not get. */
+/** Reports each module that the user has named. If none was named, reports the modules with a held or refused version. */
 function reportRefreshed(value: Refreshed, areNamed: boolean): Report {
   const { repositories, isDone, modules = [], warnings = [] } = value;
   const outcome = `${isDone ? 'fetched' : 'still fetching'} ${repositories} ${repositories === 1 ? 'repository' : 'repositories'}`;

@@ -147,7 +147,7 @@ export class Blocks {
     await this.state.update((blocks) => without(blocks, patterns));
   }
 
-  /** Changes nothing. @throws as `lift` */
+  /** Checks that these blocks could be lifted, without lifting them. @throws as `lift` */
   async checkLifting(patterns: readonly string[]): Promise<void> {
     await this.refresh();
     // Reversed, so that a block of the settings wins over a stored one with the same pattern.
