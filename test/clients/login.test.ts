@@ -5,33 +5,15 @@ import { expect, inject, vi } from 'vitest';
 import { openPage, signInAs } from '../support/browser.ts';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../support/larder.ts';
 import { startNginx } from '../support/nginx.ts';
-import { startProvider } from '../support/oidc.ts';
 import { createPerson } from '../support/person.ts';
 import { startDeadEnd } from '../support/proxy.ts';
-import { startRegistry } from '../support/registry.ts';
-import { freePort, temporaryDirectory, testWith } from '../support/resources.ts';
+import { freePort, testWith } from '../support/resources.ts';
+import { startReplicasWithSignIn } from '../support/sign-in.ts';
 
 const test = testWith('chromium');
 
-const registry = await startRegistry();
-const widget = registry.provider('acme/widget');
-const index = `/providers/${widget}/index.json`;
-const port = await freePort();
-const publicUrl = `https://localhost:${port}`;
-const rules = [
-  { claims: { groups: 'dev' }, addresses: ['*/acme/*'] },
-  { claims: { groups: 'ops' }, roles: ['read', 'admin'] },
-];
-const access = { anonymous: 'none', login: { ...(await startProvider(publicUrl)), rules } };
-const audit = join(temporaryDirectory(), 'audit.log');
-const first = await startLarder({ registry, port, config: { publicUrl, access, log: { audit } } });
-const second = await startLarder({ registry, config: { publicUrl, access, data: first.data } });
+const { publicUrl, audit, first, second, statusesOf } = await startReplicasWithSignIn(startLarder);
 const deadEnd = await startDeadEnd();
-
-const statusesOf = (token, path = index) =>
-  Promise.all(
-    [first, second].map(async (one) => (await one.get(path, { headers: { authorization: `Bearer ${token}` } })).status),
-  );
 
 test('an operator signs in once for all tabs, creates a token, revokes it and signs out', async () => {
   const page = await openPage(`${publicUrl}/#/tokens`);

@@ -5,31 +5,13 @@ import { expect, test } from 'vitest';
 import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { startInProcess } from '../support/in-process.ts';
-import { startProvider } from '../support/oidc.ts';
 import { startDeadEnd } from '../support/proxy.ts';
-import { startRegistry } from '../support/registry.ts';
-import { freePort, temporaryDirectory } from '../support/resources.ts';
+import { temporaryDirectory } from '../support/resources.ts';
+import { startReplicasWithSignIn } from '../support/sign-in.ts';
 import { openStore } from '../support/state.ts';
 
-const registry = await startRegistry();
-const widget = registry.provider('acme/widget');
-const index = `/providers/${widget}/index.json`;
-const port = await freePort();
-const publicUrl = `https://localhost:${port}`;
-const rules = [
-  { claims: { groups: 'dev' }, addresses: ['*/acme/*'] },
-  { claims: { groups: 'ops' }, roles: ['read', 'admin'] },
-];
-const access = { anonymous: 'none', login: { ...(await startProvider(publicUrl)), rules } };
-const audit = join(temporaryDirectory(), 'audit.log');
-const first = await startInProcess({ registry, port, config: { publicUrl, access, log: { audit } } });
-const second = await startInProcess({ registry, config: { publicUrl, access, data: first.data } });
+const { widget, publicUrl, audit, first, second, statusesOf } = await startReplicasWithSignIn(startInProcess);
 const deadEnd = await startDeadEnd();
-
-const statusesOf = (token, path = index) =>
-  Promise.all(
-    [first, second].map(async (one) => (await one.get(path, { headers: { authorization: `Bearer ${token}` } })).status),
-  );
 
 const VERIFIER = 'v'.repeat(43);
 const authorize = (changes = {}) =>
