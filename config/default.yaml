@@ -2,6 +2,9 @@
 # Maps are merged, everything else is replaced. ${NAME} is taken from the environment. Durations: 30s, 5m, 1h, 90d.
 # Sizes: 500GB, 2TiB. A relative path counts from the working directory or, if it is only found there, from your file's.
 
+name: null                         # such as Staging: shown in the web UI's bar and page title, so that you can tell your
+                                   # mirrors apart. Everybody who can reach the mirror sees it, also without a token
+
 listen:
   host: 0.0.0.0
   port: 8443                       # also PORT

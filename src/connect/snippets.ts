@@ -10,6 +10,8 @@ export const CHECK_NAMESPACE = 'larder-setup-check';
 export interface Connection {
   /** Of Larder. */
   readonly version?: string;
+  /** The setting `name`, for the web UI. */
+  readonly name?: string | undefined;
   /** Without a slash at the end. */
   readonly url: string;
   /** Hostnames, with the port unless it is 443. */

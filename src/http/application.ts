@@ -52,7 +52,7 @@ export function application(
     ]);
     const otherServices = Object.fromEntries(await Promise.all(others));
     const authoritySha256 = hasOwnAuthority ? hash('sha256', await readAuthority()) : undefined;
-    return { ...connection, version, otherServices, authoritySha256 };
+    return { ...connection, version, name: config.name ?? undefined, otherServices, authoritySha256 };
   };
   router.get('/connect.json', async (req, res) => res.json(await describe(req)));
   router.use(setup(programDirectory, access, describe, readAuthority));

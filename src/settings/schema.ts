@@ -292,6 +292,11 @@ export const schema = z.strictObject({
     z.strictObject({ mode: z.literal('files'), cert: file, key: file }),
     z.strictObject({ mode: z.literal('off') }),
   ]),
+  name: z
+    .string('write a short text, such as Staging')
+    .trim()
+    .regex(/^\P{C}{1,40}$/u, 'write one line of 1 to 40 characters, such as Staging')
+    .nullable(),
   publicUrl: z
     .url({ protocol: /^https?$/ })
     .transform((url) => url.replace(/\/+$/, ''))

@@ -98,7 +98,7 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
     scrollTo(0, 0);
   }, [visit]);
   useEffect(() => {
-    document.title = `${needsSignIn ? 'Sign in' : id || page.title} – Larder`;
+    document.title = `${needsSignIn ? 'Sign in' : id || page.title} – ${connection.name ?? 'Larder'}`;
   });
 
   const link = ({ title }: Page): VNode => (
@@ -122,7 +122,7 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
         <div class="brand">
           <a href="#/">
             <img src="icon.svg" alt="" width="26" height="26" />
-            Larder
+            {connection.name ?? 'Larder'}
           </a>
           <a class="note" href="#/manual/CHANGELOG">
             {connection.version}
