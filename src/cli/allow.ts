@@ -11,8 +11,12 @@ const STATES = { offered: 'offered', withheld: 'not offered', absent: 'not found
 
 export const allowCommand: Command = serverCommand<{ reason?: string; remove?: true }>(
   'allow [patterns...]',
-  'let versions in that the cooldown holds back; without patterns, list those that were let in',
-  "larder allow '*/hashicorp/aws 5.1.0' --reason 'fixes the outage of deployments'",
+  {
+    summary: 'Let a new version skip the cooldown, or list these exceptions.',
+    arguments: { patterns: "an address and one version, such as 'hashicorp/aws 5.1.0'" },
+    examples: ["larder allow '*/hashicorp/aws 5.1.0' --reason 'fixes the outage of deployments'"],
+    exitsWith1: 'clients still do not get a version; with --remove, they still do',
+  },
   async (server, patterns, { reason, remove }) => {
     if (patterns.length === 0 && (remove || reason))
       throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');

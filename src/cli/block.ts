@@ -5,6 +5,7 @@ import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
 import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
+import { PATTERNS } from './help.ts';
 import { describeProposals, readProposals } from './proposals.ts';
 import { describeUsage, readUsage } from './usage.ts';
 
@@ -23,8 +24,15 @@ interface BlockAnswer {
 
 export const blockCommand: Command = serverCommand<Options>(
   'block [patterns...]',
-  'refuse releases to all clients, stored or not; without patterns, list the blocks',
-  "larder block '*/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
+  {
+    summary: 'Refuse a release to all clients, or list the blocks.',
+    details: 'A block applies whether or not the release is cached. Undo it with larder unblock.',
+    arguments: { patterns: PATTERNS },
+    examples: [
+      "larder block '*/acme/widget >= 2.1, < 2.3' --reason 'deletes volumes; use 2.3.0'",
+      'larder block --list',
+    ],
+  },
   async (server, patterns, options) => {
     if (patterns.length === 0 && (options.remove || options.reason))
       throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');

@@ -5,6 +5,7 @@ import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, withServer } from './admin-client.ts';
+import { type About, SHARED_OPTIONS, Subcommand } from './help.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
 import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
@@ -24,7 +25,7 @@ export interface Report {
   readonly rows: readonly (readonly string[])[];
   /** For people, on standard error. */
   readonly notes?: readonly string[];
-  /** Whether the answer is bad news; the exit code says so. */
+  /** Whether the command exits with 1: it has run, but the answer is no, or an item has failed. */
   readonly isBad?: boolean;
   /** For a command that has written a file to standard output. */
   readonly toStderr?: boolean;
@@ -33,14 +34,14 @@ export interface Report {
 }
 
 /**
- * Creates a command that asks a server.
+ * Creates a command that works on a mirror or a store.
  * @param usage its name and its arguments, such as `ls [patterns...]`
+ * @param about its role is `admin` by default
  * @param workAlone is called without `--server`; by default a server runs in this process meanwhile
  */
 export function serverCommand<Options>(
   usage: string,
-  description: string,
-  example: string,
+  { role = 'admin', ...about }: About,
   ask: (server: Server, args: string[], options: Options) => Promise<Report>,
   workAlone?: (
     args: string[],
@@ -48,46 +49,43 @@ export function serverCommand<Options>(
     environment: Environment,
   ) => Promise<Report & { target: Target }>,
 ): Command {
-  const [name, ...args] = usage.split(' ');
-  const command = new Command(name);
-  for (const arg of args) command.argument(arg);
-  return command
-    .description(description)
-    .addOption(
-      new Option(
-        '--server <url>',
-        'ask this mirror; by default that of larder login, else work on the store itself',
-      ).env('LARDER_SERVER'),
-    )
-    .addOption(
-      new Option('--token <token>', 'a token with the roles read and admin; by default that of larder login').env(
-        'LARDER_TOKEN',
-      ),
-    )
-    .addOption(new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'))
-    .addOption(new Option('-c, --config <file>', 'the configuration file, without --server').env('LARDER_CONFIG'))
-    .option('--json', 'print JSON')
-    .addHelpText('after', `\nExample:\n  ${example}\n\nExit codes: 0 yes or done, 1 bad news, 2 the command failed`)
-    .action(async (...parameters) => {
-      const command: Command = parameters.at(-1);
-      // The command line wins over the environment: --config must not reach the mirror in LARDER_SERVER.
-      const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
-      if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
-      const options = command.opts<ServerOptions & Options>();
-      if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
-      const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
-      const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
-      const { environment } = command.parent as Program;
-      const mayCreate = name === 'warm' || name === 'import';
-      const asked: Promise<Report & { target: Target }> =
-        workAlone && !options.server
-          ? workAlone(command.args, options, environment)
-          : withServer(options, credential, environment, mayCreate, async (server, target) => {
-              announceTarget(target, options);
-              return { ...(await ask(server, command.args, options)), target };
-            });
-      printReport(await asked.finally(() => showProgress('')), options.json);
-    });
+  const command = new Subcommand(usage, { ...about, role });
+  for (const option of sharedOptions(role)) command.addOption(option.helpGroup(SHARED_OPTIONS));
+  return command.action(async (...parameters) => {
+    const command: Command = parameters.at(-1);
+    // The command line wins over the environment: --config must not reach the mirror in LARDER_SERVER.
+    const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
+    if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
+    const options = command.opts<ServerOptions & Options>();
+    if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
+    const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
+    const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
+    const { environment } = command.parent as Program;
+    const mayCreate = ['warm', 'import'].includes(command.name());
+    const asked: Promise<Report & { target: Target }> =
+      workAlone && !options.server
+        ? workAlone(command.args, options, environment)
+        : withServer(options, credential, environment, mayCreate, async (server, target) => {
+            announceTarget(target, options);
+            return { ...(await ask(server, command.args, options)), target };
+          });
+    printReport(await asked.finally(() => showProgress('')), options.json);
+  });
+}
+
+/** @param role what the help says that the token needs */
+export function sharedOptions(role: string): Option[] {
+  return [
+    new Option('--server <url>', 'the mirror to use; by default your larder login, or else the local store').env(
+      'LARDER_SERVER',
+    ),
+    new Option('--token <token>', `a token with the role ${role}; by default your larder login`).env('LARDER_TOKEN'),
+    new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'),
+    new Option('-c, --config <file>', 'work directly on the store that this configuration file names').env(
+      'LARDER_CONFIG',
+    ),
+    new Option('--json', 'print JSON'),
+  ];
 }
 
 /** Returns the mirror of the last login, unless there is a store that the command would work on without a login. */

@@ -5,8 +5,12 @@ import { type Report, serverCommand } from './command.ts';
 
 export const doctorCommand: Command = serverCommand(
   'doctor [addresses...]',
-  'check upstreams, sign-in, the store, publicUrl and more; credentials with the private addresses that are named',
-  'larder doctor registry.corp.example/platform/vault https://git.corp.example/platform/net.git',
+  {
+    summary: 'Check the configuration and all connections.',
+    details: "To test a registry's credentials as well, pass the address of a private provider, module or repository.",
+    examples: ['larder doctor', 'larder doctor registry.corp.example/platform/vault'],
+    exitsWith1: 'a check failed',
+  },
   async (server, targets) => {
     const headers = { 'larder-url': server.url }; // a proxy on the way may change the Host header and the path
     return report((await server.json<Diagnosis>('/admin/doctor', 'POST', { targets }, headers)).checks);

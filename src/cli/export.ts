@@ -16,8 +16,17 @@ import { type NeedOptions, withPlatforms } from './needs.ts';
 export const exportCommand = withPlatforms(
   serverCommand<NeedOptions & { dryRun?: true; since?: string }>(
     'export <directory> [patterns...]',
-    'write what is stored to a directory: for `larder import`, for any web server as a network mirror, for filesystem_mirror',
-    "larder export /mnt/usb 'registry.terraform.io/hashicorp/*'",
+    {
+      summary: 'Copy cached releases to a directory.',
+      details:
+        'You can import the directory into another mirror, serve it with any web server as a network_mirror, or use it as a filesystem_mirror.',
+      arguments: {
+        directory: 'where to write the export',
+        patterns: 'addresses such as hashicorp/aws, or the path of a project; by default everything',
+      },
+      examples: ["larder export ./transfer 'registry.terraform.io/hashicorp/*'"],
+      exitsWith1: 'an item could not be exported',
+    },
     async (server, [directory = '', ...args], { dryRun = false, since, ...options }) => {
       const present = await readManifest(directory);
       const carried: Carried = since === undefined ? { earlier: {}, refs: {} } : await readCarried(since);
@@ -67,8 +76,8 @@ export const exportCommand = withPlatforms(
     },
   ),
 )
-  .option('--client <name>', 'terraform or opentofu, when a path in place of a pattern selects what its files need')
-  .option('--since <manifest>', 'leave out what the export with this larder-export.json, or one before it, has carried')
+  .option('--client <name>', 'terraform or tofu: the CLI that uses the project, when you export by path')
+  .option('--since <manifest>', 'export only what is new since the export that wrote this larder-export.json')
   .option('--dry-run', 'show what would be copied, and write nothing');
 
 async function readManifest(root: string): Promise<Manifest> {

@@ -22,8 +22,14 @@ const LOG_EVERY_MS = 30_000;
 export const gapsCommand = withNeeds(
   serverCommand<NeedOptions>(
     'gaps [paths...]',
-    'say what would fail if every registry were unreachable now; needs only the role read',
-    'larder gaps ./infrastructure --platform linux_amd64',
+    {
+      summary: 'List what your projects need that is not cached.',
+      details: 'These are the downloads that would fail if every registry were unreachable now. Nothing is fetched.',
+      arguments: { paths: 'directories or files to read, or - for standard input; by default the current directory' },
+      examples: ['larder gaps ./infrastructure --platform linux_amd64'],
+      exitsWith1: 'something is missing, or could not be checked',
+      role: 'read',
+    },
     async (server, paths, options) => {
       const needs = await readNeeds(paths, options);
       const gaps = await askForGaps(server, needs);

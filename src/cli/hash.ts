@@ -1,13 +1,14 @@
-import { Command } from 'commander';
 import { explain, LarderError } from '../errors.ts';
 import { hashFile } from '../transfer/manifest.ts';
+import { Subcommand } from './help.ts';
 import { print, printError } from './print.ts';
 
-export const hashCommand = new Command('hash')
-  .description('print the h1: and zh: hashes of provider archives')
-  .argument('<files...>')
+export const hashCommand = new Subcommand('hash <files...>', {
+  summary: 'Print the h1: and zh: hashes of provider archives.',
+  examples: ['larder hash terraform-provider-random_3.7.2_linux_amd64.zip'],
+  exitsWith1: 'a file is not a zip archive',
+})
   .option('--json', 'print one line of JSON for each file')
-  .addHelpText('after', '\nExample:\n  larder hash terraform-provider-random_3.7.2_linux_amd64.zip')
   .action(async (files: string[], { json }: { json?: true }) => {
     for (const file of files) {
       const zh = await computeZh(file);

@@ -21,8 +21,12 @@ interface ImportOptions {
 
 export const importCommand = serverCommand<ImportOptions>(
   'import <directory>',
-  'store what is in a directory of `larder export`, `tofu providers mirror` or `terraform providers mirror`',
-  'larder import /mnt/usb',
+  {
+    summary: 'Add the releases in a directory to the cache.',
+    arguments: { directory: 'written by larder export, tofu providers mirror or terraform providers mirror' },
+    examples: ['larder import ./transfer'],
+    exitsWith1: 'an item could not be imported',
+  },
   async (server, [directory = ''], options) => {
     const reader = await openExport(directory, options.sha256);
     // First, because a version whose block has been lifted may come with the same export.
@@ -44,9 +48,9 @@ export const importCommand = serverCommand<ImportOptions>(
     };
   },
 )
-  .option('--sha256 <hex>', 'of its larder-export.json; nothing is taken that this does not list')
-  .option('--trust', 'also take archives and packages that neither a record nor a registry vouches for')
-  .option('--dry-run', 'compare the directory with its manifest and the mirror, and store nothing');
+  .option('--sha256 <hex>', 'the expected SHA-256 of larder-export.json; only the files that it lists are imported')
+  .option('--trust', 'also import files whose checksums cannot be verified')
+  .option('--dry-run', 'check the directory and show what would be imported, but change nothing');
 
 /** @param sha256 of the manifest; with it, no other file is read than those that the manifest lists */
 async function openExport(root: string, sha256: string | undefined): Promise<ExportReader> {

@@ -2,8 +2,10 @@ import { serverCommand } from './command.ts';
 
 export const rotateLinksCommand = serverCommand<{ revoke?: true }>(
   'rotate-links',
-  'use a new key for download links',
-  'larder rotate-links --revoke',
+  {
+    summary: 'Replace the key that signs download links.',
+    examples: ['larder rotate-links --revoke'],
+  },
   async (server, _args, { revoke }) => {
     const value = await server.json('/admin/links/rotate', 'POST', { revoke });
     return {
@@ -12,4 +14,4 @@ export const rotateLinksCommand = serverCommand<{ revoke?: true }>(
       isChanged: true,
     };
   },
-).option('--revoke', 'refuse earlier links, instead of letting them expire');
+).option('--revoke', 'refuse existing links at once, instead of letting them expire');

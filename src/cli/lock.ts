@@ -15,8 +15,12 @@ interface LockOptions {
 export const lockCommand = withPlatforms(
   serverCommand<LockOptions>(
     'lock [files...]',
-    'add the hashes of all platforms to lock files: .terraform.lock.hcl by default, - for standard input and output',
-    'larder lock --platform linux_amd64 --platform darwin_arm64 --fetch',
+    {
+      summary: 'Add the hashes of all platforms to lock files.',
+      arguments: { files: 'by default .terraform.lock.hcl; - reads standard input and writes standard output' },
+      examples: ['larder lock --platform linux_amd64 --platform darwin_arm64 --fetch'],
+      exitsWith1: 'a lock file has a problem, or --check found that hashes are missing',
+    },
     async (server, paths, { platform: platforms, check, fetch }) => {
       const problems: Problem[] = [];
       const providers: (LockedProvider & { file: string })[] = [];
@@ -51,8 +55,8 @@ export const lockCommand = withPlatforms(
     },
   ),
 )
-  .option('--check', 'change nothing; exit with 1 when hashes are missing')
-  .option('--fetch', 'fetch the archives of the platforms, so that their h1: hashes are known');
+  .option('--check', 'only report missing hashes, and do not change the files')
+  .option('--fetch', 'download archives that are not cached, to compute their h1: hashes');
 
 async function readLockFile(path: string): Promise<string> {
   if (path === '-') return readStream(process.stdin);

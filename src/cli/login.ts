@@ -1,11 +1,12 @@
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import type { User } from '../admin/browse.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
+import { Subcommand } from './help.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
 import { print, printError, printPrompt } from './print.ts';
 
@@ -14,19 +15,23 @@ interface LoginOptions {
   readonly ca?: string;
 }
 
-export const loginCommand: Command = new Command('login')
-  .description('sign in to a mirror, so that commands need neither --server nor a token')
-  .argument('[url]', 'of the mirror; by default LARDER_SERVER, or that of the last login')
-  .option('--with-token', 'read a token from standard input, also where people sign in with a browser')
+export const loginCommand: Command = new Subcommand('login [url]', {
+  summary: 'Sign in to a mirror.',
+  details: 'Afterwards, the other commands need neither --server nor --token.',
+  arguments: { url: 'the address of the mirror; by default LARDER_SERVER, or your last login' },
+  examples: ['larder login https://larder.corp.example'],
+})
+  .option('--with-token', 'read a token from standard input instead of signing in with a browser')
   .addOption(new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'))
-  .addHelpText('after', '\nExample:\n  larder login https://larder.corp.example')
   .action(logIn);
 
-export const logoutCommand: Command = new Command('logout')
-  .description('forget the token of `larder login`, and revoke it if it comes from a sign-in')
-  .argument('[url]', 'of the mirror; by default LARDER_SERVER, or that of the last login')
-  .addHelpText('after', '\nExample:\n  larder logout')
-  .action(logOut);
+export const logoutCommand: Command = new Subcommand('logout [url]', {
+  summary: 'Sign out of a mirror.',
+  details: 'This deletes the saved token, and revokes it if you signed in with a browser.',
+  arguments: { url: 'the address of the mirror; by default LARDER_SERVER, or your last login' },
+  examples: ['larder logout'],
+  exitsWith1: 'the token was deleted here, but could not be revoked',
+}).action(logOut);
 
 async function logIn(argument: string | undefined, options: LoginOptions): Promise<void> {
   const named = readServer(argument);

@@ -31,18 +31,22 @@ const THIS_PLATFORM = `${process.platform}_${process.arch}`
 
 /** Adds the options of the commands that need to know what is needed. */
 export function withNeeds(command: Command): Command {
-  return withPlatforms(command, "warm.platforms, or else this machine's")
-    .option('--provider <source>', 'such as "hashicorp/aws ~> 5.0"; may be repeated', collect)
-    .option('--module <source>', 'such as terraform-aws-modules/vpc/aws; may be repeated', collect)
-    .option('--cli <version>', 'such as "terraform 1.11.4", "tofu 1.12.6" or "packer 1.11.2"; may be repeated', collect)
-    .option('--tool <version>', 'such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0"; may be repeated', collect)
-    .option('--client <name>', 'terraform or opentofu; by default warm.client, what the files tell, or else both')
-    .option('--exclude <path>', 'leave out a file or a directory; may be repeated', collect)
-    .option('--stdin-name <name>', 'the file name of standard input, which the path - reads');
+  return withPlatforms(command, "warm.platforms, or else this machine's platform")
+    .option('--provider <source>', 'a provider, such as "hashicorp/aws ~> 5.0" (repeatable)', collect)
+    .option('--module <source>', 'a module, such as terraform-aws-modules/vpc/aws (repeatable)', collect)
+    .option(
+      '--cli <version>',
+      'a CLI, such as "terraform 1.11.4", "tofu 1.12.6" or "packer 1.11.2" (repeatable)',
+      collect,
+    )
+    .option('--tool <version>', 'a tool, such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0" (repeatable)', collect)
+    .option('--client <name>', 'terraform or tofu; by default warm.client, the CLI that the files indicate, or both')
+    .option('--exclude <path>', 'skip a file or a directory (repeatable)', collect)
+    .option('--stdin-name <name>', 'with the path -, treat standard input as a file with this name');
 }
 
-export function withPlatforms(command: Command, byDefault = 'all'): Command {
-  const description = `such as linux_amd64; may be repeated; by default ${byDefault}`;
+export function withPlatforms(command: Command, byDefault = 'all platforms'): Command {
+  const description = `such as linux_amd64 (repeatable); by default ${byDefault}`;
   return command.option('--platform <os_arch>', description, collect);
 }
 

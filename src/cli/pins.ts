@@ -1,11 +1,16 @@
 import type { PinList, Unpinned } from '../admin/pins.ts';
 import { serverCommand } from './command.ts';
+import { PATTERNS } from './help.ts';
 import { printError } from './print.ts';
 
 export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   'pin [patterns...]',
-  'keep what fits, whatever limits.disk says; without patterns, list those in use',
-  "larder pin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
+  {
+    summary: 'Keep releases when the cache is full, or list the pins.',
+    details: 'Larder never removes a pinned release to stay below limits.disk. Undo it with larder unpin.',
+    arguments: { patterns: PATTERNS },
+    examples: ["larder pin 'hashicorp/aws ~> 5.0'"],
+  },
   async (server, patterns, { remove, list }) => {
     const method = list || patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
     const value = await server.json<PinList>('/admin/pins', method, method && { patterns });
@@ -22,8 +27,12 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
 
 export const unpinCommand = serverCommand(
   'unpin <patterns...>',
-  'remove pins',
-  "larder unpin 'registry.terraform.io/hashicorp/aws ~> 5.0'",
+  {
+    summary: 'Remove pins.',
+    arguments: { patterns: 'as larder pin --list shows them' },
+    examples: ["larder unpin 'hashicorp/aws ~> 5.0'"],
+    exitsWith1: 'a pattern was not pinned',
+  },
   async (server, patterns) => {
     const value = await server.json<Unpinned>('/admin/pins', 'DELETE', { patterns });
     const rows = value.removed.map((pattern) => [pattern, 'unpinned']);

@@ -9,6 +9,7 @@ import { upgradeCommands } from './earlier-flags.ts';
 import { exportCommand } from './export.ts';
 import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';
+import { HELP_LAYOUT, section } from './help.ts';
 import { importCommand } from './import.ts';
 import { rotateLinksCommand } from './links.ts';
 import { lockCommand } from './lock.ts';
@@ -24,47 +25,56 @@ import { createTokenCommand, revokeTokenCommand, tokensCommand } from './tokens.
 import { usageCommand } from './usage.ts';
 import { warmCommand } from './warm.ts';
 
-/** In the order of the help. */
-const COMMANDS: readonly Command[] = [
-  serveCommand,
-  loginCommand,
-  logoutCommand,
-  warmCommand,
-  gapsCommand,
-  lockCommand,
-  hashCommand,
-  refreshCommand,
-  sealCommand,
-  exportCommand,
-  importCommand,
-  listCommand,
-  usageCommand,
-  blockCommand,
-  allowCommand,
-  pinCommand,
-  unpinCommand,
-  purgeCommand,
-  verifyCommand,
-  statusCommand,
-  doctorCommand,
-  tokensCommand,
-  createTokenCommand,
-  revokeTokenCommand,
-  rotateLinksCommand,
+/** The commands by their headings, in the order of the help. */
+const GROUPS: Readonly<Record<string, readonly Command[]>> = {
+  'Run a mirror:': [serveCommand, statusCommand, doctorCommand],
+  'Fill the cache:': [warmCommand, gapsCommand, refreshCommand],
+  'Manage the cache:': [listCommand, usageCommand, pinCommand, unpinCommand, purgeCommand, verifyCommand],
+  'Control which versions clients get:': [blockCommand, allowCommand],
+  'Work without the internet:': [sealCommand, exportCommand, importCommand],
+  'Manage access:': [
+    loginCommand,
+    logoutCommand,
+    tokensCommand,
+    createTokenCommand,
+    revokeTokenCommand,
+    rotateLinksCommand,
+  ],
+  'Other commands:': [lockCommand, hashCommand],
+};
+
+const FIRST_STEPS = [
+  'larder serve         start a mirror; it prints how to connect OpenTofu and Terraform',
+  'larder login URL     or sign in to a mirror that is already running,',
+  'larder warm .        and cache what the project in this directory needs',
+];
+
+const LEARN_MORE = [
+  'Run larder COMMAND --help for the options and examples of a command.',
+  'Every mirror serves the manual: open its address in a browser and choose Manual.',
 ];
 
 export function createProgram(environment: Environment): Command {
   const program = new Program(environment)
     .description('A caching pull-through mirror for OpenTofu and Terraform.')
-    .version(environment.version)
+    .usage('<command> [options]')
+    .version(environment.version, '-V, --version', 'print the version of Larder')
+    .helpOption('-h, --help', 'show this help')
+    .configureHelp(HELP_LAYOUT)
+    .addHelpText('after', section('First steps:', FIRST_STEPS))
+    .addHelpText('after', section('Learn more:', LEARN_MORE))
     .exitOverride();
-  for (const command of COMMANDS) program.addCommand(command.copyInheritedSettings(program));
+  for (const [heading, commands] of Object.entries(GROUPS)) {
+    program.commandsGroup(heading);
+    for (const command of commands) program.addCommand(command.copyInheritedSettings(program));
+  }
+  program.helpCommand('help [command]', 'Show the help of a command.');
   upgradeCommands(program);
   return program;
 }
 
 /**
- * Runs a command line. Returns false when the command has failed, after printing why. A command that has bad news sets
+ * Runs a command line. Returns false when the command has failed, after printing why. A command whose answer is no sets
  * `process.exitCode` instead.
  */
 export async function runProgram(program: Command, argv: readonly string[]): Promise<boolean> {

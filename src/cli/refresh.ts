@@ -5,8 +5,13 @@ import { type Report, serverCommand } from './command.ts';
 
 export const refreshCommand: Command = serverCommand(
   'refresh [modules...]',
-  'look for new tags of own modules now; a token with the role refresh is enough',
-  'larder refresh platform/network/aws',
+  {
+    summary: 'Look for new git tags of your own modules now.',
+    arguments: { modules: 'such as platform/network/aws; by default all of your own modules' },
+    examples: ['larder refresh platform/network/aws'],
+    exitsWith1: 'there is a warning, for example about a tag that cannot be used',
+    role: 'refresh',
+  },
   async (server, modules) => {
     const query = new URLSearchParams(modules.map((module): [string, string] => ['module', module]));
     const answer = await server.json<Refreshed>(`/admin/refresh?${query}`, 'POST', {});

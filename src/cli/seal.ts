@@ -4,8 +4,12 @@ import { serverCommand } from './command.ts';
 
 export const sealCommand = serverCommand<{ off?: true; status?: true }>(
   'seal',
-  'ask no registry any more: what is stored is all there is',
-  'larder seal --server https://larder.corp.example',
+  {
+    summary: 'Stop all requests to registries, and serve only from the cache.',
+    details: 'Run larder gaps first to see what would be missing. Undo it with larder unseal.',
+    examples: ['larder seal', 'larder seal --status'],
+    exitsWith1: 'with --status, the mirror is not sealed',
+  },
   async (server, _args, { off, status }) => {
     if (status) {
       const value = await server.json<SealStatus>('/admin/seal');

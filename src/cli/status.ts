@@ -5,8 +5,10 @@ import { bytes, serverCommand } from './command.ts';
 
 export const statusCommand = serverCommand<ServerOptions>(
   'status',
-  'say how the mirror is',
-  'larder status --server https://larder.corp.example',
+  {
+    summary: 'Show the state of the cache and of each upstream host.',
+    examples: ['larder status --server https://larder.corp.example'],
+  },
   async (server, _args, options) => {
     const value = await server.json<Status>('/admin/status');
     const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored, store = {} } = value;

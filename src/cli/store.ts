@@ -3,14 +3,18 @@ import type { Purged } from '../inventory/purge.ts';
 import type { DamagedFile } from '../inventory/verify.ts';
 import type { Server } from './admin-client.ts';
 import { bytes, type Report, serverCommand } from './command.ts';
+import { PATTERNS } from './help.ts';
 import { runJob } from './jobs.ts';
 
-const UNUSED = ['--unused <time>', 'only what nobody has used for so long, such as 90d'] as const;
+const UNUSED = ['--unused <time>', 'only releases that nobody has used for this long, such as 90d'] as const;
 
 export const listCommand = serverCommand<{ unused?: string; quarantined?: true }>(
   'ls [patterns...]',
-  'list what is stored',
-  "larder ls 'registry.terraform.io/hashicorp/*'",
+  {
+    summary: 'List the cached providers, modules, tools and repositories.',
+    arguments: { patterns: PATTERNS },
+    examples: ['larder ls hashicorp/aws', 'larder ls --unused 90d'],
+  },
   async (server, patterns, { unused, quarantined }) => {
     if (quarantined) return listQuarantined(server);
     const query = new URLSearchParams(unused === undefined ? {} : { unused });
@@ -28,7 +32,7 @@ export const listCommand = serverCommand<{ unused?: string; quarantined?: true }
   },
 )
   .option(...UNUSED)
-  .option('--quarantined', 'list the damaged files that verify has moved aside instead');
+  .option('--quarantined', 'list the damaged files that larder verify has moved aside');
 
 async function listQuarantined(server: Server): Promise<Report> {
   const { quarantined } = await server.json<{ quarantined: DamagedFile[] }>('/admin/quarantine');
@@ -45,8 +49,14 @@ interface PurgeOptions {
 
 export const purgeCommand = serverCommand<PurgeOptions>(
   'purge <patterns...>',
-  'remove what fits from the store',
-  "larder purge 'registry.terraform.io/hashicorp/aws < 4.0'",
+  {
+    summary: 'Remove releases from the cache.',
+    details:
+      'Larder downloads them again when a client requests them. To keep a release from clients, use larder block.',
+    arguments: { patterns: PATTERNS },
+    examples: ["larder purge 'registry.terraform.io/hashicorp/aws < 4.0'", "larder purge '*' --unused 90d --dry-run"],
+    exitsWith1: 'there was nothing to remove',
+  },
   async (server, patterns, { platform, unused, pinned, rebind, dryRun }) => {
     const request = { patterns, platform, unused, pinned, rebind, dryRun };
     const value = await server.json<Purged>('/admin/purge', 'POST', request);
@@ -62,16 +72,22 @@ export const purgeCommand = serverCommand<PurgeOptions>(
     return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad, isChanged: !isBad && !dryRun };
   },
 )
-  .option('--platform <os_arch>', 'only the archives of this platform')
+  .option('--platform <os_arch>', 'remove only the archives for this platform')
   .option(...UNUSED)
-  .option('--pinned', 'also what is pinned; the default without --platform and --unused')
-  .option('--no-pinned', 'keep what is pinned')
-  .option('--rebind', 'also let versions of own modules take the commits that their tags have now')
+  .option(
+    '--pinned',
+    'remove pinned releases too; the default without --platform and --unused, but a terminal asks first',
+  )
+  .option('--no-pinned', 'keep pinned releases')
+  .option('--rebind', 'for your own modules: if a git tag has moved, serve its new commit from now on')
   .option('--dry-run', 'show what would be removed, and remove nothing');
 
 export const verifyCommand = serverCommand<{ heal: boolean }>(
   'verify',
-  'read all that is stored again, and replace what is damaged',
-  'larder verify',
+  {
+    summary: 'Check every cached file, and download damaged files again.',
+    examples: ['larder verify'],
+    exitsWith1: 'a file is still damaged, or the job was cancelled',
+  },
   (server, _args, { heal }) => runJob(server, '/admin/verify', { heal }),
-).option('--no-heal', 'only report what is damaged');
+).option('--no-heal', 'only report damaged files');

@@ -9,8 +9,10 @@ import { collect } from './needs.ts';
 
 export const tokensCommand: Command = serverCommand(
   'tokens',
-  'list the tokens that the mirror has issued',
-  'larder tokens',
+  {
+    summary: 'List the tokens that the mirror has issued.',
+    examples: ['larder tokens'],
+  },
   async (server) => {
     const value = await server.json<TokenList>('/admin/tokens');
     const { tokens, jobs = [] } = value;
@@ -34,8 +36,12 @@ export const createTokenCommand: Command = serverCommand<{
   lifetime?: string;
 }>(
   'create-token <name>',
-  'print a new token, which cannot be had again',
-  "larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d",
+  {
+    summary: 'Create a token and print it.',
+    details: 'Save it now, because it cannot be shown again. Without options, the token can only download.',
+    arguments: { name: 'who will use the token; logs and larder usage show this name' },
+    examples: ["larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d"],
+  },
   async (server, [name], { admin, refresh, warm, address: addresses, lifetime }) => {
     const roles = refresh ? ['refresh'] : ['read', ...(warm ? ['warm'] : []), ...(admin ? ['admin'] : [])];
     const request = { name, roles, addresses, lifetime };
@@ -43,21 +49,26 @@ export const createTokenCommand: Command = serverCommand<{
     return { value, rows: [[value.token]], isChanged: true };
   },
 )
-  .option('--address <pattern>', 'what it may read or refresh; may be repeated; by default everything', collect)
-  .option('--warm', 'let it also run larder warm, for what it may read')
-  .option('--admin', 'let it change everything, whatever --address says')
+  .option('--address <pattern>', 'limit the token to these addresses (repeatable); by default all', collect)
+  .option('--warm', 'also allow larder warm, for the addresses that the token can read')
+  .option('--admin', 'allow every command; --address does not limit an admin')
   .addOption(
-    new Option('--refresh', 'let it announce new tags of own modules, and do nothing else').conflicts([
+    new Option('--refresh', 'allow only larder refresh and the webhook for your own modules').conflicts([
       'admin',
       'warm',
     ]),
   )
-  .option('--lifetime <time>', 'by default 90d, at most 730d');
+  .option('--lifetime <time>', 'how long the token is valid: 90d by default, 730d at most');
 
 export const revokeTokenCommand: Command = serverCommand(
   'revoke-token <tokens...>',
-  'revoke tokens by their ID or their secret, or all that have a name, also those of CI jobs',
-  'larder revoke-token renovate',
+  {
+    summary: 'Revoke tokens.',
+    arguments: {
+      tokens: 'the ID or the secret of a token, or a name to revoke all of its tokens, including those of CI jobs',
+    },
+    examples: ['larder revoke-token renovate'],
+  },
   async (server, names) => {
     if (names.some(isJobToken)) {
       const hint = 'larder tokens lists the names, and GET /admin/whoami with the token tells its own';

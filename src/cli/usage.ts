@@ -2,14 +2,18 @@ import type { Command } from 'commander';
 import type { UsageReport } from '../activity/usage.ts';
 import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
+import { PATTERNS } from './help.ts';
 
 /** As many rows as a server keeps. */
 const ALL = 20_000;
 
 export const usageCommand: Command = serverCommand(
   'usage [patterns...]',
-  'list who has downloaded what, the latest first',
-  "larder usage 'registry.terraform.io/hashicorp/aws < 5.0'",
+  {
+    summary: 'Show who has downloaded which release, the latest first.',
+    arguments: { patterns: PATTERNS },
+    examples: ["larder usage 'hashicorp/aws < 5.0'"],
+  },
   async (server, patterns) => {
     const value = await readUsage(server, patterns, ALL);
     return { value, rows: describeUsage(value) };

@@ -8,8 +8,18 @@ import { type NeedOptions, readNeeds, withNeeds } from './needs.ts';
 export const warmCommand = withNeeds(
   serverCommand<NeedOptions & { detach?: true; server?: string }>(
     'warm [paths...]',
-    'fetch what configurations, lock files and version files need, or what the options list',
-    'larder warm ./infrastructure --platform linux_amd64 --platform darwin_arm64',
+    {
+      summary: 'Download what your projects need into the cache.',
+      details:
+        'Larder reads configurations, lock files and version files, and fetches the providers, modules and tools that they name.',
+      arguments: { paths: 'directories or files to read, or - for standard input; by default the current directory' },
+      examples: [
+        'larder warm ./infrastructure --platform linux_amd64 --platform darwin_arm64',
+        "larder warm --provider 'hashicorp/aws ~> 5.0' --detach",
+      ],
+      exitsWith1: 'an item failed, a file could not be checked, or the job was cancelled',
+      role: 'warm',
+    },
     async (server, paths, options) => {
       if (options.detach && !options.server)
         throw new LarderError('INVALID_REQUEST', '--detach needs --server, or the job would end with this command');
@@ -19,4 +29,4 @@ export const warmCommand = withNeeds(
       return { value, rows: [[value.job]], notes, isChanged: true };
     },
   ),
-).option('--detach', 'print the ID of the job, and do not wait for it');
+).option('--detach', 'start the job, print its ID and return; follow it with larder jobs');

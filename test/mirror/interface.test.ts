@@ -9,6 +9,7 @@ import { upgradeSettings } from '../../src/settings/earlier-names.ts';
 import { schema } from '../../src/settings/schema.ts';
 import { isTree, type Tree } from '../../src/terraform/yaml.ts';
 import { addEarlierMetrics } from '../../src/upgrade/metrics.ts';
+import { writeCommandsPage } from '../support/commands-page.ts';
 import { program, startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';
 
@@ -100,17 +101,7 @@ test('every released metric keeps its type and its labels', () => {
 });
 
 test('docs/commands.md is current; `npm run docs` writes it', async () => {
-  const describe = (command: Command): string => {
-    let help = '';
-    const writeOut = (text: string): void => {
-      help += text;
-    };
-    command.configureOutput({ writeOut, getOutHelpWidth: () => 120, getOutHasColors: () => false }).outputHelp();
-    return `## larder${command === program ? '' : ` ${command.name()}`}\n\n\`\`\`text\n${help}\`\`\`\n`;
-  };
-  const sections = [program, ...program.commands].map(describe);
-  const page = ['# Commands\n\nGenerated from `--help` by `npm run docs`.\n', ...sections].join('\n');
-  await expect(page).toMatchFileSnapshot('../../docs/commands.md');
+  await expect(writeCommandsPage(program)).toMatchFileSnapshot('../../docs/commands.md');
 });
 
 test('docs/metrics.md is current; `npm run docs` writes it', async () => {

@@ -1,0 +1,54 @@
+/** Generates docs/commands.md from the descriptions that `--help` shows. */
+
+import type { Command, Option } from 'commander';
+import { sharedOptions } from '../../src/cli/command.ts';
+import { PATTERNS, SHARED_OPTIONS, Subcommand } from '../../src/cli/help.ts';
+
+export function writeCommandsPage(program: Command): string {
+  const help = program.createHelp();
+  const commands = help.visibleCommands(program).filter((command) => command instanceof Subcommand);
+  const groups = help.groupItems(commands, commands, (command) => command.helpGroup().replace(/:$/, ''));
+  const describeOption = (option: Option): string => item(option.flags, help.optionDescription(option));
+
+  const describe = (command: Subcommand): string[] => {
+    const { examples, exitsWith1, role } = command.about;
+    const usage = [command.name(), command.usage().replace('[options]', '').trim()].join(' ').trim();
+    const facts = [
+      ...command.aliases().map((alias) => `Also \`larder ${alias}\`.`),
+      ...(role && role !== 'admin' ? [`The role \`${role}\` is enough.`] : []),
+      ...(exitsWith1 ? [`Exit code 1: ${exitsWith1}.`] : []),
+    ];
+    const args = command.registeredArguments.filter(({ description }) => description && description !== PATTERNS);
+    const options = command.options.filter((option) => !option.hidden && option.helpGroupHeading !== SHARED_OPTIONS);
+    const items = [...args.map((arg) => item(arg.name(), arg.description)), ...options.map(describeOption)];
+    return [
+      `### ${command.name()}`,
+      `\`larder ${usage}\`: ${prose([command.description(), ...facts].join(' '))}`,
+      ['```sh', ...examples, '```', ...items].join('\n'),
+    ];
+  };
+
+  const link = (command: Command): string => `[\`${command.name()}\`](#${command.name()})`;
+  const local = commands.filter(({ about }) => !about.role).map((command) => `\`${command.name()}\``);
+  const blocks = [
+    '# Commands',
+    'Generated from `larder --help` by `npm run docs`.',
+    Array.from(groups, ([heading, members]) => `- ${heading}: ${members.map(link).join(', ')}`).join('\n'),
+    '## Shared options',
+    `All commands take these options, except ${new Intl.ListFormat('en-GB').format(local)}.`,
+    sharedOptions('admin, unless the command below names another role').map(describeOption).join('\n'),
+    `A pattern is ${prose(PATTERNS)}.`,
+    'The exit code is 0 for success and 2 if the command could not run. Each command below says when it is 1.',
+    ...[...groups].flatMap(([heading, members]) => [`## ${heading}`, ...members.flatMap(describe)]),
+  ];
+  return `${blocks.join('\n\n')}\n`;
+}
+
+function item(term: string, description: string): string {
+  return `- \`${term}\`: ${prose(description)}`;
+}
+
+/** Sets quoted values, flags, variables and wildcards as code. */
+function prose(text: string): string {
+  return text.replace(/(?<![\w`])(?:(['"]).+?\1|--[a-z\d-]+|LARDER_\w+|\*)(?![\w`])/g, '`$&`');
+}
