@@ -17,8 +17,8 @@ import { Manual } from './manual.tsx';
 import { Overview } from './overview.tsx';
 import type { PageProps } from './page.ts';
 import { Seal } from './seal.tsx';
+import { SearchBar } from './search-bar.tsx';
 import { SignIn } from './sign-in.tsx';
-import { Stored } from './stored.tsx';
 import { Tokens } from './tokens.tsx';
 
 interface Page {
@@ -35,7 +35,6 @@ const PAGES: readonly Page[] = [
   { title: 'Gaps', View: Gaps, role: 'read' },
   { title: 'Manual', View: Manual },
   { title: 'Overview', View: Overview, role: 'admin' },
-  { title: 'Stored', View: Stored, role: 'admin' },
   { title: 'Jobs', View: Jobs, role: 'admin' },
   { title: 'Failures', View: Failures, role: 'admin' },
   { title: 'Blocks', View: Blocks, role: 'admin' },
@@ -85,6 +84,8 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
   const { value: user, error } = useData<User>(session ? 'whoami' : undefined);
   const isAdmin = user?.isAdmin ?? false;
   const roles = { read: user !== undefined || !connection.needsToken, admin: isAdmin };
+  // Stored was a page of its own until 0.4. Browse takes the same parameters.
+  if (/^#\/stored\b/.test(location.hash)) history.replaceState(null, '', location.hash.replace('stored', 'browse'));
   const [, asked, id = ''] = /^#\/([^/?]*)\/?([^?]*)/.exec(location.hash) ?? [];
   const find = (path?: string): Page | undefined => PAGES.find(({ title }) => title.toLowerCase() === path);
   const page = find(asked) ?? (find(isAdmin ? 'overview' : session ? 'browse' : 'connect') as Page);
@@ -95,8 +96,10 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
   const main = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
     if (visit > 0) main.current?.focus();
+    // On a narrow screen the menu is one row that scrolls sideways.
+    document.querySelector('header [aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
     scrollTo(0, 0);
-  }, [visit]);
+  }, [visit, isAdmin]);
   useEffect(() => {
     document.title = `${needsSignIn ? 'Sign in' : id || page.title} – ${connection.name ?? 'Larder'}`;
   });
@@ -128,6 +131,7 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
             {connection.version}
           </a>
         </div>
+        <SearchBar key={visit} isOnResults={page.View === Browse && !id && !needsSignIn} />
         <nav aria-label="Pages">
           {PAGES.filter(({ role }) => role !== 'admin').map(link)}
           {isAdmin && <span class="note">Operate</span>}

@@ -8,7 +8,7 @@ import { ModuleVersion } from './module-version.tsx';
 import { type PageProps, useParameters } from './page.ts';
 import { Release } from './release.tsx';
 import { Search } from './search.tsx';
-import { purge } from './stored.tsx';
+import { CacheMaintenance, purge } from './stored.tsx';
 import { ToolRelease } from './tool-release.tsx';
 import { Usage } from './usage.tsx';
 import { VersionList } from './version-list.tsx';
@@ -27,6 +27,7 @@ export function Browse(props: PageProps): VNode {
         </p>
       )}
       <Search registries={props.connection.registries} isByName />
+      {props.isAdmin && <CacheMaintenance />}
     </>
   );
 }
@@ -197,7 +198,7 @@ function Actions({ kind, address, row, registries, onChange }: ActionsProps): VN
       {stored && !stored.pinned && (
         <Action name="Pin" run={() => json('PUT', 'pins', { patterns: [pattern] }).then(onChange)} />
       )}
-      {stored && <Action name="Remove" run={() => purge(pattern).then(onChange)} />}
+      {stored && <Action name="Remove" run={() => purge([pattern]).then(onChange)} />}
       {withheld && !withheld.isBlocked && (
         <a class="button" href={withQuery('#/cooldown', { pattern })}>
           Let in…

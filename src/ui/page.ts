@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Connection } from '../connect/snippets.ts';
 import { withQuery } from './api.ts';
 
@@ -15,14 +15,22 @@ export function linkTo(address: string, version?: string): string {
   return withQuery(`#/browse/${address}`, { version });
 }
 
-/** Keeps state in the URL, so that links and the back button restore it. */
+/** Keeps state in the URL, so that links and the back button restore it. All components that call this share the state. */
 export function useParameters<T extends Record<string, string>>(defaults: T): [T, (change: Partial<T>) => void] {
-  const [path = '', query] = location.hash.split('?');
-  const [given, setGiven] = useState<Partial<T>>(Object.fromEntries(new URLSearchParams(query)) as T);
+  const [given, setGiven] = useState(readParameters);
+  useLayoutEffect(() => {
+    const readAgain = (): void => setGiven(readParameters());
+    addEventListener('parameters', readAgain);
+    return () => removeEventListener('parameters', readAgain);
+  }, []);
   const update = (change: Partial<T>): void => {
-    const next = { ...given, ...change };
-    history.replaceState(null, '', withQuery(path || '#/', next));
-    setGiven(next);
+    const [path] = location.hash.split('?');
+    history.replaceState(null, '', withQuery(path || '#/', { ...readParameters(), ...change }));
+    dispatchEvent(new Event('parameters'));
   };
   return [{ ...defaults, ...given }, update];
+}
+
+function readParameters(): Record<string, string> {
+  return Object.fromEntries(new URLSearchParams(location.hash.split('?')[1]));
 }

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { Found, SearchResult } from '../inventory/search.ts';
 import { useData, withQuery } from './api.ts';
-import { Address, Choice, Failure, Field, Loading, plural } from './components.tsx';
+import { Address, Choice, Failure, Loading, plural } from './components.tsx';
 import { linkTo, useParameters } from './page.ts';
 import { type Column, Pager, Table } from './table.tsx';
 
@@ -35,14 +35,6 @@ export function Search({ columns, registries, isByName }: SearchProps): VNode {
   return (
     <>
       <div class="bar">
-        <Field
-          name="Search"
-          type="search"
-          example="aws, or an address such as hashicorp/aws"
-          isWide
-          value={view.query}
-          onChange={(query) => change({ query, offset: '' })}
-        />
         <Choice
           name="Kind"
           options={KIND_CHOICES.map(([, label]) => label)}

@@ -1,37 +1,22 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { PinList } from '../admin/pins.ts';
-import type { Found } from '../inventory/search.ts';
 import { json, startJob, useData } from './api.ts';
-import { Action, bytes, Failure, Field, Form, Time } from './components.tsx';
-import type { PageProps } from './page.ts';
-import { Search } from './search.tsx';
+import { Action, Failure, Field, Form } from './components.tsx';
 import { type Column, Table } from './table.tsx';
 
-/** Removes what fits a pattern from the store, if the operator confirms it. */
-export async function purge(pattern: string): Promise<void> {
-  if (confirm(`Remove ${pattern} from the store?`)) await json('POST', 'purge', { patterns: [pattern] });
+/** Removes the versions that match the patterns from the cache, if the operator confirms it. */
+export async function purge(patterns: readonly string[]): Promise<void> {
+  if (confirm(`Remove ${patterns.join(' and ')} from the cache?`)) await json('POST', 'purge', { patterns });
 }
 
-/** Shows what takes the room in the store, and what is pinned. */
-export function Stored({ connection }: PageProps): VNode {
-  const columns = (reload: () => void): Column<Found>[] => [
-    { name: 'Size', sort: 'bytes', type: 'number', cell: (found) => bytes(found.bytes) },
-    { name: 'Last used', sort: 'usedAt', type: 'number', cell: ({ usedAt }) => <Time iso={usedAt} /> },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: ({ address }) => <Action name="Remove" to={address} run={() => purge(address).then(reload)} />,
-    },
-  ];
+/** The part of Browse that only operators see: the pins, and the check of all cached files. */
+export function CacheMaintenance(): VNode {
   return (
     <>
-      <h1>Stored</h1>
-      <p class="lead">Open a name to see who downloads it, and to pin, remove or block a version.</p>
-      <Search columns={columns} registries={connection.registries} />
       <Pins />
-      <h2>Verify</h2>
-      <p class="lead">Reads everything that is stored again, and replaces what is damaged.</p>
+      <h2>Verify the cache</h2>
+      <p class="lead">Larder checks every cached file against its hash, and downloads damaged files again.</p>
       <Action name="Verify all files" run={() => startJob('verify')} />
     </>
   );
@@ -53,7 +38,7 @@ function Pins(): VNode {
   return (
     <>
       <h2>Pinned</h2>
-      <p class="lead">What fits one of these patterns stays when the disk limit is reached.</p>
+      <p class="lead">When the cache reaches its disk limit, Larder keeps the versions that match these patterns.</p>
       <Failure message={error} />
       <Table columns={columns} items={value?.patterns ?? []} keyOf={(pattern) => pattern} />
       <Form action="Pin" isMain={false} run={() => change('PUT', added.trim()).then(() => setAdded(''))}>

@@ -148,7 +148,7 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   await page.getByText('1 of 1 item').waitFor();
   expect(await download()).toBe(200);
 
-  for (const name of ['Stored', 'acme/bad', 'Block…']) await follow(name);
+  for (const name of ['Browse', 'acme/bad', 'Block…']) await follow(name);
   await page.getByRole('row', { name: /acme\/bad.*anonymous/ }).waitFor();
   expect(await page.getByLabel('Pattern').inputValue()).toBe('*/acme/bad 1.0.0');
   await page.getByLabel('Reason').fill('<b>deletes</b> volumes');
