@@ -21,7 +21,7 @@ trustedProxies: []                 # reverse proxies and load balancers whose X-
 data: ./data                       # also LARDER_DATA
 storeId: null                      # the ID that `larder status` shows. Larder then refuses to start with an empty or another store.
                                    # Also LARDER_STORE_ID
-sealed: false                      # true: no upstream is asked, and `larder seal --off` is refused
+sealed: false                      # true: no upstream is asked, and `larder unseal` is refused
 
 redis:
   url: null                        # redis:// or rediss://; replicas share it, and the data directory or a bucket. Also REDIS_URL

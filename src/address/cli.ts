@@ -77,8 +77,13 @@ export class Cli {
 /** The two CLIs that run `init`. */
 export const CLIS = { terraform: Cli.TERRAFORM, tofu: Cli.TOFU };
 
+/** Returns the name of a CLI's command: users also write `opentofu` for `tofu`. */
+export function commandName(name: string): string {
+  return name === 'opentofu' ? Cli.TOFU.name : name;
+}
+
 /** These names mean a CLI even where they could also name a provider, as in a warm list without sections. */
-export const WELL_KNOWN_CLIS: readonly string[] = ['terraform', 'tofu', 'packer', 'sentinel', 'tfpolicy'];
+export const WELL_KNOWN_CLIS: readonly string[] = ['terraform', 'tofu', 'opentofu', 'packer', 'sentinel', 'tfpolicy'];
 
 /** Returns the edition in a version or in constraints, such as `+ent` or `+ent.hsm`; empty for the usual one. */
 export function editionOf(text: string): string {

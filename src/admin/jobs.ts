@@ -4,7 +4,15 @@ import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { type Job, type JobSummary, type Jobs, jobSchema, jobSummarySchema } from '../jobs/jobs.ts';
+import {
+  type Job,
+  type JobResponse,
+  type JobSummary,
+  type Jobs,
+  jobResponseSchema,
+  jobSummarySchema,
+} from '../jobs/jobs.ts';
+import { countFailures, outcomeOf } from '../jobs/outcome.ts';
 import type { Infer } from '../schemas.ts';
 
 /** How often the events of a job tell what has changed. */
@@ -15,28 +23,28 @@ export const startedJobSchema = z.object({ job: z.string().describe('The ID of t
 export type StartedJob = Infer<typeof startedJobSchema>;
 
 export function jobRoutes(jobs: Jobs): Route[] {
-  /** A client with the role warm gets only the jobs that were started under its name. @throws NOT_FOUND, FORBIDDEN */
+  /** @throws NOT_FOUND, FORBIDDEN */
   const getOwn = async (id: string, res: Response): Promise<Job> => {
-    const [job, { name, isAdmin }] = [await jobs.get(id), clientOf(res)];
-    if (isAdmin || job.startedBy?.name === name) return job;
-    throw new LarderError('FORBIDDEN', `${name} has not started this job`);
+    const job = await jobs.get(id);
+    if (isVisible(job, res)) return job;
+    throw new LarderError('FORBIDDEN', `${clientOf(res).name} has not started this job`);
   };
   return [
     route({
       method: 'get',
       path: '/jobs',
       summary: 'List the jobs, the newest first',
-      role: 'admin',
+      role: 'warm',
       answer: z.array(jobSummarySchema),
-      handle: async () => (await jobs.list()).map(summarize),
+      handle: async ({ res }) => (await jobs.list()).filter((job) => isVisible(job, res)).map(summarize),
     }),
     route({
       method: 'get',
       path: '/jobs/:id',
       summary: 'Get a job with its items',
       role: 'warm',
-      answer: jobSchema,
-      handle: ({ params, res }) => getOwn(params.id, res),
+      answer: jobResponseSchema,
+      handle: async ({ params, res }) => withOutcome(await getOwn(params.id, res)),
     }),
     route({
       method: 'post',
@@ -76,9 +84,20 @@ export function jobRoutes(jobs: Jobs): Route[] {
   ];
 }
 
-function summarize({ items, problems, ...job }: Job): JobSummary {
-  const failed = items.filter(({ state }) => state === 'failed');
-  return { ...job, size: items.length, failures: failed.length + problems.length };
+/** A client with the role warm sees only the jobs that were started under its name. */
+function isVisible({ startedBy }: Job, res: Response): boolean {
+  const { name, isAdmin } = clientOf(res);
+  return isAdmin || startedBy?.name === name;
+}
+
+function withOutcome(job: Job): JobResponse {
+  const downloads = job.state === 'running' ? job.downloads : undefined; // a cancelled job was saved in the middle of them
+  return { ...job, downloads, outcome: outcomeOf(job.state, countFailures(job)) };
+}
+
+function summarize(job: Job): JobSummary {
+  const { items, problems: _problems, downloads: _downloads, ...summary } = withOutcome(job);
+  return { ...summary, size: items.length, failures: countFailures(job) };
 }
 
 /** Sends each item, and again whenever it changes. Ends with the job, or with this replica. */

@@ -19,6 +19,9 @@ export interface Artifact extends Place {
   hash(sha256: string): string | ((descriptor: number) => Promise<string>);
 }
 
+/** Is called for each chunk of a download. @param size of the whole file, if the upstream has told it */
+export type OnBytes = (count: number, size?: number) => void;
+
 export interface Incoming {
   readonly body: AsyncIterable<Uint8Array>;
   readonly offset: number;

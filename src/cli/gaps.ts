@@ -75,7 +75,7 @@ function reportGaps(gaps: Gaps): Report {
   if (missing.some(({ code }) => code === 'SEALED'))
     rows.push(
       [''],
-      ['This fetches what is not stored (if the mirror is sealed, run larder seal --off first):'],
+      ['This fetches what is not stored (if the mirror is sealed, run larder unseal first):'],
       [`  ${warmInstead(process.argv)}`],
     );
   return { value: gaps, rows, isBad, isChanged: false };

@@ -17,7 +17,7 @@ import { loginCommand, logoutCommand } from './login.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
 import { printError } from './print.ts';
 import { refreshCommand } from './refresh.ts';
-import { sealCommand } from './seal.ts';
+import { sealCommand, unsealCommand } from './seal.ts';
 import { serveCommand } from './serve.ts';
 import { statusCommand } from './status.ts';
 import { listCommand, purgeCommand, verifyCommand } from './store.ts';
@@ -31,7 +31,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   'Fill the cache:': [warmCommand, gapsCommand, refreshCommand],
   'Manage the cache:': [listCommand, usageCommand, pinCommand, unpinCommand, purgeCommand, verifyCommand],
   'Control which versions clients get:': [blockCommand, allowCommand],
-  'Work without the internet:': [sealCommand, exportCommand, importCommand],
+  'Work without the internet:': [sealCommand, unsealCommand, exportCommand, importCommand],
   'Manage access:': [
     loginCommand,
     logoutCommand,

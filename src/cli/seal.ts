@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 import type { SealStatus } from '../policy/seal.ts';
-import { serverCommand } from './command.ts';
+import type { Server } from './admin-client.ts';
+import { type Report, serverCommand } from './command.ts';
 
 export const sealCommand = serverCommand<{ off?: true; status?: true }>(
   'seal',
@@ -11,14 +12,24 @@ export const sealCommand = serverCommand<{ off?: true; status?: true }>(
     exitsWith1: 'with --status, the mirror is not sealed',
   },
   async (server, _args, { off, status }) => {
-    if (status) {
-      const value = await server.json<SealStatus>('/admin/seal');
-      return { value, rows: [[value.sealed ? 'sealed' : 'not sealed']], isBad: !value.sealed };
-    }
-    const value = await server.json<SealStatus>('/admin/seal', 'PUT', { sealed: !off });
-    const outcome = value.sealed ? 'sealed: no registry is asked any more' : 'registries are asked again';
-    return { value, rows: [[outcome]], isChanged: true };
+    if (!status) return setSeal(server, !off);
+    const value = await server.json<SealStatus>('/admin/seal');
+    return { value, rows: [[value.sealed ? 'sealed' : 'not sealed']], isBad: !value.sealed };
   },
 )
-  .option('--off', 'ask registries again')
-  .addOption(new Option('--status', 'change nothing; exit with 1 unless the mirror is sealed').conflicts('off'));
+  .addOption(new Option('--off').hideHelp())
+  .addOption(new Option('--status', 'only show whether the mirror is sealed').conflicts('off'));
+
+export const unsealCommand = serverCommand(
+  'unseal',
+  { summary: 'Let a sealed mirror send requests to registries again.', examples: ['larder unseal'] },
+  (server) => setSeal(server, false),
+);
+
+async function setSeal(server: Server, sealed: boolean): Promise<Report> {
+  const value = await server.json<SealStatus>('/admin/seal', 'PUT', { sealed });
+  const outcome = value.sealed
+    ? 'sealed: the mirror serves only from its cache'
+    : 'unsealed: the mirror sends requests to registries again';
+  return { value, rows: [[outcome]], isChanged: true };
+}

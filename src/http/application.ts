@@ -57,9 +57,13 @@ export function application(
   router.get('/connect.json', async (req, res) => res.json(await describe(req)));
   router.use(setup(programDirectory, access, describe, readAuthority));
   for (const cli of ['terraform', 'tofu'] as const) {
-    router.get(`/renovate/${cli}.json`, (req, res) => {
-      res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
-    });
+    const names = cli === 'tofu' ? [cli, 'opentofu'] : [cli];
+    router.get(
+      names.map((name) => `/renovate/${name}.json`),
+      (req, res) => {
+        res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
+      },
+    );
   }
   if (hasOwnAuthority) {
     router.get('/ca.pem', async (_req, res) =>

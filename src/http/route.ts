@@ -95,5 +95,8 @@ export function parse<Schema extends Payload>(
 ): z.output<Schema> {
   const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
   if (!error) return data as z.output<Schema>;
-  throw new LarderError('INVALID_REQUEST', `the ${part} of the request is wrong:\n${z.prettifyError(error)}`);
+  const faults = error.issues.map(
+    ({ path, message }) => `${z.core.toDotPath(path) || `the ${part} of the request`} is not valid: ${message}`,
+  );
+  throw new LarderError('INVALID_REQUEST', faults.join('; '));
 }

@@ -11,6 +11,7 @@ import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 import { withoutToolSecrets } from '../terraform/request.ts';
 import { isRequest, KeptNeeds, needsPath, type RecordNeeds } from './kept-needs.ts';
+import { OUTCOMES } from './outcome.ts';
 
 /** An operation replaces the fields of its job while it runs. */
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
@@ -22,10 +23,19 @@ export const itemProgressSchema = itemSchema.partial({ subject: true }).extend({
 });
 export type ItemProgress = Infer<typeof itemProgressSchema>;
 
+const runningDownloadSchema = z.object({
+  item: z.string(),
+  bytes: z.number().describe('How many bytes have arrived'),
+  size: z.number().optional().describe('How many bytes are expected, if that is known'),
+});
+export type RunningDownload = Writable<Infer<typeof runningDownloadSchema>>;
+
 /** How far a job has come. A warm job gets its clients, platforms and notes when its plan is complete. */
 const progressSchema = coverageSchema.partial().extend({
   items: z.array(itemProgressSchema),
   problems: coverageSchema.shape.problems,
+  downloadedBytes: z.number().optional().describe('How many bytes a warm job has downloaded, without git repositories'),
+  downloads: z.array(runningDownloadSchema).optional().describe('What a running warm job is downloading now'),
 });
 export type Progress = Writable<Infer<typeof progressSchema>>;
 
@@ -39,13 +49,19 @@ export const jobSchema = progressSchema.extend({
   heal: z.boolean().optional().describe('Of verify: false when damaged files are only reported'),
   name: z.string().optional().describe('What the job fetches. Jobs of earlier releases have no name'),
   startedBy: starterSchema.optional().describe('Missing for operators and for the mirror itself'),
-  state: z.enum(['running', 'done', 'cancelled']),
+  state: z.enum(['running', 'done', 'cancelled']).describe('A job is done also when it has failed; see outcome'),
   startedAt: time,
   updatedAt: time.describe('When the job was last saved: each second while a replica works on it'),
 });
 export type Job = Writable<Infer<typeof jobSchema>>;
 
-export const jobSummarySchema = jobSchema.omit({ items: true, problems: true }).extend({
+/** A job as the API returns it. */
+export const jobResponseSchema = jobSchema.extend({
+  outcome: z.enum(OUTCOMES).describe('A job has failed if any item has failed or any file could not be checked'),
+});
+export type JobResponse = Infer<typeof jobResponseSchema>;
+
+export const jobSummarySchema = jobResponseSchema.omit({ items: true, problems: true, downloads: true }).extend({
   size: z.number().describe('How many items the job has'),
   failures: z.number().describe('How many items have failed or were not checked'),
 });
@@ -147,7 +163,10 @@ export class Jobs {
     const own = this.own.get(id);
     if (own) return own;
     const text = /^[\w-]+$/.test(id) ? await this.files.readText(`${JOBS}/${id}.json`) : undefined;
-    if (text === undefined) throw new LarderError('NOT_FOUND', `there is no job ${JSON.stringify(id.slice(0, 100))}`);
+    if (text === undefined)
+      throw new LarderError('NOT_FOUND', `there is no job ${JSON.stringify(id.slice(0, 100))}`, {
+        hint: `larder jobs lists the jobs; the mirror keeps the last ${KEPT_JOBS}`,
+      });
     const job = parseJob(id, text);
     return job.state === 'running' && !(await this.isWanted(id)) ? { ...job, state: 'cancelled' } : job;
   }

@@ -1,3 +1,4 @@
+import type { OnBytes } from '../cache/artifact.ts';
 import type { OpenFile } from '../storage/files.ts';
 
 /** A file for clients: an artifact, or the files of a commit. */
@@ -9,7 +10,7 @@ export interface Download {
   /** Fetches the file unless it is stored. */
   open(): Promise<OpenFile>;
   /** Like `open`, but does not read the file. It also counts as a use. Resolves when the file is stored. */
-  store(): Promise<void>;
+  store(onBytes?: OnBytes): Promise<void>;
   /** Asks the upstream for the file, in case the client comes for it within seconds. */
   beginEarly?(): void;
   /** Returns a URL of the bucket for a stored file, with `s3.redirect`. */

@@ -67,7 +67,7 @@ export class RequestStore {
       size: stored?.size,
       sha256: stored?.sha256,
       open: () => artifacts.open(artifact),
-      store: () => artifacts.store(artifact),
+      store: (onBytes) => artifacts.store(artifact, onBytes),
       beginEarly: () => {
         if (!stored && !this.outage && !this.view.isSealed()) artifacts.beginEarly(artifact);
       },

@@ -14,6 +14,9 @@ export interface Item {
   find(): Promise<Pick<Download, 'size' | 'store'>>;
 }
 
+/** Downloads an item unless it is stored. @param item its name */
+export type StoreItem = (item: string, download: Pick<Download, 'size' | 'store'>) => Promise<void>;
+
 /**
  * Is called once for each item.
  * @param neededBy the first root modules that need the item; the set grows until the plan is complete
@@ -48,6 +51,11 @@ export class Findings {
 
   get isEmpty(): boolean {
     return this.neededBy.size === 0 && this.reported.size === 0;
+  }
+
+  /** Returns whether any item is at this host. */
+  hasItemAt(hostname: string): boolean {
+    return [...this.neededBy.keys()].some((item) => item.startsWith(`${hostname}/`));
   }
 
   /** @param root the directory or file that needs the item; empty for what operators list themselves */

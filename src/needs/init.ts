@@ -35,6 +35,9 @@ export interface InitContext {
   readonly recording: Recording | undefined;
 }
 
+const REMOTE_STATE = 'remote state is not read, and may need further providers; a lock file would name them';
+const VARIABLES = 'a source or a version depends on a variable; values from -var and TF_VAR_ are not seen';
+
 const MAX_DEPTH = 50;
 const MAX_CALLS = 10_000;
 
@@ -46,6 +49,7 @@ export class Init {
   private calls = 0;
   /** Whether a remote state, or a module that was not read, may need more providers. */
   private mayNeedMore = false;
+  private hasBackend = false;
   /** Where the backend `local` of the root module keeps the state. */
   private statePath: string | undefined;
   private readonly recorded: RecordedInit | undefined;
@@ -71,6 +75,8 @@ export class Init {
     await this.follow(place, rootInputs(files, parser, unit), 0);
     findings.report(this.providers.addStates(files));
     if (!files.has(LOCK_FILE)) this.requireState(request);
+    const hasRemoteState = unit?.hasBackend || (this.hasBackend && this.statePath === undefined);
+    if (hasRemoteState && !files.has(LOCK_FILE)) findings.notes.add(REMOTE_STATE);
     await this.addLocked(files.get(LOCK_FILE), this.mayNeedMore);
     await this.addProviders();
   }
@@ -179,7 +185,10 @@ export class Init {
       },
     });
     findings.report(problems);
-    if (depth === 0) this.statePath = statePath;
+    if (depth === 0) {
+      this.statePath = statePath;
+      this.hasBackend = hasBackend;
+    }
     if (problems.length > 0 || (hasBackend && depth === 0)) this.mayNeedMore = true;
     for (const { provider, constraints } of providers) this.providers.add(provider, constraints);
     for (const { file, name, source, version, inputs } of modules) {
@@ -191,6 +200,7 @@ export class Init {
       }
     }
     if (!usesInputs) this.settled.add(id);
+    else if (depth === 0) findings.notes.add(VARIABLES);
   }
 
   /**

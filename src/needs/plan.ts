@@ -16,7 +16,7 @@ import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
 import { generateStacks } from '../terraform/terragrunt-stack.ts';
 import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../terraform/warm-list.ts';
-import { Findings, type OnItem } from './findings.ts';
+import { Findings, type OnItem, type StoreItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
 import { Programs } from './programs.ts';
 import type { JobNeeds, Recording } from './recorded.ts';
@@ -37,14 +37,16 @@ export interface PlanOptions extends Planning {
   readonly comparesHashes?: boolean;
   /** Receives the progress as text, such as `12 of 200 directories read`. */
   readonly onProgress?: (text: string) => void;
+  /** Stores the modules that have to be read, for a job that shows its downloads. */
+  readonly store?: StoreItem;
   /** Receives what the request needs, before any version is chosen. */
   readonly recording?: Recording;
 }
 
 const CLI_OF_CLIENT = { terraform: Cli.TERRAFORM, opentofu: Cli.TOFU };
 
-const NOT_SEEN = 'remote state, -var and TF_VAR_ are not seen; a lock file covers the providers of a remote state';
-const BOTH_CLIENTS = 'where nothing tells the client, both are covered; --client or warm.client names one';
+const BOTH_CLIENTS =
+  'it is not known whether you use Terraform or OpenTofu, so both registries are covered; to cover only one, choose a client or set warm.client';
 
 /**
  * Finds what a job would download, in the versions that `init` and version managers would choose. Fetches modules, to read what they need.
@@ -90,6 +92,8 @@ async function readLists(needs: Needs, { workers, signal }: PlanOptions): Promis
 
 class Planner {
   private readonly clients = new Set<CliName>();
+  /** Whether both clients are covered only because nothing says which one is used. */
+  private isClientUnknown = false;
   private readonly platforms: readonly Platform[];
   private readonly context: InitContext;
   private readonly programs: Programs;
@@ -103,7 +107,7 @@ class Planner {
     const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
     this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
     const parser = new Parser(workers, signal);
-    const resolver = new Resolver(mirror, parser, this.platforms, signal);
+    const resolver = new Resolver(mirror, parser, this.platforms, signal, options.store);
     this.context = {
       parser,
       resolver,
@@ -138,7 +142,6 @@ class Planner {
     }
     const opened = new Set([...stacks.opened.flat(), ...roots.flatMap(({ unit }) => unit?.opened ?? [])]);
     findings.report(findUnread(tree, roots, opened));
-    if (roots.length > 0) findings.notes.add(NOT_SEEN);
     return opened;
   }
 
@@ -196,6 +199,8 @@ class Planner {
     // A request that needs nothing probably names the wrong files.
     if (findings.isEmpty && !programs.hasFiles)
       findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
+    if (this.isClientUnknown && CLI_NAMES.every((cli) => findings.hasItemAt(DEFAULT_HOSTS[cli])))
+      findings.notes.add(BOTH_CLIENTS);
     // The answer names a CLI as a client only if it has no other: the configurations were not checked for that CLI.
     const installed = CLI_NAMES.filter((cli) => programs.clis.has(CLI_OF_CLIENT[cli].name));
     if (this.clients.size === 0) for (const cli of installed) this.clients.add(cli);
@@ -220,7 +225,7 @@ class Planner {
     const named = this.needs.client ?? warm.client;
     const mirrored = CLI_NAMES.filter((cli) => Object.hasOwn(upstreams.hosts, DEFAULT_HOSTS[cli]));
     const clients = named ? [named] : ([told, mirrored].find(({ length }) => length > 0) ?? CLI_NAMES);
-    if (clients !== told && clients.length > 1) this.findings.notes.add(BOTH_CLIENTS);
+    if (clients !== told && clients.length > 1) this.isClientUnknown = true;
     for (const cli of clients) this.clients.add(cli);
     return clients;
   }

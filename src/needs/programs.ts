@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { CLIS, Cli, HASHICORP } from '../address/cli.ts';
+import { CLIS, Cli, commandName, HASHICORP } from '../address/cli.ts';
 import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { LarderError } from '../errors.ts';
 import { explainHiddenOwner, findCliOrTool } from '../kinds/tools/programs.ts';
@@ -223,7 +223,7 @@ function describeNotMirrored(files: ReadonlyMap<string, string>): string {
 
 /** @throws INVALID_ADDRESS */
 function parseCli(name: string, { clis }: Pick<Config, 'clis'>): Cli {
-  const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === name);
+  const cli = [...Object.values(CLIS), ...listClis(clis)].find((each) => each.name === commandName(name));
   if (cli) return cli;
   if (WELL_KNOWN_TOOLS.has(name.toLowerCase()) || name.includes('/'))
     throw new LarderError('INVALID_ADDRESS', `${name} is no CLI`, {

@@ -17,7 +17,7 @@ import { newestModule } from '../terraform/sources.ts';
 import { shellWord } from '../text.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
 import { parseLocation } from '../upstream/module-source.ts';
-import { type Item, unavailable } from './findings.ts';
+import { type Item, type StoreItem, unavailable } from './findings.ts';
 import { findConflict } from './lock-hashes.ts';
 import { readCheckout, readPackage } from './read-package.ts';
 
@@ -53,6 +53,7 @@ export class Resolver {
     private readonly parser: Parser,
     readonly platforms: readonly Platform[],
     private readonly signal: AbortSignal,
+    private readonly store: StoreItem = (_item, download) => download.store(),
   ) {}
 
   /** Returns the archive of a provider or a CLI for each platform. @throws why no version can be chosen */
@@ -203,7 +204,7 @@ export class Resolver {
     const name = named.item;
     try {
       const download = await find();
-      await download.store(); // other modules with the same package then count as present
+      await this.store(name, download); // other modules with the same package then count as present
       const readFiles = async (): Promise<ConfigFile[]> =>
         'list' in download
           ? readCheckout(download, this.parser, this.signal)
@@ -226,8 +227,9 @@ function joinDownloads(downloads: readonly Download[]): Pick<Download, 'size' | 
   const isStored = downloads.every(({ size }) => size !== undefined);
   return {
     size: isStored ? downloads.reduce((sum, { size = 0 }) => sum + size, 0) : undefined,
-    store: async () => {
-      for (const download of downloads) await download.store();
+    store: async (onBytes) => {
+      // The size of one file is not the size of them all.
+      for (const download of downloads) await download.store((count) => onBytes?.(count));
     },
   };
 }

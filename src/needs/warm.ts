@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { IPolicy } from 'cockatiel';
 import { explain, hasCode } from '../errors.ts';
-import type { ItemProgress, Progress } from '../jobs/jobs.ts';
+import type { ItemProgress, Progress, RunningDownload } from '../jobs/jobs.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Needs } from '../terraform/needs.ts';
 import type { Timing } from '../timing.ts';
-import type { Item } from './findings.ts';
+import type { Item, StoreItem } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
 
 interface WarmOptions extends PlanOptions {
@@ -15,7 +15,7 @@ interface WarmOptions extends PlanOptions {
   readonly timing: Timing;
 }
 
-const UNSEAL = '; run larder seal --off first, or import it';
+const UNSEAL = '; run larder unseal first, or import it';
 
 /**
  * Fetches what a request needs and is not stored, through the same functions as clients.
@@ -46,6 +46,25 @@ async function countJob(progress: Progress, { metrics, signal }: WarmOptions, ru
   }
 }
 
+/** Returns a function that stores items, and keeps `downloadedBytes` and `downloads` of the job current. */
+function storeWithProgress(progress: Progress): StoreItem {
+  progress.downloads = [];
+  return async (item, download) => {
+    if (download.size !== undefined) return download.store();
+    const running: RunningDownload = { item, bytes: 0 };
+    progress.downloads = [...(progress.downloads ?? []), running];
+    try {
+      await download.store((count, size) => {
+        running.bytes += count;
+        running.size = size;
+        progress.downloadedBytes = (progress.downloadedBytes ?? 0) + count;
+      });
+    } finally {
+      progress.downloads = progress.downloads.filter((other) => other !== running);
+    }
+  };
+}
+
 /** Returns whether something failed because an upstream was unreachable. */
 async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions): Promise<boolean> {
   const { limit, signal } = options;
@@ -53,11 +72,12 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   const stored = new Set(progress.items.filter(({ state }) => state === 'stored').map(({ item }) => item));
   const items: ItemProgress[] = [];
   progress.items = items;
+  const store = storeWithProgress(progress);
   const fetch = async (index: number, { fields, isNew: isPlanned, isStored, find }: Item) => {
     if (signal.aborted) return;
     try {
       const download = isStored ? undefined : await find();
-      await download?.store();
+      if (download) await store(fields.item, download);
       const isNew = isPlanned || (download && download.size === undefined) || stored.has(fields.item);
       if (!signal.aborted) items[index] = { ...fields, state: isNew ? 'stored' : 'present' };
     } catch (error) {
@@ -72,7 +92,7 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   };
   const planned: Item[] = [];
   const fetches: Promise<void>[] = [];
-  const coverage = await plan(needs, options, (item) => {
+  const coverage = await plan(needs, { ...options, store }, (item) => {
     const index = items.push({ ...item.fields, state: 'waiting' }) - 1;
     planned.push(item);
     fetches.push(limit.execute(() => fetch(index, item)));

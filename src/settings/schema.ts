@@ -9,6 +9,7 @@ import { parseRedisUrl } from '../address/redis-url.ts';
 import { parseToolPatterns } from '../address/tool.ts';
 import { explain, LarderError } from '../errors.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
+import { cliNameSchema } from '../terraform/input.ts';
 import { decodeText } from '../text.ts';
 import { productsSchema } from './clis.ts';
 
@@ -361,7 +362,7 @@ export const schema = z.strictObject({
     ),
   }),
   warm: z.strictObject({
-    client: z.enum(['terraform', 'opentofu']).nullable(),
+    client: cliNameSchema.nullable(),
     platforms: platforms.nullable(),
     follow: z.array(z.string()),
     mirrorNames: z.array(hostname),

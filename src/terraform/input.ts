@@ -22,6 +22,11 @@ export type Problem = Infer<typeof problemSchema>;
 export const CLI_NAMES = ['terraform', 'opentofu'] as const;
 export type CliName = (typeof CLI_NAMES)[number];
 
+/** Reads the name of a client. OpenTofu is also accepted by the name of its command. */
+export const cliNameSchema = z
+  .enum([...CLI_NAMES, 'tofu'], 'write terraform, tofu or opentofu')
+  .transform((name): CliName => (name === 'tofu' ? 'opentofu' : name));
+
 /**
  * Returns the error for a fault in one line of a file. The line is kept in `cause`, because that is the only field of an
  * error that a worker thread passes on.

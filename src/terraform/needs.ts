@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import type { KindName, PLURALS } from '../address/pattern.ts';
 import { type Infer, kind } from '../schemas.ts';
-import { CLI_NAMES, problemSchema } from './input.ts';
+import { CLI_NAMES, cliNameSchema, problemSchema } from './input.ts';
 
 export const platformSchema = z.string().transform(parsePlatform).describe('Such as linux_amd64');
 
@@ -34,8 +34,7 @@ export const needsSchema = z.strictObject({
   ...lists,
   platforms: z.array(platformSchema).max(100).optional(),
   ownPlatform: platformSchema.optional().describe('Counts when neither platforms nor warm.platforms names one'),
-  client: z
-    .enum(CLI_NAMES)
+  client: cliNameSchema
     .optional()
     .describe('Decides what hashicorp/aws means. By default the settings or the files tell, or else both are covered'),
 });
@@ -46,7 +45,7 @@ export const coverageSchema = z.object({
   clients: z.array(z.enum(CLI_NAMES)),
   platforms: z.array(z.string()),
   problems: z.array(problemSchema).describe('What may hold a need and was not checked'),
-  notes: z.array(z.string()).describe('What the reader should know, but is no bad news'),
+  notes: z.array(z.string()).describe('Remarks that are not failures'),
 });
 export type Coverage = Infer<typeof coverageSchema>;
 

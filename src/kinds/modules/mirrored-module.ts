@@ -117,7 +117,11 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const download = await this.openPackage(path, version);
     if (path !== own || download.size !== undefined || this.view.isSealed()) return download;
     const open = async (): Promise<Download> => this.openPackage(await this.choosePackage(version, release), version);
-    return { ...download, open: async () => (await open()).open(), store: async () => (await open()).store() };
+    return {
+      ...download,
+      open: async () => (await open()).open(),
+      store: async (onBytes) => (await open()).store(onBytes),
+    };
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { Cli } from '../../address/cli.ts';
+import { type Cli, commandName } from '../../address/cli.ts';
 import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../../address/tool.ts';
 import { hasCode } from '../../errors.ts';
 import type { Client } from '../../policy/client.ts';
@@ -21,8 +21,7 @@ export function findCliOrTool(name: string, config: Pick<Config, 'clis' | 'tools
     const tool = findTool(text);
     return tool && tools.includes(`${tool}`) ? tool : undefined;
   };
-  const findCli = (short: string): Cli | undefined =>
-    clis.find((cli) => cli.name === (short === 'opentofu' ? 'tofu' : short));
+  const findCli = (short: string): Cli | undefined => clis.find((cli) => cli.name === commandName(short));
 
   const [, path] = REPOSITORY.exec(name.toLowerCase()) ?? [];
   if (path !== undefined) {

@@ -60,7 +60,11 @@ interface Case {
 const tofu = { client: 'opentofu', program: 'tofu' };
 
 test.for<[name: string, stored: string[], Case?]>([
-  ['tofu-without-lock-file', ['tf:null 2.0.0', 'tofu:null 2.0.0'], { ...tofu, client: '', note: 'both are covered' }],
+  [
+    'tofu-without-lock-file',
+    ['tf:null 2.0.0', 'tofu:null 2.0.0'],
+    { ...tofu, client: '', note: 'both registries are covered' },
+  ],
   ['tofu-with-terraform-lock-file', ['tofu:random 1.0.0'], tofu],
   ['terragrunt', ['tf:random 1.0.0', 'tofu:random 1.0.0'], { client: '', program: 'terragrunt', in: 'live' }],
   [
@@ -78,7 +82,7 @@ test.for<[name: string, stored: string[], Case?]>([
   ],
   ['export-ignore-in-git-module', ['git:ignored v1', 'tf:random 1.0.0']],
   ['submodule-in-git-module', ['git:super v1', 'tf:random 2.0.0']],
-  ['provider-in-state', ['tf:null 2.0.0', 'tf:random 2.0.0'], { note: 'remote state' }],
+  ['provider-in-state', ['tf:null 2.0.0', 'tf:random 2.0.0'], {}],
   ['provider-in-state', ['tofu:null 2.0.0', 'tofu:random 2.0.0'], tofu],
   ['action-block', ['tf:null 2.0.0', 'tf:random 2.0.0'], { program: '' }], // older CLIs do not know the block
   ['provider-in-test-file', ['tofu:null 2.0.0', 'tofu:random 2.0.0'], tofu],
