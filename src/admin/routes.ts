@@ -77,7 +77,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
       ...base,
       listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
     }),
-    ...storeRoutes(files, inventory, pins, jobs),
+    ...storeRoutes(files, inventory, pins, jobs, blocks),
     ...browseRoutes(browse),
     ...usageRoutes(usage, failures),
     ...sealRoutes(seal),

@@ -5,11 +5,18 @@ import { inventoryEntrySchema, listInventory, type Store } from '../inventory/in
 import { purge, purgedSchema, purgeRequestSchema } from '../inventory/purge.ts';
 import { damagedFileSchema, listDamaged } from '../inventory/verify.ts';
 import type { Jobs } from '../jobs/jobs.ts';
+import type { Blocks } from '../policy/blocks.ts';
 import type { Files } from '../storage/files.ts';
 import type { State } from '../storage/state.ts';
 import { startedJobSchema } from './jobs.ts';
 
-export function storeRoutes(files: Files, store: Store, pins: State<readonly string[]>, jobs: Jobs): Route[] {
+export function storeRoutes(
+  files: Files,
+  store: Store,
+  pins: State<readonly string[]>,
+  jobs: Jobs,
+  blocks: Blocks,
+): Route[] {
   return [
     route({
       method: 'get',
@@ -24,7 +31,13 @@ export function storeRoutes(files: Files, store: Store, pins: State<readonly str
       handle: async ({ query: { pattern = '*', unused } }) => {
         const isWanted = parsePatterns([pattern].flat());
         const entries = (await listInventory(store, pins.value)).filter(isWanted);
-        return entries.filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused);
+        return entries
+          .filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused)
+          .map((entry) =>
+            blocks.find({ ...entry, version: entry.version || undefined })
+              ? { ...entry, blocked: true as const }
+              : entry,
+          );
       },
     }),
     route({

@@ -65,7 +65,7 @@ export class Server {
       // The errors about the egress proxy, and about the variable that names it, have the right hint already.
       if (error instanceof LarderError && (!error.connection || error.connection.isAtProxy)) throw error;
       const { reason = '', description = describeConnectionError(atStep('request', error)) } = error.connection ?? {};
-      const hint = isUnknownAuthority(reason) ? "name the mirror's ca.pem with --ca or in SSL_CERT_FILE" : undefined;
+      const hint = hintFor(reason || error.code || '', this.url);
       throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} does not answer: ${description ?? error.message}`, {
         hint,
       });
@@ -76,12 +76,12 @@ export class Server {
     if (statusCode < 400) {
       await response.body.dump();
       const hint = 'redirects are not followed; give --server the address of the mirror itself';
-      throw new LarderError('UPSTREAM_INVALID', `${this.url} answered ${statusCode} for ${path}`, { hint });
+      throw new LarderError('UPSTREAM_INVALID', `${this.url} responded with HTTP ${statusCode} to ${path}`, { hint });
     }
     type Answer = { errors?: string[]; error_description?: string; code?: ErrorCode; hint?: string };
     const answer = (await response.body.json().catch(() => ({}))) as Answer;
     const { errors, error_description: ofOAuth, code = 'UPSTREAM_INVALID', hint } = answer;
-    const message = errors?.[0] ?? ofOAuth ?? `${this.url} answered ${statusCode} for ${path}`;
+    const message = errors?.[0] ?? ofOAuth ?? `${this.url} responded with HTTP ${statusCode} to ${path}`;
     if (!['UNAUTHENTICATED', 'TOKEN_REFUSED', 'FORBIDDEN'].includes(code))
       throw new LarderError(code, message, { hint });
     throw explainRefusal(new LarderError(code, message), this.url, this.credential);
@@ -97,10 +97,25 @@ export class Server {
     });
     return body.json().catch((error) => {
       const broken = describeConnectionError(error);
-      if (broken) throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} has not finished its answer: ${broken}`);
-      throw new LarderError('UPSTREAM_INVALID', `${this.url} does not answer ${path} with JSON; is it a mirror?`);
+      if (broken) throw new LarderError('UPSTREAM_UNREACHABLE', `${this.url} did not finish its response: ${broken}`);
+      throw new LarderError(
+        'UPSTREAM_INVALID',
+        `${this.url} did not respond to ${path} with JSON; is it a Larder mirror?`,
+      );
     }) as Promise<T>;
   }
+}
+
+/** Says what to try when the connection to the mirror has failed with this code. */
+function hintFor(code: string, url: string): string | undefined {
+  if (isUnknownAuthority(code)) return "name the mirror's ca.pem with --ca or in SSL_CERT_FILE";
+  if (/^(?:ENOTFOUND|EAI_)/.test(code)) return 'check the spelling of the hostname, and your network or VPN';
+  if (code === 'ECONNREFUSED') return 'check the port, and that the mirror is running';
+  if (/^ERR_SSL_(?:WRONG_VERSION|PACKET_LENGTH)/.test(code)) return 'check the port, or use http:// if tls.mode is off';
+  const isClosed = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'].includes(code);
+  if (isClosed && url.startsWith('http:'))
+    return `the mirror probably expects TLS: try ${url.replace('http', 'https')}`;
+  return undefined;
 }
 
 /** Says which token the mirror has refused, or that there was none, and where to give a better one. */

@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
 import type { AllowanceList, OutcomeList } from '../admin/allowances.ts';
-import { LarderError } from '../errors.ts';
 import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 import { describeProposals, readProposals } from './proposals.ts';
+import { listOption, requirePatterns } from './rule-options.ts';
+import { expandShortAddresses } from './short-addresses.ts';
 
 const PATH = '/admin/allowed';
 const STATES = { offered: 'offered', withheld: 'not offered', absent: 'not found', unchecked: 'not checked' };
@@ -17,27 +18,29 @@ export const allowCommand: Command = serverCommand<{ reason?: string; remove?: t
     examples: ["larder allow '*/hashicorp/aws 5.1.0' --reason 'fixes the outage of deployments'"],
     exitsWith1: 'clients still do not get a version; with --remove, they still do',
   },
-  async (server, patterns, { reason, remove }) => {
-    if (patterns.length === 0 && (remove || reason))
-      throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
+  async (server, args, options) => {
+    const { reason, remove } = options;
+    requirePatterns(args, options);
+    const patterns = expandShortAddresses(args, options);
     if (patterns.length === 0) return list(server);
     return remove ? takeBack(server, patterns) : letIn(server, patterns, reason);
   },
 )
-  .option('--reason <text>', 'for the list and the audit log')
-  .option('--remove', 'hold these versions back again, unless they are stored by now');
+  .option('--reason <text>', 'why it cannot wait; shown in the list and the audit log')
+  .option('--remove', 'hold these versions back again, unless they have been cached meanwhile')
+  .addOption(listOption('list the exceptions'));
 
 async function list(server: Server): Promise<Report> {
   const { allowed } = await server.json<AllowanceList>(PATH);
   const rows = allowed.map(({ pattern, by, at, reason = '' }) => [
     pattern,
-    `let in by ${by} on ${at.slice(0, 10)}`,
+    `allowed by ${by} on ${at.slice(0, 10)}`,
     reason,
   ]);
-  return { value: { allowed }, rows: rows.length > 0 ? rows : [['no version was let in']] };
+  return { value: { allowed }, rows: rows.length > 0 ? rows : [['no version has been allowed to skip the cooldown']] };
 }
 
-/** It is bad news when clients get a version at none of its registries, as when it is blocked or misspelled. */
+/** Exits with 1 when clients get a version at none of its registries, as when it is blocked or misspelled. */
 async function letIn(server: Server, patterns: string[], reason: string | undefined): Promise<Report> {
   const proposals = await readProposals(server, PATH, patterns);
   const { outcomes } = await server.json<OutcomeList>(PATH, 'PUT', { patterns, reason });
@@ -54,7 +57,9 @@ async function letIn(server: Server, patterns: string[], reason: string | undefi
 async function takeBack(server: Server, patterns: string[]): Promise<Report> {
   const value = await server.json<OutcomeList>(PATH, 'DELETE', { patterns });
   const isOffered = value.outcomes.some(({ state }) => state === 'offered');
-  const notes = isOffered ? ['clients still get what is offered; larder block refuses it'] : [];
+  const notes = isOffered
+    ? ['clients can still get the versions marked offered; to refuse them, use larder block']
+    : [];
   return { value, rows: value.outcomes.map(describe), notes, isBad: isOffered, isChanged: true };
 }
 

@@ -1,12 +1,14 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { Pattern } from '../address/pattern.ts';
-import { explain, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
-import type { Server } from './admin-client.ts';
-import { serverCommand } from './command.ts';
+import type { Server, ServerOptions } from './admin-client.ts';
+import { type Report, serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { describeProposals, readProposals } from './proposals.ts';
+import { listOption, requirePatterns } from './rule-options.ts';
+import { expandShortAddresses, isShortAddress } from './short-addresses.ts';
 import { describeUsage, readUsage } from './usage.ts';
 
 const SHOWN_DOWNLOADS = 20;
@@ -33,37 +35,62 @@ export const blockCommand: Command = serverCommand<Options>(
       'larder block --list',
     ],
   },
-  async (server, patterns, options) => {
-    if (patterns.length === 0 && (options.remove || options.reason))
-      throw new LarderError('INVALID_REQUEST', '--reason and --remove need a pattern');
-    const isBlocking = patterns.length > 0 && !options.remove;
-    const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
-    const downloads = usage ? [...describeUsage(usage), []] : [];
-    const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
-    // The block goes before `noteIfUnknown`, which takes time in a large store.
-    const answer = await (options.dryRun ? check : send)(server, patterns, options);
-    const notes = describeProposals(proposals ?? []);
-    for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
-    if (!answer)
-      return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
-    const value = { ...answer, usage, proposals };
-    const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
-    const isChanged = patterns.length > 0 || undefined;
-    const removed = options.remove ? patterns.map((pattern) => [pattern, 'the block was removed']) : [];
-    const blocks = rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']];
-    const lifted = (value.lifted ?? []).map(({ pattern, origin, reason }) => [
-      pattern,
-      `lifted here, still blocked at ${origin}`,
-      reason,
-    ]);
-    return { value, rows: [...removed, ...blocks, ...lifted], notes, isChanged };
-  },
+  changeBlocks,
 )
-  .option('--reason <text>', 'what users are told')
-  .option('--dry-run', 'only show who has downloaded what would be blocked')
-  .option('--remove', 'lift the blocks with these patterns');
+  .option('--reason <text>', 'required: the message that users see when init fails')
+  .option('--dry-run', 'only show who has downloaded these releases')
+  .addOption(listOption('list the blocks'))
+  .addOption(new Option('--remove').hideHelp());
 
-/** Returns a note if a pattern fits nothing. That is no error, because a release can be blocked before it appears. */
+export const unblockCommand: Command = serverCommand<Options>(
+  'unblock <patterns...>',
+  {
+    summary: 'Lift blocks, so that clients get these releases again.',
+    arguments: { patterns: 'as larder block --list shows them' },
+    examples: ["larder unblock '*/acme/widget >= 2.1, < 2.3'"],
+  },
+  (server, patterns, options) => changeBlocks(server, patterns, { ...options, remove: true }),
+).option('--dry-run', 'only check that these blocks can be lifted');
+
+async function changeBlocks(server: Server, args: string[], options: Options & ServerOptions): Promise<Report> {
+  requirePatterns(args, options);
+  const patterns = await readPatterns(server, args, options);
+  const isBlocking = patterns.length > 0 && !options.remove;
+  const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
+  const downloads = usage ? [...describeUsage(usage), []] : [];
+  const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
+  // The block goes before `noteIfUnknown`, which takes time in a large store.
+  const answer = await (options.dryRun ? check : send)(server, patterns, options);
+  const notes = describeProposals(proposals ?? []);
+  for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
+  if (!answer)
+    return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
+  const value = { ...answer, usage, proposals };
+  const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
+  const isChanged = patterns.length > 0 || undefined;
+  const removed = options.remove ? patterns.map((pattern) => [pattern, 'the block was removed']) : [];
+  const blocks = rows.length > 0 ? [...downloads, ...rows] : [['nothing is blocked']];
+  const lifted = (value.lifted ?? []).map(({ pattern, origin, reason }) => [
+    pattern,
+    `lifted here, still blocked at ${origin}`,
+    reason,
+  ]);
+  return { value, rows: [...removed, ...blocks, ...lifted], notes, isChanged };
+}
+
+/** Expands short addresses. The name of a mirrored host can lack a dot and look like a namespace; only the server knows. */
+async function readPatterns(server: Server, args: string[], options: Options & ServerOptions): Promise<string[]> {
+  const short = new Set<string>();
+  for (const text of args.filter(isShortAddress)) {
+    await check(server, [text], options).catch((error) => {
+      if (!hasCode(error, 'INVALID_ADDRESS', 'NOT_FOUND')) throw error;
+      short.add(text);
+    });
+  }
+  return expandShortAddresses(args, options, (text) => short.has(text));
+}
+
+/** Returns a note if a pattern matches nothing. That is no error, because a release can be blocked before it appears. */
 async function noteIfUnknown(server: Server, text: string): Promise<string[]> {
   const pattern = new Pattern(text);
   // With a whole address or with constraints, the inventory would select less than a block covers.
@@ -72,14 +99,16 @@ async function noteIfUnknown(server: Server, text: string): Promise<string[]> {
     if ((await readUsage(server, [text], 1)).total > 0) return [];
     const stored = await server.json<InventoryEntry[]>(`/admin/inventory?${query}`);
     if (stored.some(({ address, version }) => pattern.covers({ address, version: version || undefined }))) return [];
-    return [`${text} fits nothing that is stored or was downloaded; check its spelling, unless you block ahead`];
+    return [
+      `${text} matches nothing that is cached or was downloaded; check the spelling, unless the release is yet to come`,
+    ];
   } catch (error) {
-    return [`it was not checked whether ${text} fits anything: ${explain(error)}`];
+    return [`it was not checked whether ${text} matches anything: ${explain(error)}`];
   }
 }
 
 function describeOrigin({ source, by, at, origin }: Block): string {
-  if (source === 'settings') return 'blocked in the settings';
+  if (source === 'settings') return 'blocked in the configuration file';
   return ['blocked', by && `by ${by}`, origin && `at ${origin}`, at && `on ${at.slice(0, 10)}`]
     .filter(Boolean)
     .join(' ');

@@ -23,6 +23,10 @@ export interface Report {
   readonly value: unknown;
   /** For people: lines of cells. */
   readonly rows: readonly (readonly string[])[];
+  /** The names of the columns. Only a terminal gets them, because scripts read the rows. */
+  readonly headings?: readonly string[] | undefined;
+  /** What a terminal shows when there are no rows. */
+  readonly whenEmpty?: string;
   /** For people, on standard error. */
   readonly notes?: readonly string[];
   /** Whether the command exits with 1: it has run, but the answer is no, or an item has failed. */
@@ -42,7 +46,7 @@ export interface Report {
 export function serverCommand<Options>(
   usage: string,
   { role = 'admin', ...about }: About,
-  ask: (server: Server, args: string[], options: Options) => Promise<Report>,
+  ask: (server: Server, args: string[], options: Options & ServerOptions) => Promise<Report>,
   workAlone?: (
     args: string[],
     options: ServerOptions,
@@ -69,7 +73,7 @@ export function serverCommand<Options>(
             announceTarget(target, options);
             return { ...(await ask(server, command.args, options)), target };
           });
-    printReport(await asked.finally(() => showProgress('')), options.json);
+    printReport(await asked.finally(() => showProgress()), options.json);
   });
 }
 
@@ -101,10 +105,16 @@ async function findDefaultServer(): Promise<string | undefined> {
 function printReport(report: Report & { target: Target }, asJson = false): void {
   const { target, isChanged } = report;
   const value = isChanged === undefined ? report.value : { ...(report.value as object), target };
-  (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(report.rows));
+  (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(listRows(report)));
   if (!asJson) printError((report.notes ?? []).map((note) => `larder: ${note}`));
   if (isChanged && !asJson) printError([`larder: changed ${describeTarget(target)}`]);
   if (report.isBad) process.exitCode = 1;
+}
+
+function listRows({ rows, headings, whenEmpty }: Report): Report['rows'] {
+  if (!process.stdout.isTTY) return rows;
+  if (rows.length === 0) return whenEmpty ? [[whenEmpty]] : [];
+  return headings ? [headings, ...rows] : rows;
 }
 
 /** Returns whether any of the items was added to the store. */
@@ -112,13 +122,25 @@ export function hasStored(items: readonly ItemProgress[]): boolean {
   return items.some(({ state }) => state === 'stored');
 }
 
+export type ItemWords = Readonly<Record<ItemProgress['state'], string>>;
+
+const UNFINISHED = { waiting: 'not finished', failed: 'failed' };
+
+/** What the states of items mean for each command. `--json` has the states themselves. */
+export const ITEM_WORDS = {
+  warm: { ...UNFINISHED, stored: 'downloaded', present: 'already cached' },
+  verify: { ...UNFINISHED, stored: 'repaired', present: 'intact' },
+  export: { ...UNFINISHED, stored: 'exported', present: 'already exported' },
+  import: { ...UNFINISHED, stored: 'imported', present: 'already cached' },
+} satisfies Record<string, ItemWords>;
+
 /** Reports how many items ended in each state, and which failed and why. */
-export function reportItems(items: readonly ItemProgress[], problems: readonly Problem[] = []): Report {
+export function reportItems(items: readonly ItemProgress[], words: ItemWords, problems: readonly Problem[]): Report {
   const failed = items.filter(({ state }) => state === 'failed');
-  const counts = new Map<string, number>();
+  const counts = new Map<ItemProgress['state'], number>();
   for (const { state } of items) counts.set(state, (counts.get(state) ?? 0) + 1);
   const summary =
-    Array.from(counts, ([state, count]) => `${count} ${state}`).join(', ') ||
+    Array.from(counts, ([state, count]) => `${count} ${words[state]}`).join(', ') ||
     (problems.length > 0 ? 'nothing done' : 'nothing to do');
   const rows = [...describeProblems(problems), ...failed.map(({ item, reason = '' }) => [item, reason]), [summary]];
   return {
@@ -135,6 +157,11 @@ export function describeProblems(problems: readonly Problem[]): string[][] {
 /** Writes a number of bytes for people. */
 export function bytes(count: number): string {
   return count < 1e9 ? `${(count / 1e6).toFixed(1)} MB` : `${(count / 1e9).toFixed(1)} GB`;
+}
+
+/** Writes a time in ISO 8601 for people. */
+export function minuteOf(time: string): string {
+  return `${time.slice(0, 16).replace('T', ' ')} UTC`;
 }
 
 /** A longer cell does not widen its column, or one long name would pad every line. */

@@ -4,10 +4,11 @@ import { parsePatterns } from '../address/pattern.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Gaps } from '../needs/gaps.ts';
 import type { Problem } from '../terraform/input.ts';
-import type { Server } from './admin-client.ts';
+import type { Server, ServerOptions } from './admin-client.ts';
 import { type ItemVersion, parseItemName } from './earlier-server.ts';
 import { askForGaps } from './gaps.ts';
 import { type NeedOptions, readNeeds } from './needs.ts';
+import { expandShortAddresses } from './short-addresses.ts';
 
 interface Selection {
   readonly entries: readonly InventoryEntry[];
@@ -21,10 +22,11 @@ export async function select(
   server: Server,
   inventory: readonly InventoryEntry[],
   args: readonly string[],
-  options: NeedOptions,
+  options: NeedOptions & ServerOptions,
 ): Promise<Selection> {
   const paths = args.filter((arg) => arg === '-' || (existsSync(arg) && !fitsAny(arg, inventory)));
-  const patterns = args.length > 0 ? args.filter((arg) => !paths.includes(arg)) : ['*'];
+  const given = args.filter((arg) => !paths.includes(arg));
+  const patterns = args.length > 0 ? expandShortAddresses(given, options) : ['*'];
   const { platform: named } = options;
   const stored = inventory.flatMap((entry) => {
     const platforms = entry.platforms.filter((one) => named?.includes(platformOf(one)) ?? true);
@@ -33,7 +35,7 @@ export async function select(
   const fitting = new Set<InventoryEntry>(stored.filter(parsePatterns(patterns)));
   const problems = patterns
     .filter((pattern) => !fitsAny(pattern, stored))
-    .map((file) => ({ file, message: 'nothing that is stored fits; larder ls lists it' }));
+    .map((file) => ({ file, message: 'nothing in the cache matches; larder ls lists what is cached' }));
   if (paths.length === 0) return { entries: [...fitting], missing: [], problems };
 
   const needed = await selectNeeded(server, stored, paths, options);

@@ -11,7 +11,7 @@ import { serverCommand } from './command.ts';
 import { isOldExport } from './export-format-1.ts';
 import { nameOf, select } from './export-selection.ts';
 import { readCarried, selectStored } from './export-since.ts';
-import { type NeedOptions, withPlatforms } from './needs.ts';
+import { clientOption, type NeedOptions, withPlatforms } from './needs.ts';
 
 export const exportCommand = withPlatforms(
   serverCommand<NeedOptions & { dryRun?: true; since?: string }>(
@@ -72,11 +72,11 @@ export const exportCommand = withPlatforms(
         else items.push(result);
       }
       await save();
-      return { ...reportCarried(items, problems, dryRun), notes };
+      return { ...reportCarried('export', items, problems, dryRun), notes };
     },
   ),
 )
-  .option('--client <name>', 'terraform or tofu: the CLI that uses the project, when you export by path')
+  .addOption(clientOption('the CLI that your project uses, when you export by path'))
   .option('--since <manifest>', 'export only what is new since the export that wrote this larder-export.json')
   .option('--dry-run', 'show what would be copied, and write nothing');
 

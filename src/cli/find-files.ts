@@ -7,6 +7,7 @@ import { isCache, kindOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { isWhatLinkSays } from '../terraform/linked-files.ts';
 import { type ChosenFile, hasWantedName } from '../terraform/request.ts';
 import { decodeText } from '../text.ts';
+import { describeFileError } from './file-errors.ts';
 
 /**
  * Reads the files that paths name, and those below them that may say what is needed. One file is open at a time. What
@@ -20,7 +21,7 @@ export async function findFiles(paths: readonly string[], excluded: readonly str
     const found = await expand(pattern);
     if (found.length === 0) {
       const hint = 'name a file or a directory, or use --provider, --module, --cli or --tool';
-      throw new LarderError('INVALID_REQUEST', `${pattern} cannot be read: ENOENT`, { hint });
+      throw new LarderError('INVALID_REQUEST', `${pattern} cannot be read: ${describeFileError('ENOENT')}`, { hint });
     }
     for (const path of found) await walk.visit(path, true);
   }
@@ -71,7 +72,7 @@ class Walk {
       else this.files.set(path, { path, text: '', error: 'it is no regular file' });
     } catch (cause) {
       const { code } = cause as NodeJS.ErrnoException;
-      const error = code === 'ENOENT' ? 'it is a link to nothing' : `it cannot be read: ${code}`;
+      const error = code === 'ENOENT' ? 'it is a link to nothing' : `it cannot be read: ${describeFileError(code)}`;
       if (isNeeded) this.files.set(path, { path, text: '', error });
     }
   }
@@ -116,7 +117,7 @@ async function match(directory: string, [part, ...rest]: string[]): Promise<stri
   const found = part === '**' ? await match(directory, rest) : [];
   const entries = await readdir(directory, { withFileTypes: true }).catch(({ code }) => {
     if (code === 'ENOENT' || code === 'ENOTDIR') return [];
-    throw new LarderError('INVALID_REQUEST', `${directory} cannot be read: ${code}`);
+    throw new LarderError('INVALID_REQUEST', `${directory} cannot be read: ${describeFileError(code)}`);
   });
   for (const entry of entries) {
     if (!name.test(entry.name) || isCache(entry.name) || (part === '**' && !entry.isDirectory())) continue;

@@ -13,11 +13,8 @@ import {
   readNeeds,
   withNeeds,
 } from './needs.ts';
-import { printError, showProgress } from './print.ts';
+import { hasLiveProgress, LOG_EVERY_MS, printError, showProgress } from './print.ts';
 import { findTerragruntBypass } from './terragrunt-cache.ts';
-
-/** How often the progress is written where there is no terminal. */
-const LOG_EVERY_MS = 30_000;
 
 export const gapsCommand = withNeeds(
   serverCommand<NeedOptions>(
@@ -52,20 +49,23 @@ export async function askForGaps(server: Server, request: NeedsRequest): Promise
       const event: { progress: string } | { gaps: Gaps } = JSON.parse(line.slice('data: '.length));
       if ('gaps' in event) return { ...event.gaps, notes: [...event.gaps.notes, ...notes] };
       showProgress(event.progress);
-      if (process.stderr.isTTY || performance.now() - loggedAt < LOG_EVERY_MS) continue;
+      if (hasLiveProgress() || performance.now() - loggedAt < LOG_EVERY_MS) continue;
       printError([event.progress]);
       loggedAt = performance.now();
     }
   } catch (error) {
     cause = error;
   }
-  throw new LarderError('UPSTREAM_UNREACHABLE', 'the mirror ended before its answer', { cause, hint: 'see its log' });
+  throw new LarderError('UPSTREAM_UNREACHABLE', 'the mirror closed the connection before the check was complete', {
+    cause,
+    hint: 'see its log',
+  });
 }
 
 function reportGaps(gaps: Gaps): Report {
   const { missing, problems, present, notes } = gaps;
   const isBad = missing.length > 0 || problems.length > 0;
-  const counts = `${present.archives + present.packages} there, ${missing.length} missing, ${problems.length} not checked`;
+  const counts = `${present.archives + present.packages} cached, ${missing.length} missing, ${problems.length} not checked`;
   const rows = [
     ...describeUnchecked(problems),
     ...missing.map(({ item, reason, neededBy }) => [item, reason + describeRoots(neededBy)]),
@@ -75,7 +75,7 @@ function reportGaps(gaps: Gaps): Report {
   if (missing.some(({ code }) => code === 'SEALED'))
     rows.push(
       [''],
-      ['This fetches what is not stored (if the mirror is sealed, run larder unseal first):'],
+      ['To download what is missing (if the mirror is sealed, run larder unseal first):'],
       [`  ${warmInstead(process.argv)}`],
     );
   return { value: gaps, rows, isBad, isChanged: false };

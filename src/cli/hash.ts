@@ -1,5 +1,6 @@
 import { explain, LarderError } from '../errors.ts';
 import { hashFile } from '../transfer/manifest.ts';
+import { describeFileError } from './file-errors.ts';
 import { Subcommand } from './help.ts';
 import { print, printError } from './print.ts';
 
@@ -25,14 +26,14 @@ export const hashCommand = new Subcommand('hash <files...>', {
 async function computeH1(file: string): Promise<{ h1: string; unpacked?: string }> {
   const { hashZip } = await import('../kinds/providers/hash-zip.ts');
   const h1 = await hashZip(file);
-  if (!h1) throw new Error('it is no zip file');
+  if (!h1) throw new Error('it is not a zip file');
   const unpacked = await hashZip(file, { directories: false });
   return unpacked === h1 ? { h1 } : { h1, unpacked };
 }
 
 async function computeZh(file: string): Promise<string> {
   const sha256 = await hashFile(file).catch(({ code }) => {
-    throw new LarderError('INVALID_REQUEST', `${file} cannot be read: ${code}`);
+    throw new LarderError('INVALID_REQUEST', `${file} cannot be read: ${describeFileError(code)}`);
   });
   if (!sha256) throw new LarderError('INVALID_REQUEST', `${file} does not exist`);
   return `zh:${sha256}`;

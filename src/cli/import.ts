@@ -38,7 +38,7 @@ export const importCommand = serverCommand<ImportOptions>(
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
     if (items.length === 0 && !reader.manifest.blocks)
       throw new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
-    const report = reportCarried(items, blocks.problems, options.dryRun);
+    const report = reportCarried('import', items, blocks.problems, options.dryRun);
     return {
       ...report,
       value: { ...(report.value as object), blocks: blocks.changes },

@@ -1,30 +1,109 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { type Command, Option } from 'commander';
 import type { StartedJob } from '../admin/jobs.ts';
-import type { Job } from '../jobs/jobs.ts';
-import type { Server } from './admin-client.ts';
-import { hasStored, type Report, reportItems } from './command.ts';
+import { LarderError } from '../errors.ts';
+import type { Job, JobSummary } from '../jobs/jobs.ts';
+import { countFailures, outcomeOf } from '../jobs/outcome.ts';
+import type { Server, ServerOptions } from './admin-client.ts';
+import { hasStored, ITEM_WORDS, minuteOf, type Report, reportItems, serverCommand } from './command.ts';
+import { describeProgress, JobProgress } from './job-progress.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
-import { showProgress } from './print.ts';
+import { hasLiveProgress, printError } from './print.ts';
 
 /** The pause between two requests for a job's state doubles from the first to the longest, so a short job ends promptly. */
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 500;
+/** A replica saves its job every second, and another replica takes it over within 15 seconds. */
+const STALLED_AFTER_MINUTES = 5;
+
+export const jobsCommand: Command = serverCommand<{ wait?: true; cancel?: true }>(
+  'jobs [id]',
+  {
+    summary: 'List the jobs of warm and verify, or show, wait for or cancel a job.',
+    details: 'With the role warm, you see only your own jobs.',
+    arguments: { id: 'as larder warm --detach or POST /admin/warm returned it' },
+    examples: ['larder jobs', 'larder jobs 20260301093000000-5f3a9c1e --wait'],
+    exitsWith1: 'the job has failed, was cancelled or is still running; with --cancel, it had already ended',
+    role: 'warm',
+  },
+  async (server, [id], options) => {
+    if (id === undefined && (options.wait || options.cancel))
+      throw new LarderError('INVALID_REQUEST', '--wait and --cancel need the ID of a job', {
+        hint: 'larder jobs lists the IDs',
+      });
+    if (id === undefined) return listJobs(server);
+    if (options.cancel) return cancelJob(server, id);
+    return showJob(options.wait ? await waitForJob(server, id, options) : await readJob(server, id));
+  },
+)
+  .option('--wait', 'show the progress until the job has ended')
+  .addOption(new Option('--cancel', 'stop the job; what it has downloaded stays cached').conflicts('wait'));
 
 /** Starts a job and waits until it has ended. */
-export async function runJob(server: Server, path: string, request?: unknown): Promise<Report> {
+export async function runJob(server: Server, path: string, request: unknown, options: ServerOptions): Promise<Report> {
   const { job: id } = await server.json<StartedJob>(path, 'POST', request);
+  if (options.server && hasLiveProgress())
+    printError([`larder: Ctrl-C leaves the job running; to stop it, run larder jobs ${id} --cancel`]);
+  const job = await waitForJob(server, id, options);
+  return { ...reportJob(job), isChanged: hasStored(job.items) };
+}
+
+/** @throws NOT_FOUND */
+async function readJob(server: Server, id: string): Promise<Job> {
+  if (/^[\w-]+$/.test(id)) return server.json<Job>(`/admin/jobs/${id}`);
+  throw new LarderError('NOT_FOUND', `${JSON.stringify(id)} is not the ID of a job`, {
+    hint: 'larder jobs lists the IDs',
+  });
+}
+
+/** Shows the progress of a job, and returns the job when it has ended. @throws UPSTREAM_UNREACHABLE */
+async function waitForJob(server: Server, id: string, { json }: ServerOptions): Promise<Job> {
+  const progress = new JobProgress(!json);
+  let saved = { updatedAt: '', seenAt: 0 };
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-    const job = await server.json<Job>(`/admin/jobs/${id}`);
-    const { state, items } = job;
-    if (state !== 'running') return { ...reportJob(job), isChanged: hasStored(items) };
-    showProgress(`${items.filter(({ state }) => state !== 'waiting').length} of ${items.length}`);
+    const job = await readJob(server, id);
+    progress.update(job);
+    if (job.state !== 'running') return job;
+    if (job.updatedAt !== saved.updatedAt) saved = { updatedAt: job.updatedAt, seenAt: performance.now() };
+    if (performance.now() - saved.seenAt > STALLED_AFTER_MINUTES * 60_000) {
+      const message = `no server has worked on job ${id} for ${STALLED_AFTER_MINUTES} minutes`;
+      throw new LarderError('UPSTREAM_UNREACHABLE', message, { hint: 'check that the mirror runs, and read its log' });
+    }
     await delay(pauseMs);
   }
 }
 
-function reportJob({ id, state, items, problems, clients, platforms = [], notes = [] }: Job): Report {
+async function listJobs(server: Server): Promise<Report> {
+  const jobs = await server.json<JobSummary[]>('/admin/jobs');
+  const value = jobs.map((job) => ({ ...job, outcome: outcomeOf(job.state, job.failures) }));
+  const rows = value.map(({ id, outcome, startedAt, operation, name = '' }) => [
+    id,
+    outcome,
+    minuteOf(startedAt),
+    `${operation} ${name}`,
+  ]);
+  return { value, rows, headings: ['ID', 'OUTCOME', 'STARTED', 'JOB'], whenEmpty: 'there are no jobs' };
+}
+
+async function cancelJob(server: Server, id: string): Promise<Report> {
+  const job = await readJob(server, id);
+  if (job.state !== 'running')
+    return { ...showJob(job), notes: ['the job had already ended, so nothing was cancelled'], isBad: true };
+  await server.json(`/admin/jobs/${id}/cancel`, 'POST');
+  const { value } = showJob({ ...job, state: 'cancelled' });
+  return { value, rows: [[`job ${id}: cancelled`]], isChanged: true };
+}
+
+function showJob(job: Job): Report {
+  const outcome = outcomeOf(job.state, countFailures(job));
+  const details = outcome === 'running' ? describeProgress(job).map((line) => [line]) : reportJob(job).rows;
+  const rows = [[`job ${job.id}: ${outcome}`], ...details];
+  return { value: { ...job, outcome }, rows, isBad: outcome !== 'succeeded' };
+}
+
+function reportJob({ id, operation, state, items, problems, clients, platforms = [], notes = [] }: Job): Report {
   const cancelled = { file: `job ${id}`, message: 'it was cancelled' };
-  const report = reportItems(items, state === 'done' ? problems : [...problems, cancelled]);
+  const report = reportItems(items, ITEM_WORDS[operation], state === 'done' ? problems : [...problems, cancelled]);
   if (state !== 'done' || !clients) return report;
   const rows = [
     [`for ${describeCoverage({ clients, platforms })}`],

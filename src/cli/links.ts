@@ -10,7 +10,7 @@ export const rotateLinksCommand = serverCommand<{ revoke?: true }>(
     const value = await server.json('/admin/links/rotate', 'POST', { revoke });
     return {
       value,
-      rows: [[`links have a new key; earlier ones ${revoke ? 'are refused' : 'work until they expire'}`]],
+      rows: [[`download links have a new key; existing links ${revoke ? 'are refused' : 'work until they expire'}`]],
       isChanged: true,
     };
   },

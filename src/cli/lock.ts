@@ -4,6 +4,7 @@ import { LarderError } from '../errors.ts';
 import type { CompletedLockFile, LockedProvider } from '../needs/lock-hashes.ts';
 import type { Problem } from '../terraform/input.ts';
 import { describeProblems, serverCommand } from './command.ts';
+import { describeFileError } from './file-errors.ts';
 import { withPlatforms } from './needs.ts';
 
 interface LockOptions {
@@ -28,7 +29,7 @@ export const lockCommand = withPlatforms(
       for (const path of paths.length > 0 ? paths : ['.terraform.lock.hcl']) {
         const text = await readLockFile(path);
         if (!isLockFile(text)) {
-          const found = [{ file: path, message: 'it is no lock file, so it was not sent' }];
+          const found = [{ file: path, message: 'it is not a lock file, so it was not sent' }];
           problems.push(...found);
           rows.push(...describeProblems(found));
           continue;
@@ -43,7 +44,8 @@ export const lockCommand = withPlatforms(
         problems.push(...found);
         providers.push(...answer.providers.map((one) => ({ file: path, ...one })));
         rows.push(...describeProblems(found));
-        if (found.length === 0) rows.push([isChanged ? `${path} has been completed` : `${path} was complete`]);
+        if (found.length === 0)
+          rows.push([isChanged ? `${path}: added the missing hashes` : `${path}: no hashes are missing`]);
       }
       return {
         value: { problems, providers },
@@ -61,7 +63,9 @@ export const lockCommand = withPlatforms(
 async function readLockFile(path: string): Promise<string> {
   if (path === '-') return readStream(process.stdin);
   return readFile(path, 'utf8').catch(({ code }) => {
-    throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${code}`, { hint: 'name a lock file' });
+    throw new LarderError('INVALID_REQUEST', `${path} cannot be read: ${describeFileError(code)}`, {
+      hint: 'name a lock file',
+    });
   });
 }
 

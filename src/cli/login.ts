@@ -6,6 +6,7 @@ import type { User } from '../admin/browse.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
+import { minuteOf } from './command.ts';
 import { Subcommand } from './help.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
 import { print, printError, printPrompt } from './print.ts';
@@ -47,13 +48,13 @@ async function logIn(argument: string | undefined, options: LoginOptions): Promi
   const { name, isAdmin } = await server.json<User>('/admin/whoami');
   await saveLogin({ server: url, token, ca });
 
-  const until = expiresAt ? ` until ${expiresAt.slice(0, 16).replace('T', ' ')} UTC` : '';
+  const until = expiresAt ? ` until ${minuteOf(expiresAt)}` : '';
   print([`signed in to ${url} as ${name}, ${isAdmin ? 'with' : 'without'} the role admin${until}`]);
   print([`the token is in ${loginsFile()}`]);
   const { LARDER_TOKEN, LARDER_SERVER } = process.env;
   if (LARDER_TOKEN) printError(['larder: LARDER_TOKEN is set, and commands use it instead; unset it']);
   if (LARDER_SERVER && URL.parse(LARDER_SERVER)?.href.replace(/\/+$/, '') !== url)
-    printError(['larder: LARDER_SERVER names another mirror, and commands ask that one; unset it']);
+    printError(['larder: LARDER_SERVER names another mirror, and commands use that mirror; unset it']);
 }
 
 async function logOut(argument: string | undefined): Promise<void> {
@@ -71,7 +72,7 @@ async function logOut(argument: string | undefined): Promise<void> {
     }
   }
   const next = await findLogin();
-  if (next) printError([`larder: commands now ask ${next.server}, where you are still signed in`]);
+  if (next) printError([`larder: commands now use ${next.server}, where you are still signed in`]);
 }
 
 /** Reads the mirror that the user names. A hostname is enough, as for `tofu login`. */

@@ -1,4 +1,5 @@
 /** The tokens of `larder login`, in a file that only its owner can read. */
+
 import { randomUUID } from 'node:crypto';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -7,6 +8,7 @@ import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import { decodeText } from '../text.ts';
+import { describeFileError } from './file-errors.ts';
 
 /** A token is sent to its `server` and to no other. `ca` is the file that was given with `--ca`. */
 const login = z.object({ server: z.string(), token: z.string(), ca: z.string().optional() });
@@ -54,7 +56,7 @@ async function readLogins(): Promise<Login[]> {
     // A service may have no home directory, or under sudo that of another user. It has not signed in then.
     const { code = '' } = error as NodeJS.ErrnoException;
     if (['ENOENT', 'ENOTDIR', 'EACCES', 'ERR_SYSTEM_ERROR'].includes(code)) return [];
-    throw new LarderError('INVALID_REQUEST', `${loginsFile()} cannot be read: ${code}`);
+    throw new LarderError('INVALID_REQUEST', `${loginsFile()} cannot be read: ${describeFileError(code)}`);
   }
   const found = parseDisposable(schema, decodeText(bytes));
   if (found) return found.logins;

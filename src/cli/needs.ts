@@ -1,5 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { Coverage, ListKind, Needs } from '../terraform/needs.ts';
@@ -40,9 +40,13 @@ export function withNeeds(command: Command): Command {
       collect,
     )
     .option('--tool <version>', 'a tool, such as "terragrunt 1.0.6" or "OWNER/REPO ~> 1.0" (repeatable)', collect)
-    .option('--client <name>', 'terraform or tofu; by default warm.client, the CLI that the files indicate, or both')
+    .addOption(clientOption('the CLI that you use; by default warm.client, the CLI that the files indicate, or both'))
     .option('--exclude <path>', 'skip a file or a directory (repeatable)', collect)
     .option('--stdin-name <name>', 'with the path -, treat standard input as a file with this name');
+}
+
+export function clientOption(description: string): Option {
+  return new Option('--client <name>', description).choices(['terraform', 'tofu', 'opentofu']);
 }
 
 export function withPlatforms(command: Command, byDefault = 'all platforms'): Command {
@@ -56,7 +60,7 @@ export function collect(value: string, earlier: string[] = []): string[] {
 
 /** Reads what is needed: the configurations, lock files and version files below the paths, and what the options list. */
 export async function readNeeds(paths: string[], options: NeedOptions): Promise<NeedsRequest> {
-  const { provider, module, cli, tool, platform: platforms, client, exclude = [] } = options;
+  const { provider, module, cli, tool, platform: platforms, exclude = [] } = options;
   const lists = { providers: provider, modules: module, clis: cli, tools: tool } satisfies Record<ListKind, unknown>;
   const roots =
     paths.length === 0 && !Object.values(lists).some(Boolean) ? ['.'] : paths.filter((path) => path !== '-');
@@ -65,6 +69,7 @@ export async function readNeeds(paths: string[], options: NeedOptions): Promise<
     const text = decodeText(await buffer(process.stdin));
     files.push({ path: options.stdinName ?? guessName(text), text, isNamed: true });
   }
+  const client = options.client === 'tofu' ? 'opentofu' : options.client; // a server before 0.5 knows only this name
   return { files: prepareFiles(files), ...lists, platforms, ownPlatform: THIS_PLATFORM, client };
 }
 

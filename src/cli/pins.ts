@@ -1,7 +1,9 @@
+import { Option } from 'commander';
 import type { PinList, Unpinned } from '../admin/pins.ts';
 import { serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { printError } from './print.ts';
+import { expandShortAddresses } from './short-addresses.ts';
 
 export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
   'pin [patterns...]',
@@ -11,19 +13,22 @@ export const pinCommand = serverCommand<{ remove?: true; list?: true }>(
     arguments: { patterns: PATTERNS },
     examples: ["larder pin 'hashicorp/aws ~> 5.0'"],
   },
-  async (server, patterns, { remove, list }) => {
-    const method = list || patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
+  async (server, args, options) => {
+    const { remove, list } = options;
+    const patterns = list ? [] : expandShortAddresses(args, options);
+    const method = patterns.length === 0 ? undefined : remove ? 'DELETE' : 'PUT';
     const value = await server.json<PinList>('/admin/pins', method, method && { patterns });
     const rows = value.patterns.map((pattern) => [pattern]);
     for (const pattern of method === 'PUT' ? patterns : []) {
       const stored = await server.json<unknown[]>(`/admin/inventory?${new URLSearchParams({ pattern })}`);
-      if (stored.length === 0) printError([`larder: ${pattern} fits nothing that is stored now`]);
+      if (stored.length === 0)
+        printError([`larder: ${pattern} matches nothing in the cache yet; the pin will apply when something does`]);
     }
-    return { value, rows, isChanged: method && true };
+    return { value, rows, whenEmpty: 'nothing is pinned', isChanged: method && true };
   },
 )
-  .option('--remove', 'pin it no longer')
-  .option('--list', 'only list the pins');
+  .addOption(new Option('--remove').hideHelp())
+  .option('--list', 'list the pins; the default without patterns');
 
 export const unpinCommand = serverCommand(
   'unpin <patterns...>',
@@ -33,11 +38,12 @@ export const unpinCommand = serverCommand(
     examples: ["larder unpin 'hashicorp/aws ~> 5.0'"],
     exitsWith1: 'a pattern was not pinned',
   },
-  async (server, patterns) => {
+  async (server, args, options) => {
+    const patterns = expandShortAddresses(args, options);
     const value = await server.json<Unpinned>('/admin/pins', 'DELETE', { patterns });
     const rows = value.removed.map((pattern) => [pattern, 'unpinned']);
     const isBad = rows.length < new Set(patterns).size;
-    if (isBad) rows.push(['not every pattern was a pin; `larder pin` lists them']);
+    if (isBad) rows.push(['some of these patterns were not pinned; larder pin --list shows the pins']);
     return { value, rows, isBad, isChanged: value.removed.length > 0 };
   },
 );

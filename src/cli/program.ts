@@ -2,8 +2,9 @@ import { type Command, CommanderError } from 'commander';
 import type { Environment } from '../environment.ts';
 import { explain, ProblemList } from '../errors.ts';
 import { allowCommand } from './allow.ts';
-import { blockCommand } from './block.ts';
+import { blockCommand, unblockCommand } from './block.ts';
 import { Program } from './command.ts';
+import { completionCommand } from './completion.ts';
 import { doctorCommand } from './doctor.ts';
 import { upgradeCommands } from './earlier-flags.ts';
 import { exportCommand } from './export.ts';
@@ -11,6 +12,7 @@ import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';
 import { HELP_LAYOUT, section } from './help.ts';
 import { importCommand } from './import.ts';
+import { jobsCommand } from './jobs.ts';
 import { rotateLinksCommand } from './links.ts';
 import { lockCommand } from './lock.ts';
 import { loginCommand, logoutCommand } from './login.ts';
@@ -23,14 +25,15 @@ import { statusCommand } from './status.ts';
 import { listCommand, purgeCommand, verifyCommand } from './store.ts';
 import { createTokenCommand, revokeTokenCommand, tokensCommand } from './tokens.ts';
 import { usageCommand } from './usage.ts';
+import { versionCommand } from './version.ts';
 import { warmCommand } from './warm.ts';
 
 /** The commands by their headings, in the order of the help. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   'Run a mirror:': [serveCommand, statusCommand, doctorCommand],
-  'Fill the cache:': [warmCommand, gapsCommand, refreshCommand],
+  'Fill the cache:': [warmCommand, jobsCommand, gapsCommand, refreshCommand],
   'Manage the cache:': [listCommand, usageCommand, pinCommand, unpinCommand, purgeCommand, verifyCommand],
-  'Control which versions clients get:': [blockCommand, allowCommand],
+  'Control which versions clients get:': [blockCommand, unblockCommand, allowCommand],
   'Work without the internet:': [sealCommand, unsealCommand, exportCommand, importCommand],
   'Manage access:': [
     loginCommand,
@@ -40,7 +43,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     revokeTokenCommand,
     rotateLinksCommand,
   ],
-  'Other commands:': [lockCommand, hashCommand],
+  'Other commands:': [lockCommand, hashCommand, completionCommand, versionCommand],
 };
 
 const FIRST_STEPS = [

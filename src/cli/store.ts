@@ -1,3 +1,4 @@
+import { LarderError } from '../errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Purged } from '../inventory/purge.ts';
 import type { DamagedFile } from '../inventory/verify.ts';
@@ -5,6 +6,8 @@ import type { Server } from './admin-client.ts';
 import { bytes, type Report, serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { runJob } from './jobs.ts';
+import { canAsk, confirm, printError } from './print.ts';
+import { expandShortAddresses } from './short-addresses.ts';
 
 const UNUSED = ['--unused <time>', 'only releases that nobody has used for this long, such as 90d'] as const;
 
@@ -15,28 +18,33 @@ export const listCommand = serverCommand<{ unused?: string; quarantined?: true }
     arguments: { patterns: PATTERNS },
     examples: ['larder ls hashicorp/aws', 'larder ls --unused 90d'],
   },
-  async (server, patterns, { unused, quarantined }) => {
+  async (server, args, options) => {
+    const { unused, quarantined } = options;
     if (quarantined) return listQuarantined(server);
     const query = new URLSearchParams(unused === undefined ? {} : { unused });
-    for (const pattern of patterns) query.append('pattern', pattern);
+    for (const pattern of expandShortAddresses(args, options)) query.append('pattern', pattern);
     const value = await server.json<InventoryEntry[]>(`/admin/inventory?${query}`);
-    const rows = value.map(({ address, version, platforms, usedAt, pinned, withdrawn, ...stored }) => [
+    const rows = value.map(({ address, version, platforms, usedAt, pinned, withdrawn, blocked, ...stored }) => [
       `${address} ${version}`,
       bytes(stored.bytes),
       `used ${usedAt.slice(0, 10)}`,
       pinned ? 'pinned' : '',
       platforms.join(' '),
-      ...(withdrawn ? ['withdrawn by its publisher'] : []),
+      [blocked && 'blocked', withdrawn && 'withdrawn by its publisher'].filter(Boolean).join(', '),
     ]);
-    return { value, rows };
+    const headings = ['RELEASE', 'SIZE', 'LAST USE', 'PIN', 'PLATFORMS', 'NOTES'];
+    const whenEmpty = args.length > 0 || unused ? 'nothing in the cache matches' : 'the cache is empty';
+    return { value, rows, headings, whenEmpty };
   },
 )
+  .alias('list')
   .option(...UNUSED)
   .option('--quarantined', 'list the damaged files that larder verify has moved aside');
 
 async function listQuarantined(server: Server): Promise<Report> {
   const { quarantined } = await server.json<{ quarantined: DamagedFile[] }>('/admin/quarantine');
-  return { value: quarantined, rows: quarantined.map(({ id, size }) => [id, bytes(size)]) };
+  const rows = quarantined.map(({ id, size }) => [id, bytes(size)]);
+  return { value: quarantined, rows, headings: ['FILE', 'SIZE'], whenEmpty: 'no file is in quarantine' };
 }
 
 interface PurgeOptions {
@@ -57,8 +65,10 @@ export const purgeCommand = serverCommand<PurgeOptions>(
     examples: ["larder purge 'registry.terraform.io/hashicorp/aws < 4.0'", "larder purge '*' --unused 90d --dry-run"],
     exitsWith1: 'there was nothing to remove',
   },
-  async (server, patterns, { platform, unused, pinned, rebind, dryRun }) => {
-    const request = { patterns, platform, unused, pinned, rebind, dryRun };
+  async (server, args, options) => {
+    const { platform, unused, pinned, rebind, dryRun } = options;
+    const request = { patterns: expandShortAddresses(args, options), platform, unused, pinned, rebind, dryRun };
+    if (pinned === undefined && !dryRun && canAsk()) await confirmPinned(server, request);
     const value = await server.json<Purged>('/admin/purge', 'POST', request);
     const outcome = dryRun ? 'would be removed' : 'removed';
     const rows = [
@@ -69,7 +79,12 @@ export const purgeCommand = serverCommand<PurgeOptions>(
       ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
     ];
     const isBad = value.purged.length === 0;
-    return { value, rows: rows.length === 0 ? [['nothing fits']] : rows, isBad, isChanged: !isBad && !dryRun };
+    return {
+      value,
+      rows: rows.length === 0 ? [['nothing in the cache matches']] : rows,
+      isBad,
+      isChanged: !isBad && !dryRun,
+    };
   },
 )
   .option('--platform <os_arch>', 'remove only the archives for this platform')
@@ -82,6 +97,17 @@ export const purgeCommand = serverCommand<PurgeOptions>(
   .option('--rebind', 'for your own modules: if a git tag has moved, serve its new commit from now on')
   .option('--dry-run', 'show what would be removed, and remove nothing');
 
+/** Asks before a purge removes pinned releases. @throws INVALID_REQUEST unless the user agrees */
+async function confirmPinned(server: Server, request: object): Promise<void> {
+  const { despitePins } = await server.json<Purged>('/admin/purge', 'POST', { ...request, dryRun: true });
+  if (despitePins.length === 0) return;
+  printError(despitePins.map((name) => `${name} is pinned`));
+  if (await confirm(`remove ${despitePins.length === 1 ? 'it' : 'them'} anyway?`)) return;
+  throw new LarderError('INVALID_REQUEST', 'nothing was removed', {
+    hint: 'add --no-pinned to remove only the releases that are not pinned',
+  });
+}
+
 export const verifyCommand = serverCommand<{ heal: boolean }>(
   'verify',
   {
@@ -89,5 +115,5 @@ export const verifyCommand = serverCommand<{ heal: boolean }>(
     examples: ['larder verify'],
     exitsWith1: 'a file is still damaged, or the job was cancelled',
   },
-  (server, _args, { heal }) => runJob(server, '/admin/verify', { heal }),
+  (server, _args, options) => runJob(server, '/admin/verify', { heal: options.heal }, options),
 ).option('--no-heal', 'only report damaged files');

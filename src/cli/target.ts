@@ -2,11 +2,10 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { createInterface } from 'node:readline';
 import { LarderError } from '../errors.ts';
 import { moduleLayout } from '../kinds/modules/layout.ts';
 import { providerLayout } from '../kinds/providers/layout.ts';
-import { printError, printPrompt } from './print.ts';
+import { canAsk, confirm, printError } from './print.ts';
 
 /** What a command works on: the URL of a mirror, or the directory or the bucket of a store. */
 export type Target = { readonly server: string } | { readonly store: string };
@@ -30,16 +29,12 @@ export function hasStore(directory: string): boolean {
 /** Asks a person at a terminal before a store is created. A script gets a warning. @throws NOT_FOUND unless they agree */
 export async function confirmNewStore(directory: string): Promise<void> {
   const missing = `there is no store in ${resolve(directory)}`;
-  // Some CI services give their jobs a terminal, at which nobody answers.
-  if (!process.stdin.isTTY || !process.stderr.isTTY || process.env['CI']) {
+  if (!canAsk()) {
     printError([
       `larder: warning: ${missing}, so a new one is created; to use a running mirror, add --server or run larder login`,
     ]);
     return;
   }
-  printPrompt(`larder: ${missing}, and no mirror is asked. Create a store there? [y/N] `);
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  const { value: answer = '' } = await lines[Symbol.asyncIterator]().next();
-  lines.close();
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new LarderError('NOT_FOUND', missing, { hint: HOW_TO_NAME_A_TARGET });
+  if (!(await confirm(`${missing}, and you have not named a mirror. Create a store there?`)))
+    throw new LarderError('NOT_FOUND', missing, { hint: HOW_TO_NAME_A_TARGET });
 }

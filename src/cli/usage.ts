@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
 import type { UsageReport } from '../activity/usage.ts';
 import type { Server } from './admin-client.ts';
-import { serverCommand } from './command.ts';
+import { minuteOf, serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
+import { expandShortAddresses } from './short-addresses.ts';
 
 /** As many rows as a server keeps. */
 const ALL = 20_000;
@@ -14,9 +15,10 @@ export const usageCommand: Command = serverCommand(
     arguments: { patterns: PATTERNS },
     examples: ["larder usage 'hashicorp/aws < 5.0'"],
   },
-  async (server, patterns) => {
-    const value = await readUsage(server, patterns, ALL);
-    return { value, rows: describeUsage(value) };
+  async (server, patterns, options) => {
+    const value = await readUsage(server, expandShortAddresses(patterns, options), ALL);
+    const headings = value.total > 0 ? ['RELEASE', 'CLIENT', 'DOWNLOADS', 'LAST DOWNLOAD'] : undefined;
+    return { value, rows: describeUsage(value), headings };
   },
 );
 
@@ -27,7 +29,6 @@ export function readUsage(server: Server, patterns: readonly string[], limit: nu
 }
 
 export function describeUsage({ items, total, since }: UsageReport): string[][] {
-  const minuteOf = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
   const rows = items.map(({ address, version = '', client, count, lastAt }) => [
     `${address} ${version}`,
     client,
@@ -38,7 +39,7 @@ export function describeUsage({ items, total, since }: UsageReport): string[][] 
   if (total > items.length) rows.push([`and ${total - items.length} more; larder usage lists them`]);
   return [
     ...rows,
-    [`counted since ${minuteOf(since)}; the last 30 s of other processes may be missing`],
+    [`counted since ${minuteOf(since)}; downloads of the last 30 seconds at other replicas may be missing`],
     ['clients that install from their own cache are not seen'],
   ];
 }

@@ -6,7 +6,7 @@ import { runJob } from './jobs.ts';
 import { type NeedOptions, readNeeds, withNeeds } from './needs.ts';
 
 export const warmCommand = withNeeds(
-  serverCommand<NeedOptions & { detach?: true; server?: string }>(
+  serverCommand<NeedOptions & { detach?: true }>(
     'warm [paths...]',
     {
       summary: 'Download what your projects need into the cache.',
@@ -24,8 +24,9 @@ export const warmCommand = withNeeds(
       if (options.detach && !options.server)
         throw new LarderError('INVALID_REQUEST', '--detach needs --server, or the job would end with this command');
       const { needs, notes } = await fitToServer(server, await readNeeds(paths, options));
-      if (!options.detach) return { ...(await runJob(server, '/admin/warm', needs)), notes };
+      if (!options.detach) return { ...(await runJob(server, '/admin/warm', needs, options)), notes };
       const value = await server.json<StartedJob>('/admin/warm', 'POST', needs);
+      if (process.stdout.isTTY) notes.push(`to follow the job, run larder jobs ${value.job} --wait`);
       return { value, rows: [[value.job]], notes, isChanged: true };
     },
   ),

@@ -19,6 +19,7 @@ export const inventoryEntrySchema = z.object({
   usedAt: time,
   pinned: z.boolean(),
   withdrawn: z.literal(true).optional().describe('Set when its origin no longer lists it'),
+  blocked: z.literal(true).optional().describe('Set by GET /admin/inventory when a block applies to it'),
 });
 export type InventoryEntry = Infer<typeof inventoryEntrySchema>;
 

@@ -159,7 +159,9 @@ export class Blocks {
     for (const pattern of patterns) {
       const block = blocks.get(spell(pattern));
       if (!block)
-        throw new LarderError('NOT_FOUND', `there is no block ${pattern}`, { hint: 'larder block lists them' });
+        throw new LarderError('NOT_FOUND', `there is no block ${pattern}`, {
+          hint: 'larder block --list shows the blocks; write the pattern as it is shown there',
+        });
       if (block.source === 'settings') {
         const hint = 'remove it from policy.block and restart';
         throw new LarderError('INVALID_REQUEST', `${pattern} is blocked in the settings`, { hint });

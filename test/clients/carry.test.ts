@@ -42,12 +42,12 @@ testWith('terraform', 'nginx')('an export serves clients by itself, and a sealed
 
   const directory = temporaryDirectory();
   const exportAll = () => larder.command(['export', directory]);
-  expect(await exportAll()).toEqual({ exitCode: 0, output: '11 stored\n' });
+  expect(await exportAll()).toEqual({ exitCode: 0, output: '11 exported\n' });
   const nameOf = (type: string) =>
     `registry.terraform.io/acme/${type}/terraform-provider-${type}_1.0.0_linux_amd64.zip`;
   rmSync(join(directory, nameOf('carried0')));
   truncateSync(join(directory, nameOf('carried1')), 1_000);
-  expect(await exportAll()).toEqual({ exitCode: 0, output: '2 stored, 9 present\n' });
+  expect(await exportAll()).toEqual({ exitCode: 0, output: '2 exported, 9 already exported\n' });
 
   const { url } = await serveDirectory(directory);
   for (const method of [{ filesystem_mirror: [{ path: directory }] }, { network_mirror: [{ url: `${url}/` }] }]) {
@@ -57,8 +57,8 @@ testWith('terraform', 'nginx')('an export serves clients by itself, and a sealed
 
   const second = await startLarder({ registry });
   await second.admin('PUT', '/seal', { sealed: true });
-  expect(await second.command(['import', directory])).toEqual({ exitCode: 0, output: '11 stored\n' });
-  expect(await second.command(['import', directory])).toEqual({ exitCode: 0, output: '11 present\n' });
+  expect(await second.command(['import', directory])).toEqual({ exitCode: 0, output: '11 imported\n' });
+  expect(await second.command(['import', directory])).toEqual({ exitCode: 0, output: '11 already cached\n' });
   const path = `/admin/files/${nameOf('carried0').replace('registry', 'providers/registry')}`;
   expect((await second.get(path, { method: 'PUT', body: 'wrong' })).status).toBe(401);
   const last = await init({ door: 'host', larder: second, providers, modules });
@@ -82,10 +82,10 @@ testWith('terraform')(
     appendFileSync(join(directory, name), 'more');
     const imported = await larder.command(['import', directory]);
     expect(imported.exitCode).toBe(1);
-    expect(imported.output).toMatch(new RegExp(`^${name} .* should have the SHA-256 .*\\n1 \\w+, 1 \\w+\\n$`));
+    expect(imported.output).toMatch(new RegExp(`^${name} .* should have the SHA-256 .*\\n1 [\\w ]+, 1 [\\w ]+\\n$`));
     truncateSync(join(directory, name), providers[1]?.archive().bytes.length);
     expect((await larder.command(['import', directory])).output).toMatch(
-      /^1 (?:stored, 1 present|present, 1 stored)\n$/,
+      /^1 (?:imported, 1 already cached|already cached, 1 imported)\n$/,
     );
     expect(registry.count(/^GET files.*zip$/)).toBe(2); // which `providers mirror` has fetched
   },
@@ -93,7 +93,7 @@ testWith('terraform')(
 
 testWith('terraform')('an export with modules and repositories is still a filesystem mirror', async () => {
   const directory = temporaryDirectory();
-  expect(await run(full, 0, 'export', directory)).toBe('4 stored\n');
+  expect(await run(full, 0, 'export', directory)).toBe('4 exported\n');
   const method = { filesystem_mirror: [{ path: directory }] };
   const direct = await init({ door: 'installation', method, providers: ['hashicorp/null'] });
   expect(direct.exitCode, direct.output).toBe(0);

@@ -47,7 +47,7 @@ test('two replicas on a bucket download a tool once, list, export, evict and pur
   expect((await second.command(['ls'])).output).toMatch(/acme\/summed 1\.0\.0 .* linux_amd64/);
 
   const directory = temporaryDirectory();
-  expect(await second.command(['export', directory])).toEqual({ exitCode: 0, output: '2 stored\n' });
+  expect(await second.command(['export', directory])).toEqual({ exitCode: 0, output: '2 exported\n' });
   const closed = await start({ s3: { ...s3.settings, prefix: 'closed' }, sealed: true });
   expect(await closed.command(['import', directory])).toMatchObject({ exitCode: 0 });
   expect((await download(closed, 'summed')).equals(summed)).toBe(true);

@@ -188,7 +188,7 @@ test('block accepts a pattern that fits nothing, and says so', async () => {
   const findNoted = async (...args: string[]) => {
     const { exitCode, output } = await larder.command(['block', ...args]);
     expect(exitCode, output).toBe(0);
-    return output.match(/(?<=^larder: ).*(?= fits nothing that is stored or was downloaded)/gm);
+    return output.match(/(?<=^larder: ).*(?= matches nothing that is cached or was downloaded)/gm);
   };
   const [stored, purged] = ['stored', 'purged'].map((name) => registry.provider(`${HOST}/acme/${name}`));
   await get(archiveOf(`${purged}`, '1.0.0'));

@@ -41,7 +41,7 @@ test('a git module is carried, an export is no use, and an import names what is 
     upstreamRequests: upstreams.registry.requests.length,
   });
   const before = await observe();
-  expect(await run(full, 0, 'export', directory)).toBe('4 stored\n');
+  expect(await run(full, 0, 'export', directory)).toBe('4 exported\n');
   // A time of use may become a few milliseconds earlier, when the file's own time replaces the one in memory.
   const inventory = before.inventory.map((entry) => ({
     ...entry,
@@ -57,20 +57,20 @@ test('a git module is carried, an export is no use, and an import names what is 
   const output = await run(sealed, 1, 'import', damaged);
   expect(output).toContain(`the export lists ${ARCHIVE} and lacks it`);
   expect(output).toContain(`${BUNDLE} is not what ${MANIFEST} lists`);
-  expect(output).toMatch(/copy.zip +it is skipped.*4 stored, 3 failed\n$/s);
+  expect(output).toMatch(/copy.zip +it is skipped.*4 imported, 3 failed\n$/s);
 
   // As macOS does on a disk of another system.
   for (const name of [`${NULL}/._2.0.0.release.json`, ARCHIVE.replace('/terraform-', '/._terraform-'), `._${MANIFEST}`])
     writeFileSync(join(directory, name), '\0\x05\x16\x07');
-  expect(await run(sealed, 0, 'import', directory)).toBe('4 present, 2 stored\n');
+  expect(await run(sealed, 0, 'import', directory)).toBe('4 already cached, 2 imported\n');
   await run(sealed, 0, 'gaps', needs, '--client', 'terraform', '--platform', 'linux_amd64');
 });
 
 test('an export names a pattern that fits nothing and a blocked version, and its import does too', async () => {
   const directory = join(temporaryDirectory(), 'new');
   const typo = 'registry.terraform.io/hashicrop/*';
-  expect(await run(full, 1, 'export', directory, typo)).toContain(`${typo}  nothing that is stored fits`);
-  expect(await run(full, 0, 'export', directory, NULL, '--dry-run')).toContain(`${NULL} 2.0.0  would be stored`);
+  expect(await run(full, 1, 'export', directory, typo)).toContain(`${typo}  nothing in the cache matches`);
+  expect(await run(full, 0, 'export', directory, NULL, '--dry-run')).toContain(`${NULL} 2.0.0  would be exported`);
   expect(existsSync(directory)).toBe(false);
 
   const patterns = [`${NULL} 2.0.0`];
@@ -81,7 +81,9 @@ test('an export names a pattern that fits nothing and a blocked version, and its
   expect(blocked).toEqual({ exitCode: 1, output: expect.stringMatching(/null 2.0.0 .*blocked: it leaks keys/) });
   expect(await run(full, 1, 'import', directory)).toMatch(/null 2.0.0 +it was not exported: .*it leaks keys/);
 
-  expect(await run(full, 0, 'export', directory, '--platform', 'darwin_arm64')).toBe('1 stored, 3 present\n');
+  expect(await run(full, 0, 'export', directory, '--platform', 'darwin_arm64')).toBe(
+    '1 exported, 3 already exported\n',
+  );
   expect(JSON.parse(readFileSync(join(directory, MANIFEST), 'utf8')).absent).toEqual({});
   expect(existsSync(join(directory, ARCHIVE))).toBe(false);
 });
@@ -94,9 +96,9 @@ test('an import takes what nothing vouches for only with --trust, and never with
   const sha256 = hashBytes(readFileSync(join(directory, MANIFEST)));
   expect(await run(sealed, 2, 'import', directory, '--sha256', '0'.repeat(64))).toContain(`has no ${MANIFEST} with`);
   const checked = await run(sealed, 1, 'import', directory, '--sha256', sha256, '--trust', '--dry-run');
-  expect(checked).toMatch(/leaf.bundle +would be stored.*does not list.*does not list/s);
-  expect(await run(sealed, 1, 'import', directory)).toMatch(/--trust.*--trust.*2 failed, 1 stored/s);
-  expect(await run(sealed, 0, 'import', directory, '--trust')).toBe('2 stored, 1 present\n');
+  expect(checked).toMatch(/leaf.bundle +would be imported.*does not list.*does not list/s);
+  expect(await run(sealed, 1, 'import', directory)).toMatch(/--trust.*--trust.*2 failed, 1 imported/s);
+  expect(await run(sealed, 0, 'import', directory, '--trust')).toBe('2 imported, 1 already cached\n');
 });
 
 test('an import that is redirected has stored nothing, and says so', async () => {
@@ -107,16 +109,16 @@ test('an import that is redirected has stored nothing, and says so', async () =>
   await once(proxy, 'listening');
   const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const { exitCode, output } = await full.command(['import', writeFiles({ [ARCHIVE]: 'PK' })], url);
-  expect(output).toContain(`${url} answered 301`);
+  expect(output).toContain(`${url} responded with HTTP 301`);
   expect(exitCode).toBe(1);
 });
 
 test('files select what they need, and what is not stored is named', async () => {
   const directory = temporaryDirectory();
-  expect(await run(full, 0, 'export', directory, join(needs, 'net'))).toBe('1 stored\n');
+  expect(await run(full, 0, 'export', directory, join(needs, 'net'))).toBe('1 exported\n');
   const more = writeFiles({ 'main.tf': 'provider "random" {}' });
   const output = await run(full, 1, 'export', directory, needs, more, '--terraform');
-  expect(output).toMatch(/hashicorp\/random +it is not stored\n1 failed, 3 stored, 1 present\n$/);
+  expect(output).toMatch(/hashicorp\/random +it is not stored\n1 failed, 3 exported, 1 already exported\n$/);
 });
 
 test('a repository is refused like a version, by both commands', async () => {

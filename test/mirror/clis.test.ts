@@ -155,7 +155,7 @@ describe('with a list of products', async () => {
     const findGaps = async () => (await larder.admin('POST', '/gaps', { clis, platforms: ['linux_arm64'] })).missing;
     const warm = ['warm', ...clis.flatMap((cli) => ['--cli', cli]), '--platform', 'linux_arm64'];
     expect(await findGaps()).toHaveLength(5);
-    expect(await larder.command(warm)).toEqual({ exitCode: 0, output: expect.stringContaining('\n5 stored\n') });
+    expect(await larder.command(warm)).toEqual({ exitCode: 0, output: expect.stringContaining('\n5 downloaded\n') });
     expect(await findGaps()).toEqual([]);
     const stored = await larder.admin('GET', '/inventory?pattern=releases.hashicorp.com');
     expect(stored.map(({ address, version }) => `${address.split('/')[2]} ${version}`).sort()).toEqual([

@@ -16,7 +16,7 @@ const printed = (output: RegExp) => ({ exitCode: 0, output: expect.stringMatchin
 async function store(name: string, mirror = larder) {
   const provider = registry.provider(name, { versions: ['1.0.0', '2.0.0'] });
   const warm = ['warm', '--provider', `${provider} < 2`, '--platform', 'linux_amd64'];
-  expect(await mirror.command(warm)).toEqual(printed(/\n1 stored\n/));
+  expect(await mirror.command(warm)).toEqual(printed(/\n1 downloaded\n/));
   return provider;
 }
 
@@ -32,7 +32,7 @@ test('gaps exits with 1 and names the warm command that closes them, without any
   expect(missing).toMatchObject({ exitCode: 1, output: expect.stringContaining(`${provider} < 2`) });
   const [advice = ''] = /larder warm .*/.exec(missing.output) ?? [];
   expect(advice).toBe(`larder warm ${directory} --platform linux_amd64`);
-  expect(await larder.command(advice.split(' ').slice(1))).toEqual(printed(/\n1 stored\n/));
+  expect(await larder.command(advice.split(' ').slice(1))).toEqual(printed(/\n1 downloaded\n/));
   expect(await larder.command(gaps)).toEqual(
     printed(/^nothing is missing for linux_amd64 with Terraform and OpenTofu\n/),
   );
@@ -45,7 +45,7 @@ test('the help of gaps names the setting for its platforms', async () => {
 test('lock adds the hashes of all platforms to a lock file', async () => {
   const lockFile = join(temporaryDirectory(), '.terraform.lock.hcl');
   writeFileSync(lockFile, `provider "${await store('hashicorp/locked')}" {\n  version = "1.0.0"\n}\n`);
-  expect(await larder.command(['lock', lockFile])).toEqual(printed(/has been completed/));
+  expect(await larder.command(['lock', lockFile])).toEqual(printed(/added the missing hashes/));
   expect(readFileSync(lockFile, 'utf8').match(/zh:/g)).toHaveLength(4);
 });
 
@@ -61,7 +61,7 @@ test('verify counts a stored version, and status does not once purge has removed
   const larder = await startInProcess({ registry });
   const provider = await store('hashicorp/purged', larder);
   await larder.admin('PUT', '/pins', { patterns: [`${provider} < 2`] });
-  expect(await larder.command(['verify'])).toEqual(printed(/^1 present$/m));
+  expect(await larder.command(['verify'])).toEqual(printed(/^1 intact$/m));
   expect(await larder.command(['purge', `${provider}`])).toEqual(printed(/purged 1\.0\.0 +removed/));
   expect(await larder.command(['status'])).toEqual(printed(/^sealed +no\nstored +0 providers/m));
 });
@@ -71,7 +71,7 @@ test('warm works without a server, and exits with 1 when one item fails', async 
   await larder.stop();
   const provider = registry.provider('hashicorp/unserved', { versions: ['1.0.0', '2.0.0'] });
   const warm = ['warm', '--provider', `${provider} ~> 2.0`, '--platform', 'linux_arm64'];
-  expect(await larder.command(warm, '')).toEqual(printed(/\n1 stored\n/));
+  expect(await larder.command(warm, '')).toEqual(printed(/\n1 downloaded\n/));
   const { exitCode, output } = await larder.command([...warm, '--provider', 'hashicorp/none', '--json'], '');
   expect(exitCode).toBe(1);
   expect(JSON.parse(output).items[0]).toMatchObject({ item: `${provider} 2.0.0 linux_arm64`, state: 'present' });
@@ -136,7 +136,9 @@ describe('a new store', () => {
     const data = join(temporaryDirectory(), 'data');
     const shown = answer(line);
     await warm(data);
-    expect(shown).toHaveBeenCalledWith(expect.stringContaining(`there is no store in ${data}, and no mirror is asked`));
+    expect(shown).toHaveBeenCalledWith(
+      expect.stringContaining(`there is no store in ${data}, and you have not named a mirror`),
+    );
     expect(existsSync(data)).toBe(isCreated);
   });
 });
@@ -157,7 +159,7 @@ test('a command without a server and a server on the same data do not run the sa
   registry.on(/alone.*\.zip/, over(3_000));
   const options = platforms.flatMap((platform) => ['--platform', platform]);
   const alone = await larder.command(['warm', '--provider', `${provider}`, ...options], '');
-  expect(alone).toEqual({ exitCode: 0, output: expect.stringContaining('\n2 stored\n') });
+  expect(alone).toEqual({ exitCode: 0, output: expect.stringContaining('\n2 downloaded\n') });
   expect(registry.count(/alone.*\.zip/)).toBe(2);
   expect(await larder.admin('GET', '/jobs')).toMatchObject([{ state: 'done' }]);
 });

@@ -86,7 +86,7 @@ describe('the path of a repository', () => {
     const directory = temporaryDirectory();
     expect(await larder.command(['export', directory, 'git.example.test/zürich'])).toMatchObject({ exitCode: 0 });
     await larder.admin('POST', '/purge', { patterns: [address] });
-    expect(await larder.command(['import', directory])).toMatchObject({ exitCode: 0, output: '1 stored\n' });
+    expect(await larder.command(['import', directory])).toMatchObject({ exitCode: 0, output: '1 imported\n' });
   });
 
   test.for(['Genève', 'gen%C3%88ve'])('is blocked in each spelling by the pattern %s', async (pattern) => {

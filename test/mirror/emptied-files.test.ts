@@ -88,7 +88,7 @@ test.for<[string, RegExp, part: number]>([
 ])('every client is served at once, and the store heals, when %s', async ([, files, part]) => {
   await startWithCut(files, part);
   for (const use of Object.values(CLIENTS)) await use();
-  await expect.poll(() => larder.command(['verify', '--no-heal'])).toEqual({ exitCode: 0, output: '4 present\n' });
+  await expect.poll(() => larder.command(['verify', '--no-heal'])).toEqual({ exitCode: 0, output: '4 intact\n' });
 });
 
 test('where the first bytes are lost, the error and status name the purge, which works', async () => {

@@ -53,7 +53,7 @@ test('warming fetches what modules in repositories need, and a tag that is missi
   repositories.commit('acme/caller.git', call('github.com/acme/called?ref=v1'));
   repositories.commit('acme/called.git', call('git::https://git.example.test/b'), 'v1');
   const { output } = await larder.command(['warm', '--module', 'github.com/acme/caller']);
-  expect(output).toMatch(/b is in no registry.*an operator can add it to git\.git\.example\.test\.serve\n2 stored/);
+  expect(output).toMatch(/b is in no registry.*an operator can add it to git\.git\.example\.test\.serve\n2 downloaded/);
 
   repositories.commit('acme/called.git', { 'main.tf': '' }, 'v2');
   const home = await createGitHome(larder);

@@ -225,7 +225,7 @@ describe.for(ENTRIES)('$name', (entry) => {
   test('is exported, and imported by a sealed mirror that had nothing of it', async () => {
     await expect(sample.fetch(closed)).rejects.toThrow('the mirror is sealed');
     const directory = temporaryDirectory();
-    expect(await mirror.command(['export', directory])).toEqual({ exitCode: 0, output: '1 stored\n' });
+    expect(await mirror.command(['export', directory])).toEqual({ exitCode: 0, output: '1 exported\n' });
     expect(await closed.command(['import', directory])).toMatchObject({ exitCode: 0 });
     expect(await listStored(closed)).toContain(name);
     await expectServed(closed);

@@ -133,7 +133,9 @@ test('a version is let in for all replicas, and held back again unless it is sto
   expect(await download('1.0.1')).toBe(200);
   expect(await download('1.0.3')).toBe(410);
   expect((await replica.get(`/providers/${provider}/1.0.2.json`)).json().archives).toHaveProperty('linux_amd64');
-  expect((await replica.command(['allow'])).output).toMatch(/hotfix 1\.0\.1 +let in by admin on \S+ +mends the outage/);
+  expect((await replica.command(['allow'])).output).toMatch(
+    /hotfix 1\.0\.1 +allowed by admin on \S+ +mends the outage/,
+  );
 
   await expect.poll(() => larder.admin('GET', `/inventory?pattern=${provider}`)).toHaveLength(1);
   const removal = await larder.command(['allow', '--remove', ...patterns]);

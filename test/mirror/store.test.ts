@@ -126,7 +126,7 @@ test('fifty archives go through a store that holds twenty; pinned and used ones 
     if (index === 10) {
       await download(larder, providers[1] as PublishedProvider);
       const warmed = await larder.command(['warm', '--provider', `${providers[3]}`]);
-      expect(warmed.output).toContain('\n1 present\n');
+      expect(warmed.output).toContain('\n1 already cached\n');
     }
     if (index === 25) expect([1, 2, 3].filter(isStored)).toEqual([1, 3]);
     expect(sizeOf(join(larder.data, 'providers'))).toBeLessThanOrEqual(limit);

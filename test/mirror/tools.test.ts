@@ -374,7 +374,7 @@ describe('with a token for GitHub', async () => {
     const [first, second, secret] = [temporaryDirectory(), temporaryDirectory(), temporaryDirectory()];
     const pattern = 'github.com/corp/carried';
     await store(outer, 'corp/carried', 't_linux_amd64');
-    expect(await outer.command(['export', first, pattern])).toEqual({ exitCode: 0, output: '1 stored\n' });
+    expect(await outer.command(['export', first, pattern])).toEqual({ exitCode: 0, output: '1 exported\n' });
     await store(outer, 'corp/carried', 't_darwin_arm64.zip');
     expect(await outer.command(['export', second, pattern, '--since', first])).toMatchObject({ exitCode: 0 });
     expect(readdirSync(join(second, 'tools', pattern, '1.0.0'))).toEqual(['t_darwin_arm64.zip']);

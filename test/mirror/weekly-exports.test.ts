@@ -64,7 +64,7 @@ test('three weekly exports carry a new release, a block and its end', async () =
     modules: ['acme/net/aws', 'github.com/acme/leaf?ref=v1'],
   });
   await run(outer, 0, 'export', first);
-  expect(await run(inner, 0, 'import', first)).toBe('5 stored\n');
+  expect(await run(inner, 0, 'import', first)).toBe('5 imported\n');
   await expectBothChoose('1.1.0', '1.0.0');
 
   registry.provider('acme/gadget', { versions: ['1.0.0', '2.0.0'] });
@@ -76,23 +76,23 @@ test('three weekly exports carry a new release, a block and its end', async () =
   );
   expect(listArchives(second)).toEqual(['leaf.bundle', 'terraform-provider-gadget_2.0.0_linux_amd64.zip']);
   expect(await run(inner, 0, 'import', second)).toBe(
-    `*/acme/widget 1.1.0  is blocked, as at ${outer.host}: deletes volumes\n2 stored, 4 present\n`,
+    `*/acme/widget 1.1.0  is blocked, as at ${outer.host}: deletes volumes\n2 imported, 4 already cached\n`,
   );
   await expectBothChoose('1.0.0', '2.0.0');
 
   await outer.admin('DELETE', '/blocks', { patterns: BLOCK.patterns });
   await run(outer, 0, 'export', third, '--since', second);
   expect(listArchives(third)).toEqual([]);
-  expect(await run(inner, 0, 'import', third)).toMatch(/1\.1\.0 +is no longer blocked.*\n6 present\n$/);
+  expect(await run(inner, 0, 'import', third)).toMatch(/1\.1\.0 +is no longer blocked.*\n6 already cached\n$/);
   await expectBothChoose('1.1.0', '2.0.0');
 
   await run(forgetful, 0, 'import', first);
-  expect(await run(forgetful, 1, 'import', third, '--dry-run')).toContain('4 present, 2 failed');
+  expect(await run(forgetful, 1, 'import', third, '--dry-run')).toContain('4 already cached, 2 failed');
   const { at } = JSON.parse(readFileSync(join(second, MANIFEST), 'utf8')).blocks;
   const skipped = await run(forgetful, 1, 'import', third);
   for (const name of ['gadget_2.0.0_linux_amd64.zip', 'leaf.bundle'])
     expect(skipped).toMatch(new RegExp(`${name} +the mirror lacks it, and it was in the export of ${at}`));
-  expect(skipped).toContain('4 present, 2 failed');
+  expect(skipped).toContain('4 already cached, 2 failed');
   expect(skipped).toContain('export github.com/acme/leaf without --since');
 
   // Copied over each other, they are one network mirror.
@@ -117,7 +117,7 @@ test('an import names what had to make room again, and what it cannot take', asy
   expect(output).toMatch(/large\/one\/.*it was removed again to make room.*limits.disk/);
   expect(output).toMatch(new RegExp(`${unpacked} +it is skipped: an unpacked provider`));
   expect(output).toMatch(/loose.zip +it is skipped/);
-  expect(output).toContain('3 failed, 2 stored');
+  expect(output).toContain('3 failed, 2 imported');
   expect(await run(outer, 2, 'export', directory, '--since', join(directory, 'loose.zip'))).toMatch(
     /is no manifest.*it is empty/,
   );
@@ -135,18 +135,18 @@ test('a dry run judges by the blocks that it would leave, and the hints help', a
   await outer.admin('DELETE', '/blocks', { patterns });
   await run(outer, 0, 'export', skipped, address, '--since', first);
   await run(outer, 0, 'export', third, address, '--since', skipped);
-  expect(await run(inner, 0, 'import', skipped, '--dry-run')).toContain('1 stored, 1 present');
-  expect(await run(inner, 1, 'import', third, '--dry-run')).toContain('1 present, 1 failed');
+  expect(await run(inner, 0, 'import', skipped, '--dry-run')).toContain('1 would be imported, 1 already cached');
+  expect(await run(inner, 1, 'import', third, '--dry-run')).toContain('1 already cached, 1 failed');
 
   await inner.admin('DELETE', '/blocks', { patterns });
   expect(await run(inner, 0, 'block')).toContain(`lifted here, still blocked at ${outer.host}`);
 
   const output = await run(inner, 1, 'import', third);
-  expect(output).toContain('1 present, 1 failed');
+  expect(output).toContain('1 already cached, 1 failed');
   expect(output).toContain(`export ${address} without --since`);
   expect(await inner.admin('GET', '/blocks')).toEqual({ blocks: [] });
   await run(outer, 0, 'export', again, address);
-  expect(await run(inner, 0, 'import', again)).toContain('1 stored');
+  expect(await run(inner, 0, 'import', again)).toContain('1 imported');
 });
 
 test('the record of an import destroys no package that lacks its hash', async () => {
@@ -185,6 +185,6 @@ test('the hints for a damaged bundle without a clone lead to its repair', async 
   rmSync(join(inner.data, 'git'), { recursive: true });
   expect(await run(inner, 1, 'import', second)).toMatch(/run larder verify; .*worn without --since/);
   expect(await run(inner, 1, 'verify')).toContain(`export ${address} without --since`);
-  expect(await run(inner, 0, 'import', first)).toContain('1 stored');
+  expect(await run(inner, 0, 'import', first)).toContain('1 imported');
   await run(inner, 0, 'import', second);
 });

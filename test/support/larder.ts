@@ -110,14 +110,17 @@ export abstract class Larder {
 
   /**
    * Runs a command such as `ls`. `output` is without the lines that name the server or the store, which
-   * commands.test.ts checks.
+   * commands.test.ts checks, and without the progress of a job, which jobs-command.test.ts checks.
    * @param server which it asks; empty when it shall work by itself on the same data
    */
   async command(args: string[], server = this.url, changes = {}) {
     const options = { LARDER_SERVER: server, LARDER_TOKEN: LARDER_ADMIN_TOKEN, LARDER_CONFIG: this.configFile };
     const env = { ...this.env, ...options, SSL_CERT_FILE: this.ca, ...changes };
     const { exitCode, output } = await this.run(args, env);
-    return { exitCode, output: output.replace(/^larder: (?:changed|working on) the .*\n/gm, '') };
+    return {
+      exitCode,
+      output: output.replace(/^(?:larder: (?:changed|working on) the|\[\d+\/(?:\d+|\?)\]) .*\n/gm, ''),
+    };
   }
 
   /** Requests a path and reads the whole answer. Rejects when it breaks off. */

@@ -27,7 +27,7 @@ test.for(['a directory', 'a bucket'])('an export of 0.1 is imported into %s', as
   const larder = await startSealed(store === 'a bucket' ? { s3: s3.settings } : {});
   const sha256 = hashBytes(readFileSync(join(root, 'export/larder-export.json')));
   const imported = await larder.command(['import', join(root, 'export'), '--sha256', sha256]);
-  expect(imported).toEqual({ exitCode: 0, output: '6 stored\n' });
+  expect(imported).toEqual({ exitCode: 0, output: '6 imported\n' });
   await expectInit(larder, root);
 });
 
@@ -35,7 +35,7 @@ test('an export of 0.2 is imported, and without a manifest its records tell what
   const root = unpack('0.2-disk');
   const directory = join(root, 'export');
   const larder = await startSealed({ clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
-  expect(await larder.command(['import', directory])).toEqual({ exitCode: 0, output: '7 stored\n' });
+  expect(await larder.command(['import', directory])).toEqual({ exitCode: 0, output: '7 imported\n' });
   await expectInit(larder, root);
   expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
 
@@ -49,7 +49,7 @@ test('an export of 0.2 is imported, and without a manifest its records tell what
 test('an export of 0.3 is imported with its repository', async () => {
   const root = unpack('0.3-disk');
   const larder = await startSealed({ clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
-  expect(await larder.command(['import', join(root, 'export')])).toEqual({ exitCode: 0, output: '8 stored\n' });
+  expect(await larder.command(['import', join(root, 'export')])).toEqual({ exitCode: 0, output: '8 imported\n' });
   await expectInit(larder, root);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
 });
@@ -58,7 +58,7 @@ test('an export of 0.4 is imported with its own modules, their bindings, its too
   const root = unpack('0.4-disk');
   const larder = await startSealed({ ...OWN_AND_TOOLS, clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
   const imported = await larder.command(['import', join(root, 'export')]);
-  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^14 stored$/m) });
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^14 imported$/m) });
   await expectInit(larder, root);
   await expectOwnAndTools(larder, root);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
@@ -73,7 +73,7 @@ test('the manifest of 0.1 tells what is lost or changed, and nothing is exported
   const { exitCode, output } = await larder.command(['import', directory]);
   expect(exitCode).toBe(1);
   expect(output).toContain(`lists ${PACKAGE} and lacks it`);
-  expect(output).toMatch(/gadget.* is not what larder-export.json lists.*\n2 failed, 4 stored\n$/);
+  expect(output).toMatch(/gadget.* is not what larder-export.json lists.*\n2 failed, 4 imported\n$/);
   const refused = { exitCode: 2, output: expect.stringContaining('an export of Larder 0.1') };
   expect(await larder.command(['export', directory])).toEqual(refused);
 });

@@ -120,7 +120,7 @@ test('a token that only reads learns of its own addresses, and the command has t
   expect(exitCode).toBe(1);
   expect(output).toMatch(/notes.md +not checked: it is no configuration/);
   expect(output).toMatch(/hashicorp\/random +pipeline may not read/);
-  expect(output).toMatch(/^1 there, 1 missing, 1 not checked for \w+ with Terraform$/m);
+  expect(output).toMatch(/^1 cached, 1 missing, 1 not checked for \w+ with Terraform$/m);
   const headers = { authorization: 'Bearer token-of-a-pipeline' };
   expect((await larder.get('/admin/warm', { method: 'POST', headers })).status).toBe(403);
 });

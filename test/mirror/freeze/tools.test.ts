@@ -49,7 +49,7 @@ test('the tools of a repository are gaps until warm has stored them, and travel 
   const before = await larder.command(['gaps', directory]);
   expect(before.exitCode).toBe(1);
   expect(before.output).toMatch(/terragrunt 1.0.5 linux_amd64 +it is not stored \(needed by \S+\.terragrunt-version\)/);
-  expect(before.output).toContain('0 there, 6 missing, 0 not checked for linux_amd64 with OpenTofu\n');
+  expect(before.output).toContain('0 cached, 6 missing, 0 not checked for linux_amd64 with OpenTofu\n');
   expect(registry.requests).toEqual([]);
 
   const warmed = await larder.command(['warm', directory, '--json']);
