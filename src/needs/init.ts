@@ -17,6 +17,7 @@ import { notAmongFiles } from '../terraform/terragrunt-file.ts';
 import type { Copied } from '../terraform/terragrunt-stack.ts';
 import { cannotEvaluate } from '../terraform/values.ts';
 import { type Findings, unavailable } from './findings.ts';
+import type { ReadPaths } from './read-paths.ts';
 import { type RecordedInit, type Recording, WITHOUT_FILES } from './recorded.ts';
 import type { Resolver } from './resolver.ts';
 
@@ -25,6 +26,7 @@ export interface InitContext {
   readonly parser: Parser;
   readonly resolver: Resolver;
   readonly findings: Findings;
+  readonly readPaths: ReadPaths;
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
   readonly ownNamespaces: OwnNamespaces;
@@ -46,6 +48,7 @@ export class Init {
   private readonly providers: RequiredProviders;
   /** The modules that are not read a second time, because their needs do not depend on their inputs. */
   private readonly settled = new Set<string>();
+  private readonly followed = new Set<string>();
   private calls = 0;
   /** Whether a remote state, or a module that was not read, may need more providers. */
   private mayNeedMore = false;
@@ -174,6 +177,8 @@ export class Init {
       throw new LarderError('INVALID_REQUEST', message, { hint: 'does a module call itself?' });
     }
     reached.add(id);
+    const isFirstCall = !this.followed.has(id);
+    this.followed.add(id);
     let usesInputs = false;
     const { providers, modules, hasBackend, statePath, problems } = await readModule(tree.filesIn(directory), {
       cli: this.cli,
@@ -185,6 +190,7 @@ export class Init {
       },
     });
     findings.report(problems);
+    if (isFirstCall) this.context.readPaths.check({ tree, directory });
     if (depth === 0) {
       this.statePath = statePath;
       this.hasBackend = hasBackend;

@@ -19,6 +19,7 @@ import { isWarmList, type ListEntry, normalizeEntry, type WarmList } from '../te
 import { Findings, type OnItem, type StoreItem } from './findings.ts';
 import { Init, type InitContext } from './init.ts';
 import { Programs } from './programs.ts';
+import { ReadPaths } from './read-paths.ts';
 import type { JobNeeds, Recording } from './recorded.ts';
 import { Resolver } from './resolver.ts';
 
@@ -112,6 +113,7 @@ class Planner {
       parser,
       resolver,
       findings,
+      readPaths: new ReadPaths(findings),
       comparesHashes,
       registriesByName: registriesByName(config),
       ownNamespaces: new OwnNamespaces(config),

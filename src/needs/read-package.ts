@@ -1,5 +1,6 @@
 import type { ReadEntry } from 'tar';
 import { LarderError } from '../errors.ts';
+import { OMISSIONS_FILE } from '../kinds/modules/own/omissions.ts';
 import { readStoredPackage } from '../kinds/modules/stored-tar.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { OpenFile } from '../storage/files.ts';
@@ -10,14 +11,14 @@ import { readTreeFiles } from '../upstream/git/tree-files.ts';
 
 const MAX_BYTES = 64 * 2 ** 20;
 
-/** Reads the configuration files in a tar archive, and closes it. @throws INVALID_REQUEST past a limit */
+/** Reads the configuration files in a tar archive and its list of omissions, and closes it. @throws INVALID_REQUEST past a limit */
 export async function readPackage(file: OpenFile, parser: Parser): Promise<ConfigFile[]> {
   const files: ConfigFile[] = [];
   let bytes = 0;
   let spent = 0;
   const onEntry = (entry: ReadEntry): void => {
     const { path, type, size } = entry;
-    if (type === 'Directory' || !isWanted(path)) return;
+    if (type === 'Directory' || !(isWanted(path) || path === OMISSIONS_FILE)) return;
     bytes += size + path.length;
     if (bytes > MAX_BYTES) throw tooLarge();
     const error = entry.linkpath ? 'it is a link that cannot be followed' : undefined;

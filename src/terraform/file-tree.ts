@@ -9,6 +9,8 @@ export type Directory = ReadonlyMap<string, ConfigFile>;
 export interface Tree {
   /** Of the package; empty for the files of a request. */
   readonly name: string;
+  /** Whether the client keeps only one directory of the package, so that `resolve` throws for a path that leaves it. */
+  readonly isPartOfPackage?: boolean | undefined;
   filesIn(directory: string): Directory;
   /** Returns where a relative path leads from a directory. */
   resolve(directory: string, path: string): string;

@@ -90,7 +90,8 @@ export function workingDirectory(unit: Unit, request: FileTree, { tree, director
     }
     return files;
   };
-  return { tree: { name: tree.name, filesIn, resolve: tree.resolve.bind(tree) }, directory: top };
+  const { name, isPartOfPackage } = tree;
+  return { tree: { name, isPartOfPackage, filesIn, resolve: tree.resolve.bind(tree) }, directory: top };
 }
 
 /** Reads `tfr://[HOSTNAME]/NAMESPACE/NAME/SYSTEM[//DIRECTORY][?version=VERSION]`. Without a version, the newest one is meant. */
@@ -112,10 +113,11 @@ export function keptFromRegistry({ tree, directory: top }: Place, unit: string):
     if (top === '' || posix.relative(top, resolved).split('/')[0] !== '..') return resolved;
     const message = `for the tfr:// source of ${unit}, Terragrunt keeps only ${top} of the package, so ${path} is missing`;
     const hint =
-      'call the module from a module block in the unit, or give the module a link to that directory and call the link';
+      'call the module from a module block in the unit, or give the module a link to that path and use the link';
     throw new LarderError('INVALID_REQUEST', message, { hint });
   };
-  return { tree: { name: tree.name, filesIn: tree.filesIn.bind(tree), resolve }, directory: top };
+  const filesIn = tree.filesIn.bind(tree);
+  return { tree: { name: tree.name, isPartOfPackage: top !== '', filesIn, resolve }, directory: top };
 }
 
 async function readSource(

@@ -1,6 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are templates of HCL
 /** The paths of a monorepo, asked over HTTP: how its directories are spelled, and what its packages lack. */
 import { expect, test } from 'vitest';
+import { warm } from '../support/freeze.ts';
 import { startInProcess } from '../support/in-process.ts';
 import { askAsReader, download, GIT_HOST, startCompanyGit } from '../support/own-modules.ts';
 
@@ -11,6 +12,7 @@ const files = {
   'Azure/Twin/main.tf': '# upper',
   'Azure/twin/main.tf': '# lower',
   'Azure/build/main.tf': 'locals {\n  top = "${path.module}/../.."\n}\n',
+  'Azure/teams/main.tf': 'locals {\n  in = file("${path.module}/../../go.mod")\n  out = "${path.module}/../../out/a.zip"\n}\n',
   'go.mod': '',
 };
 repositories.commit('paths.git', files, 'v1.0.0');
@@ -53,4 +55,36 @@ test('the log and the page name a path to the whole repository, which only inclu
   await expect
     .poll(() => describeVersion('whole/build/azure'))
     .toMatchObject({ sha256: expect.any(String), warnings: [] });
+});
+
+const findGaps = (path, text) => larder.admin('POST', '/gaps', { files: [{ path, text }], client: 'opentofu' });
+
+test('warm and gaps give no yes for a package that lacks what its module reads', async () => {
+  const call = (namespace) => `module "a" { source = "${larder.name}/${namespace}/build/azure" }`;
+  const needs = { modules: ['part', 'whole'].map((namespace) => `${larder.name}/${namespace}/build/azure`) };
+  const problem = {
+    file: `${larder.name}/part/build/azure 1.0.0/Azure/build/main.tf`,
+    line: 2,
+    message: expect.stringMatching(/names the whole repository.*setting include, and then purge this version/),
+  };
+  expect((await warm(larder, needs)).problems).toEqual([problem]);
+  expect(await findGaps('main.tf', call('part'))).toMatchObject({ missing: [], problems: [problem] });
+  expect(await findGaps('main.tf', call('whole'))).toMatchObject({ missing: [], problems: [] });
+});
+
+test('gaps names the files that Terragrunt drops for a tfr:// source, and notes what git lacks too', async () => {
+  const source = `${larder.name}/part/teams/azure`;
+  await download(larder, 'part/teams/azure', '1.0.0');
+  const note = expect.stringContaining('Azure/teams/main.tf:3 names out/a.zip, which the commit does not have');
+  expect(await findGaps('main.tf', `module "a" { source = "${source}" }`)).toMatchObject({
+    problems: [],
+    notes: expect.arrayContaining([note]),
+  });
+  expect((await findGaps('terragrunt.hcl', `terraform { source = "tfr://${source}" }`)).problems).toEqual([
+    {
+      file: `${source} 1.0.0/Azure/teams/main.tf`,
+      line: 2,
+      message: expect.stringContaining('Terragrunt keeps only Azure/teams of the package, so ../../go.mod is missing'),
+    },
+  ]);
 });

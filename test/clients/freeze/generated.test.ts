@@ -1,4 +1,5 @@
-/** The real clients judge generated configurations. `FREEZE_RUNS` and `FREEZE_SEED` choose how many and which. */
+/** The real clients judge generated configurations and jobs. `FREEZE_RUNS` and `FREEZE_SEED` choose how many and which. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, inject } from 'vitest';
@@ -13,12 +14,17 @@ import {
   startUpstreams,
   type Texts,
   VERSIONS,
+  warm,
   writeFiles,
 } from '../../support/freeze.ts';
+import { isFlawed, type Job, jobs, listKinds, listPrograms, MIRRORED_TOOLS, publishPrograms, renderMonorepo, renderRepository } from '../../support/generated-jobs.ts';
+import { toolSettings } from '../../support/github.ts';
 import { type Larder, startLarder } from '../../support/larder.ts';
-import { testWith } from '../../support/resources.ts';
+import { startDeadEnd } from '../../support/proxy.ts';
+import { freePort, start, temporaryDirectory, testWith } from '../../support/resources.ts';
 
 const test = testWith('terraform', 'tofu');
+const testWithTools = testWith('terraform', 'tofu', 'curl', 'mise', 'tflint');
 
 const numRuns = Number(process.env['FREEZE_RUNS'] ?? 4);
 const seed = Number(process.env['FREEZE_SEED'] ?? 1);
@@ -82,9 +88,16 @@ const configurations = fc.record({
 });
 
 const { registry, repositories, config } = await startUpstreams();
+await publishPrograms(registry);
+const port = await freePort();
+/** The CLIs refuse the hostname of a registry without a dot. */
+const ownHost = `127.0.0.1:${port}`;
 let larder: Larder;
 beforeAll(async () => {
-  larder = await startLarder({ registry, config });
+  const plain = { repository: 'git.example.test/own/{name}.git', directory: 'modules/app', system: 'aws', anonymous: 'read' };
+  const modules = { namespaces: { plain, whole: { ...plain, include: ['.'] } } };
+  const own = { publicUrl: `https://${ownHost}`, modules, tools: toolSettings(MIRRORED_TOOLS) };
+  larder = await startLarder({ registry, port, config: { ...config, ...own } });
 });
 let published = 0;
 
@@ -129,7 +142,9 @@ function publish({ kind, module, other, version, subdir }: Call): Texts {
 }
 
 const outcomes = { frozen: 0, failsWithoutMirror: 0, gapAfterPurge: 0, noGapAfterPurge: 0 };
-afterAll(() => void (process.env['FREEZE_RUNS'] && console.log(`seed ${seed}:`, outcomes)));
+/** Of the jobs: how often each answer and each kind of input occurred. */
+const counts: Record<string, number> = {};
+afterAll(() => void (process.env['FREEZE_RUNS'] && console.log(`seed ${seed}:`, outcomes, counts)));
 
 test.for(fc.sample(configurations, { seed, numRuns, unbiased: true }))(
   `gaps agrees with init on configuration %# of seed ${seed}`,
@@ -161,5 +176,62 @@ test.for(fc.sample(configurations, { seed, numRuns, unbiased: true }))(
     const second = await initWith(program, writeFiles(texts), larder);
     expect(second.exitCode !== 0, second.output + JSON.stringify([address, missing, texts])).toBe(hasGap);
     outcomes[hasGap ? 'gapAfterPurge' : 'noGapAfterPurge'] += 1;
+  },
+);
+
+const deadEnd = await startDeadEnd();
+
+/** Runs the steps of a job where only the mirror can be reached. The programs that the job installs are stand-ins. */
+async function runJob(job: Job, directory: string) {
+  const home = temporaryDirectory();
+  writeFileSync(join(home, 'setup.sh'), (await larder.get('/setup.sh')).body);
+  const cli = job.client === 'opentofu' ? 'tofu' : inject('cli');
+  const steps = [
+    `cli=$(command -v ${cli}) tflint=$(command -v tflint)`,
+    'sh ~/setup.sh --job ~/job --no-check --install . >/dev/null',
+    '. ~/job/env',
+    ...listPrograms(job).map((name) => `~/job/bin/${name}`),
+    job.mise || job.toolVersions ? 'mise install' : '',
+    job.tflint ? `"$tflint" --init --config ${job.tflint.path}` : '',
+    '"$cli" init -no-color',
+    '"$cli" plan -no-color',
+  ];
+  const ca = join(inject('identity'), 'ca.pem');
+  const trust = { SSL_CERT_FILE: ca, CURL_CA_BUNDLE: ca, SSL_CERT_DIR: join(home, 'none') };
+  const network = { HTTPS_PROXY: deadEnd, HTTP_PROXY: deadEnd, NO_PROXY: 'localhost,127.0.0.1' };
+  const env = { PATH: process.env['PATH'], HOME: home, CI: 'true', CHECKPOINT_DISABLE: '1', ...trust, ...network };
+  const { exited, output } = start('sh', ['-exc', steps.join('\n')], { cwd: directory, env, timeout: 200_000 });
+  return { exitCode: await exited, output: output() };
+}
+
+testWithTools.for(fc.sample(jobs, { seed, numRuns, unbiased: true }))(
+  `job %# of seed ${seed} succeeds on the sealed mirror if gaps says so`,
+  { timeout: 300_000 },
+  async (job) => {
+    const name = `m${published++}`;
+    const monorepo = renderMonorepo(job);
+    repositories.commit(`own/${name}.git`, monorepo.files, 'v1.0.0');
+    const texts = renderRepository(job, `${ownHost}/${job.hasInclude ? 'whole' : 'plain'}/${name}/aws`);
+    const directory = writeFiles(texts);
+    const needs = await needsIn(directory, ['.'], { client: job.client });
+
+    await larder.admin('PUT', '/seal', { sealed: false });
+    await larder.admin('POST', '/purge', { patterns: ['*'] });
+    const { items } = await warm(larder, needs);
+    const removed = job.victim === undefined ? undefined : items[job.victim % items.length]?.item.split(' ', 2).join(' ');
+    if (removed) await larder.admin('POST', '/purge', { patterns: [removed] });
+    await larder.admin('PUT', '/seal', { sealed: true });
+    const { missing, problems } = await gaps(larder, needs);
+    const isYes = missing.length + problems.length === 0;
+    const answer = `${isYes ? 'yes' : 'no'}${removed ? ' after a purge' : ''}`;
+    for (const key of [answer, ...listKinds(job)]) counts[key] = (counts[key] ?? 0) + 1;
+
+    const facts = JSON.stringify({ job, removed, missing, problems });
+    if (isYes) {
+      const { exitCode, output } = await runJob(job, directory);
+      expect(exitCode, output + facts).toBe(0);
+      expect(output, facts).toContain(`text = "${monorepo.output}"`);
+    }
+    if (!removed) expect(isYes, facts).toBe(!isFlawed(job));
   },
 );

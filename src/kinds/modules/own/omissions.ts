@@ -8,7 +8,7 @@ import * as z from 'zod';
 import type { OpenFile } from '../../../storage/files.ts';
 import { scanPackage } from '../page/scan-package.ts';
 
-const FILE = '.larder-omissions.json';
+export const OMISSIONS_FILE = '.larder-omissions.json';
 const MAX_BYTES = 4 * 2 ** 20;
 const MAX_SHOWN = 20;
 
@@ -31,20 +31,35 @@ const EXPLANATIONS: Record<Reason, (path: string) => string> = {
   computed: (path) => `a computed path in ${path || 'the repository'}, which cannot be followed; ${REMEDY}`,
 };
 
+/** Returns the rest of a sentence that begins with the place of the omission. */
+export function describeOmission({ path, reason }: Omission): string {
+  return `names ${EXPLANATIONS[reason](path)}`;
+}
+
+/** Returns undefined for a list that is too large or damaged. */
+export function parseOmissions(text: string): Omission[] | undefined {
+  try {
+    return text.length > MAX_BYTES ? undefined : z.array(omissionSchema).parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns sentences for the log and for the page of the version. */
 export function describeOmissions(omissions: readonly Omission[]): string[] {
-  const shown = omissions.slice(0, MAX_SHOWN).map(({ file, line, path, reason }) => {
-    return `${file ? `${file}:${line}` : 'the setting include'} names ${EXPLANATIONS[reason](path)}`;
+  const shown = omissions.slice(0, MAX_SHOWN).map((omission) => {
+    const { file, line } = omission;
+    return `${file ? `${file}:${line}` : 'the setting include'} ${describeOmission(omission)}`;
   });
   const more = omissions.length - shown.length;
-  return more > 0 ? [...shown, `${FILE} in the package lists ${more} more paths that the package lacks`] : shown;
+  return more > 0 ? [...shown, `${OMISSIONS_FILE} in the package lists ${more} more paths that the package lacks`] : shown;
 }
 
 /** Writes the list to the top of a checkout, and returns its path there. */
 export async function writeOmissions(checkout: string, omissions: readonly Omission[]): Promise<string> {
-  await rm(join(checkout, FILE), { recursive: true, force: true }); // the repository may have a link with this name
-  await writeFile(join(checkout, FILE), `${JSON.stringify(omissions, undefined, 2)}\n`, { flag: 'wx' });
-  return FILE;
+  await rm(join(checkout, OMISSIONS_FILE), { recursive: true, force: true }); // the repository may have a link with this name
+  await writeFile(join(checkout, OMISSIONS_FILE), `${JSON.stringify(omissions, undefined, 2)}\n`, { flag: 'wx' });
+  return OMISSIONS_FILE;
 }
 
 /** Describes the list of a stored package. @throws STORAGE */
@@ -52,14 +67,13 @@ export async function readOmissions(open: () => Promise<OpenFile>): Promise<stri
   let described: string[] = [];
   let isPast = false;
   const visit = (path: string, size: number): ((content: Buffer) => void) | undefined => {
-    isPast ||= path > FILE; // the files of a package are sorted
-    if (path !== FILE) return undefined;
-    described = [`${FILE} in the package lists paths that the package lacks, and cannot be shown`];
+    isPast ||= path > OMISSIONS_FILE; // the files of a package are sorted
+    if (path !== OMISSIONS_FILE) return undefined;
+    described = [`${OMISSIONS_FILE} in the package lists paths that the package lacks, and cannot be shown`];
     if (size > MAX_BYTES) return undefined;
     return (content) => {
-      try {
-        described = describeOmissions(z.array(omissionSchema).parse(JSON.parse(content.toString())));
-      } catch {} // the warning above stays
+      const omissions = parseOmissions(content.toString());
+      if (omissions) described = describeOmissions(omissions);
     };
   };
   const file = await open();
