@@ -12,7 +12,8 @@ const files = {
   'Azure/Twin/main.tf': '# upper',
   'Azure/twin/main.tf': '# lower',
   'Azure/build/main.tf': 'locals {\n  top = "${path.module}/../.."\n}\n',
-  'Azure/teams/main.tf': 'locals {\n  in = file("${path.module}/../../go.mod")\n  out = "${path.module}/../../out/a.zip"\n}\n',
+  'Azure/teams/main.tf':
+    'locals {\n  in = file("${path.module}/../../go.mod")\n  out = "${path.module}/../../out/a.zip"\n}\n',
   'go.mod': '',
 };
 repositories.commit('paths.git', files, 'v1.0.0');

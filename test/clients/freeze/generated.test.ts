@@ -17,7 +17,17 @@ import {
   warm,
   writeFiles,
 } from '../../support/freeze.ts';
-import { isFlawed, type Job, jobs, listKinds, listPrograms, MIRRORED_TOOLS, publishPrograms, renderMonorepo, renderRepository } from '../../support/generated-jobs.ts';
+import {
+  isFlawed,
+  type Job,
+  jobs,
+  listKinds,
+  listPrograms,
+  MIRRORED_TOOLS,
+  publishPrograms,
+  renderMonorepo,
+  renderRepository,
+} from '../../support/generated-jobs.ts';
 import { toolSettings } from '../../support/github.ts';
 import { type Larder, startLarder } from '../../support/larder.ts';
 import { startDeadEnd } from '../../support/proxy.ts';
@@ -94,7 +104,12 @@ const port = await freePort();
 const ownHost = `127.0.0.1:${port}`;
 let larder: Larder;
 beforeAll(async () => {
-  const plain = { repository: 'git.example.test/own/{name}.git', directory: 'modules/app', system: 'aws', anonymous: 'read' };
+  const plain = {
+    repository: 'git.example.test/own/{name}.git',
+    directory: 'modules/app',
+    system: 'aws',
+    anonymous: 'read',
+  };
   const modules = { namespaces: { plain, whole: { ...plain, include: ['.'] } } };
   const own = { publicUrl: `https://${ownHost}`, modules, tools: toolSettings(MIRRORED_TOOLS) };
   larder = await startLarder({ registry, port, config: { ...config, ...own } });
@@ -218,7 +233,8 @@ testWithTools.for(fc.sample(jobs, { seed, numRuns, unbiased: true }))(
     await larder.admin('PUT', '/seal', { sealed: false });
     await larder.admin('POST', '/purge', { patterns: ['*'] });
     const { items } = await warm(larder, needs);
-    const removed = job.victim === undefined ? undefined : items[job.victim % items.length]?.item.split(' ', 2).join(' ');
+    const removed =
+      job.victim === undefined ? undefined : items[job.victim % items.length]?.item.split(' ', 2).join(' ');
     if (removed) await larder.admin('POST', '/purge', { patterns: [removed] });
     await larder.admin('PUT', '/seal', { sealed: true });
     const { missing, problems } = await gaps(larder, needs);

@@ -52,7 +52,9 @@ export function describeOmissions(omissions: readonly Omission[]): string[] {
     return `${file ? `${file}:${line}` : 'the setting include'} ${describeOmission(omission)}`;
   });
   const more = omissions.length - shown.length;
-  return more > 0 ? [...shown, `${OMISSIONS_FILE} in the package lists ${more} more paths that the package lacks`] : shown;
+  return more > 0
+    ? [...shown, `${OMISSIONS_FILE} in the package lists ${more} more paths that the package lacks`]
+    : shown;
 }
 
 /** Writes the list to the top of a checkout, and returns its path there. */
