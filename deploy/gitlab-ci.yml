@@ -9,6 +9,9 @@ spec:
     install:
       description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
       default: ""
+    providers:
+      description: Directories, separated by spaces. For each lock file in and below them, the providers are unpacked once for the runner and linked into .terraform, which makes init fast. "." stands for the whole repository. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
+      default: ""
     ca-sha256:
       description: With the mirror's own CA, the SHA-256 of its file ca.pem. The page "Connect" has it.
       default: ""
@@ -25,6 +28,7 @@ spec:
   variables:
     LARDER_URL: $[[ inputs.url ]]
     LARDER_INSTALL: $[[ inputs.install ]]
+    LARDER_PROVIDERS: $[[ inputs.providers ]]
     LARDER_CA_SHA256: $[[ inputs.ca-sha256 ]]
     LARDER_DIRECT: $[[ inputs.direct ]]
   before_script:
@@ -41,6 +45,7 @@ spec:
         curl "$@" --output "$larder_directory/setup.sh" "$LARDER_URL/setup.sh"
         set -- --job "$larder_directory/job"
         for wanted in ${LARDER_INSTALL:-}; do set -- "$@" --install "$wanted"; done
+        for folder in ${LARDER_PROVIDERS:-}; do set -- "$@" --providers "$folder"; done
         for prefix in ${LARDER_DIRECT:-}; do set -- "$@" --direct "$prefix"; done
         sh "$larder_directory/setup.sh" "$@" >/dev/null
       )

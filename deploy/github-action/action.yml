@@ -8,6 +8,9 @@ inputs:
   install:
     description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
     default: ""
+  providers:
+    description: Directories, separated by spaces. For each lock file in and below them, the providers are unpacked once for the runner and linked into .terraform, which makes init fast. "." stands for the whole repository. Check the repository out first. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
+    default: ""
   token:
     description: 'A token for the mirror. By default the job sends its OIDC token, for which it needs "permissions: id-token: write".'
     default: ""
@@ -30,6 +33,7 @@ runs:
       env:
         LARDER_URL: ${{ inputs.url }}
         LARDER_INSTALL: ${{ inputs.install }}
+        LARDER_PROVIDERS: ${{ inputs.providers }}
         LARDER_TOKEN: ${{ inputs.token }}
         LARDER_AUDIENCE: ${{ inputs.audience }}
         LARDER_CA_SHA256: ${{ inputs.ca-sha256 }}
@@ -48,5 +52,6 @@ runs:
         curl "${options[@]}" --output "$download/setup.sh" "$url/setup.sh"
         set -f -- --github
         for wanted in $LARDER_INSTALL; do set -- "$@" --install "$wanted"; done
+        for folder in $LARDER_PROVIDERS; do set -- "$@" --providers "$folder"; done
         for prefix in $LARDER_DIRECT; do set -- "$@" --direct "$prefix"; done
         sh "$download/setup.sh" "$@"

@@ -1,7 +1,9 @@
-import { type Request, Router } from 'express';
+import { type Request, type RequestHandler, type Response, Router } from 'express';
 import { fillTemplate, type Language, readTemplate } from '../connect/scripts.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { LarderError } from '../errors.ts';
+import type { Policy } from '../policy/policy.ts';
+import { printable } from '../text.ts';
 import { type Access, clientOf, tokenIn } from './access.ts';
 
 /** Without `publicUrl`, the URL comes from the client's Host header. The scripts quote it; this check is a second guard. */
@@ -39,4 +41,21 @@ export function setup(
     res.set('Cache-Control', 'no-store').json(issued);
   });
   return router;
+}
+
+/** Refuses a client that may read nothing, before the file that its script sends is read. */
+export function admitToSetup(policy: Policy): RequestHandler {
+  return (_req, res, next) => {
+    const client = clientOf(res);
+    if (policy.admits(client)) return next();
+    if (!client.isAnonymous) throw new LarderError('FORBIDDEN', `${client.name} may not read anything`);
+    const hint = 'run the set-up with LARDER_TOKEN';
+    throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint });
+  };
+}
+
+/** Sends a response that a script reads line by line. No text in it can begin another line. */
+export function sendLines(res: Response, lines: readonly string[]): void {
+  res.set({ 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' }).type('text/plain');
+  res.send(lines.map((line) => `${printable(line)}\n`).join(''));
 }

@@ -67,7 +67,7 @@ test('without Redis each replica downloads for itself, and both know one hash', 
   const hashes = async (replica: Larder) =>
     (await replica.get(`/providers/${provider}/1.0.0.json`)).json().archives.linux_amd64.hashes;
   const { sha256 } = provider.archive();
-  await expect.poll(() => hashes(first)).toEqual([expect.stringMatching(/^h1:/), `zh:${sha256}`]);
+  await expect.poll(() => hashes(first)).toEqual([`zh:${sha256}`, expect.stringMatching(/^h1:/)]);
   const known = await hashes(first);
   await expect.poll(() => hashes(second)).toEqual(known);
 });

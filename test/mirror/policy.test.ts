@@ -116,6 +116,9 @@ const DOORS = {
   '/tools/mise/repos/:owner/:name': ofToolApi('/tools/mise/repos/acme/deployer'),
   '/tools/mise/products/terraform': { '/releases': null, '/tags': { list: '/tools/mise/products/terraform/tags' } },
   '/tools/mise/products/packer': { '/releases': null, '/tags': { list: '/tools/mise/products/packer/tags' } },
+  '/setup/providers': {
+    '/': null, // setup-providers.test.ts has its refusals, which are lines of its response
+  },
   '/setup/tools': {
     '/': null, // it tells a refusal in a line of its answer, and only names files that the routes above serve
   },

@@ -186,7 +186,7 @@ test('tells the hashes of all platforms without an archive, and those of Go once
   const platforms = ['linux_amd64', 'linux_arm64', 'darwin_arm64', 'windows_amd64'];
   const cold = platforms.map((platform) => [platform, [`zh:${provider.archive('1.0.0', platform).sha256}`]]);
   expect(await hashes(provider)).toEqual(cold);
-  expect((await hashes(known))[0]).toEqual(['linux_amd64', [h1, `zh:${known.archive().sha256}`]]);
+  expect((await hashes(known))[0]).toEqual(['linux_amd64', [`zh:${known.archive().sha256}`, h1]]);
   const { packages: passedOn } = (await larder.get(door(known, '1.0.0/download/linux/amd64'))).json();
   expect(passedOn).toEqual(packages(known.archive().sha256).packages);
   expect((await hashes(wrong))[0]).toEqual(['linux_amd64', [`zh:${wrong.archive().sha256}`]]);
@@ -194,7 +194,7 @@ test('tells the hashes of all platforms without an archive, and those of Go once
   expect(registry.count(/hashes.unknown.*SHA256SUMS$/)).toBe(1);
 
   await larder.get(mirror(provider, provider.archive().name));
-  const own = ['linux_amd64', [expect.stringMatching(/^h1:.{43}=$/), `zh:${provider.archive().sha256}`]];
+  const own = ['linux_amd64', [`zh:${provider.archive().sha256}`, expect.stringMatching(/^h1:.{43}=$/)]];
   await expect.poll(() => hashes(provider)).toEqual([own, ...cold.slice(1)]);
 
   const noZip = registry.provider('hashes/none', { platforms: ['linux_amd64'] });

@@ -124,7 +124,7 @@ export function testCredentials(test: TestAPI, { start, startRedis }: Setting): 
   test('the port of a registry may be written in two ways', async () => {
     const read = async (host: string) => {
       const { archives } = (await get(`/providers/${host}/platform/vault/1.0.0.json`)).json();
-      return archives.linux_amd64.hashes.at(-1);
+      return archives.linux_amd64.hashes[0];
     };
     const hash = await read(CORP);
     expect(hash).toMatch(/^zh:/);

@@ -20,7 +20,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
 It throws when it fails, because exit would close the window in which iex runs it.
 #>
 [CmdletBinding(PositionalBinding = $false)]
-param([switch]$DryRun, [switch]$Check, [switch]$NoCheck, [switch]$Undo, [string[]]$Direct = @(), [string]$Job = '', [string[]]$Install = @())
+param([switch]$DryRun, [switch]$Check, [switch]$NoCheck, [switch]$Undo, [string[]]$Direct = @(), [string]$Job = '', [string[]]$Install = @(), [string[]]$Providers = @())
 
 # The user's session may have other options. These hold only within this block.
 Set-StrictMode -Off
@@ -64,6 +64,7 @@ $CheckMark = '@CHECK_MARK@'
 
 # The options, and what they ask for
 
+if ($Providers) { throw 'setup.ps1 has no -Providers: only setup.sh links providers, on Linux and macOS. Leave it out, and init downloads them as usual.' }
 if ($Undo -and ($Check -or $Job)) { throw '-Undo goes with neither -Check nor -Job' }
 if ($Install -and ($Undo -or $Check)) { throw '-Install goes with neither -Check nor -Undo' }
 $OnWindows = [Environment]::OSVersion.Platform -eq 'Win32NT'

@@ -37,6 +37,14 @@ find_member() {
   done
 }
 
+# Arguments: the zip, and the directory for its files.
+unpack_zip() {
+  if has unzip; then unzip -q "$1" -d "$2"
+  elif has busybox; then busybox unzip -q "$1" -d "$2"
+  elif has python3; then python3 -m zipfile -e "$1" "$2"
+  else say 'unpacking a zip needs unzip, busybox or python3'; return 1; fi >&2
+}
+
 # Prints the files of an unpacked zip that may be its program, those at the top first.
 list_unpacked() (
   set +f
@@ -50,10 +58,7 @@ print_program() {
   case $1 in
     *.zip)
       rm -rf "$scratch/unpacked"
-      if has unzip; then unzip -q "$scratch/download" -d "$scratch/unpacked"
-      elif has busybox; then busybox unzip -q "$scratch/download" -d "$scratch/unpacked"
-      elif has python3; then python3 -m zipfile -e "$scratch/download" "$scratch/unpacked"
-      else fail "unpacking $1 needs unzip, busybox or python3"; fi >&2 || fail "cannot unpack $1"
+      unpack_zip "$scratch/download" "$scratch/unpacked" || fail "cannot unpack $1"
       member=$(find_member "$2" "$(list_unpacked)")
       if [ -n "$member" ]; then cat "$member"; return; fi
       ;;

@@ -16,6 +16,13 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --github          the same for a job of GitHub Actions, whose later steps get the variables
   --install TOOL    install a CLI or a tool, such as tofu@1.11.5 or tflint; the newest release without a version; may be repeated
   --install .       install what the version files of this directory name, and the plugins in its .tflint.hcl
+  --providers DIRECTORY
+                    make init fast: for each lock file in and below this directory, unpack the providers once for this
+                    machine, and link them into .terraform; may be repeated
+  --provider-cache DIRECTORY
+                    where they are unpacked; default: LARDER_PROVIDER_CACHE, or larder/providers in XDG_CACHE_HOME or ~/.cache
+  --provider-cache-size SIZE
+                    the size limit of that directory, such as 500MB; default: LARDER_PROVIDER_CACHE_SIZE, or 10GB
 
   LARDER_TOKEN      the token for the mirror
   LARDER_ID_TOKEN   the OIDC token of a CI job, which is exchanged for a token that lasts for the job
@@ -65,6 +72,8 @@ END='# Larder: end'
 . ./secrets.sh
 . ./wanted.sh
 . ./install.sh
+. ./providers.sh
+. ./provider_cache.sh
 . ./check.sh
 
 # The options, and what they ask for
@@ -73,8 +82,10 @@ action=setup is_dry='' is_job='' is_github='' skips_check='' install='' download
 rollback='' saved_paths='' saved_count=0 causes=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
+provider_folders='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
+provider_cache=${LARDER_PROVIDER_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/larder/providers}
 while [ $# -gt 0 ]; do
-  case $1 in --job | --install | --direct) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
+  case $1 in --job | --install | --direct | --providers | --provider-cache | --provider-cache-size) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
   case $1 in
     --check | --undo) [ "$action" = setup ] || fail 'use either --check or --undo'; action=${1#--} ;;
     --dry-run) is_dry=yes ;;
@@ -84,12 +95,16 @@ while [ $# -gt 0 ]; do
     # Of the runner's temporary directory, Docker actions always get _github_home.
     --github) is_job=yes is_github=yes directory=${RUNNER_TEMP:?is not set: --github is for GitHub Actions}/_github_home/larder ;;
     --install) install=$install$2$NEWLINE; shift ;;
+    --providers) provider_folders=$provider_folders$2$NEWLINE; shift ;;
+    --provider-cache) provider_cache=$2; shift ;;
+    --provider-cache-size) provider_cache_size=$2; shift ;;
     -h | --help) usage; exit ;;
     *) fail "unknown option ${1%%=*}; see --help" ;;
   esac
   shift
 done
 [ -z "$install" ] || [ "$action" = setup ] || fail "--install does not go with --$action"
+[ -z "$provider_folders" ] || [ "$action" = setup ] || fail "--providers does not go with --$action"
 case $action:$is_job in
   undo:yes) fail 'a job needs no --undo: remove its directory' ;;
   check:) directory=${LARDER_SETUP:-$directory} ;;
@@ -99,6 +114,7 @@ case $directory in *"$NEWLINE"*) fail 'the directory has a newline in its name' 
 env_file=$(quote_for_sh "$directory/env")
 system=$(uname -s | tr '[:upper:]' '[:lower:]')
 case $system in mingw* | msys* | cygwin*) fail "on Windows, run this in PowerShell: irm $URL/setup.ps1 | iex" ;; esac
+[ -z "$provider_folders" ] || validate_provider_options
 umask 077
 
 if [ "$action" = undo ]; then
@@ -143,6 +159,7 @@ fi
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 install_downloads
+[ -z "$provider_folders" ] || link_providers
 if [ -n "$is_job" ] && [ -z "$is_dry" ]; then
   hand_over_variables
   rollback= # the job has the variables now, so their files have to stay

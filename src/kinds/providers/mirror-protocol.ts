@@ -28,7 +28,7 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
       const { value, stale } = await (await open(res, program)).hashes(version);
       const archives = Object.entries(value).map(async ([build, hashes]) => {
         const path = `/providers/${program}/${archiveName({ program, version, build })}`;
-        return [build, { url: `../../../..${await access.link(res, path)}`, hashes }];
+        return [build, { url: `../../../..${await access.link(res, path)}`, hashes: zipHashFirst(hashes) }];
       });
       sendJson(req, res, { archives: Object.fromEntries(await Promise.all(archives)) }, stale);
     } catch (error) {
@@ -44,4 +44,12 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   });
 
   return router;
+}
+
+/**
+ * Orders the hashes of an archive for `VERSION.json`. Terraform stops at the first hash that matches, and checking an
+ * `h1:` inflates the whole archive, which takes seconds for a large provider.
+ */
+export function zipHashFirst(hashes: readonly string[]): string[] {
+  return hashes.toSorted((a, b) => Number(b.startsWith('zh:')) - Number(a.startsWith('zh:')));
 }

@@ -31,6 +31,7 @@ import { ociRegistry, sendToOci } from './oci-protocol.ts';
 import { ProviderAtRegistry } from './origin.ts';
 import type { OpenProvider } from './params.ts';
 import { providerRegistry } from './registry-protocol.ts';
+import { setupProviders } from './setup-protocol.ts';
 import { providerTransferRoutes } from './transfer-routes.ts';
 import { providerUploadRoutes } from './upload-routes.ts';
 
@@ -106,6 +107,7 @@ export class Providers implements Kind {
       '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(open, access),
       ...Object.fromEntries(this.clis.map((cli) => [`/${cli.name}`, cliReleases(cli, open, access)])),
       '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, open, access),
+      '/setup/providers': setupProviders(this.parts, (client, provider) => this.open(provider, views.for(client))),
       '/v2': ociRegistry(open, files, policy),
     };
   }

@@ -16,6 +16,7 @@ import { writeWhole } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { moduleLayout } from '../modules/layout.ts';
 import { repositoryLayout } from '../repositories/layout.ts';
+import { zipHashFirst } from './mirror-protocol.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
 import type { Release } from './release.ts';
@@ -127,7 +128,7 @@ async function writeMirrorFiles(
   const hashes = await writer.server.json<Record<Build, string[]>>(`${ROUTES}/${program}/${version}.json`);
   const archives = Object.entries(packages).flatMap(([build, { sha256 }]) => {
     const url = archiveName({ program, version, build });
-    return names.has(url) ? [[build, { url, hashes: hashes[build] ?? [`zh:${sha256}`] }]] : [];
+    return names.has(url) ? [[build, { url, hashes: zipHashFirst(hashes[build] ?? [`zh:${sha256}`]) }]] : [];
   });
   await writeWhole(join(directory, `${version}.json`), JSON.stringify({ archives: Object.fromEntries(archives) }));
   const versions = [

@@ -1,9 +1,10 @@
-import express, { type RequestHandler, Router } from 'express';
+import express, { Router } from 'express';
 import { Cli } from '../../address/cli.ts';
 import type { Tool } from '../../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../../address/version.ts';
 import { explain, LarderError } from '../../errors.ts';
 import { clientOf } from '../../http/access.ts';
+import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Mirrored } from '../../mirror/mirrored.ts';
 import type { Client } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
@@ -13,7 +14,7 @@ import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entri
 import { readToolFile } from '../../terraform/tools/read.ts';
 import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
-import { decodeText, printable } from '../../text.ts';
+import { decodeText } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import { explainHiddenOwner, findCliOrTool } from './programs.ts';
 
@@ -42,18 +43,11 @@ export function setupTools(
   { config, policy, backgroundParsers }: SetupParts,
   openFor: (client: Client) => OpenProgram,
 ): Router {
-  const admit: RequestHandler = (_req, res, next) => {
-    const client = clientOf(res);
-    if (policy.admits(client)) return next();
-    if (!client.isAnonymous) throw new LarderError('FORBIDDEN', `${client.name} may not read anything`);
-    const hint = 'run the set-up with LARDER_TOKEN';
-    throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token', { hint });
-  };
   // OpenTofu may be mirrored as a tool too, but its program does not have the name of its repository.
   const find = (name: string) => findCliOrTool(/[:/]opentofu\/opentofu$/i.test(name) ? 'tofu' : name, config);
   const readBody = express.raw({ type: () => true, limit: '256kb' });
 
-  return Router().post('/', admit, readBody, async (req, res) => {
+  return Router().post('/', admitToSetup(policy), readBody, async (req, res) => {
     const path = `${req.query['format']}`;
     const text = decodeText(req.body ?? Buffer.alloc(0));
     const isArgument = path === 'argument';
@@ -70,8 +64,7 @@ export function setupTools(
       ...file.notes.map((note) => `note ${encodeURIComponent(note)} ${note.replace(`${path}: `, '')}`),
       ...(await Promise.all(file.entries.map(describe))),
     ];
-    res.set({ 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' }).type('text/plain');
-    res.send(lines.map((line) => `${printable(line)}\n`).join(''));
+    sendLines(res, lines);
   });
 }
 

@@ -1,0 +1,171 @@
+# --providers links the providers of lock files from the provider cache into the directories in which init looks.
+# The mirror reads the lock files; POST /setup/providers describes its response. init verifies what is linked.
+
+# Prints the directories in and below those of --providers that have a lock file, or that init has run in.
+list_roots() {
+  set -- -name "*$NEWLINE*"
+  for skipped in $CACHES; do set -- "$@" -o -name "$skipped"; done
+  for top in $provider_folders; do
+    # find names the directories that it cannot read, and goes on.
+    find "$top/." -name .terraform -prune -print -o \( "$@" \) -prune -o -name .terraform.lock.hcl -print || :
+  done | sed 's|/[^/]*$||; s|/\.$||; s|/\./|/|' | sort -u
+}
+
+# Sets $data to the directory in which init keeps the providers of $root, and $boundary to the directory that links must
+# stay in. Fails when $root has no such directory of its own.
+choose_data_directory() {
+  case ${TF_DATA_DIR:-} in
+    '') data=$root/.terraform boundary=$root ;;
+    /*) data=$TF_DATA_DIR boundary=$data; [ "$root" = "$main_root" ]; return ;;
+    *) data=$root/$TF_DATA_DIR boundary=$data ;;
+  esac
+}
+
+# Whether Terragrunt runs init for $root in a copy, whose path is not known yet.
+is_terragrunt_unit() {
+  case ${TF_DATA_DIR:-} in /*) return 1 ;; esac
+  [ -f "$root/terragrunt.hcl" ] || [ -f "$root/terragrunt.hcl.json" ]
+}
+
+# Whether a path is a link from a run of this script, whichever provider cache that run had.
+is_own_link() {
+  [ -L "$1" ] || return 1
+  case $(readlink "$1") in */larder-user-*/*/files) ;; *) return 1 ;; esac
+}
+
+# Removes the links in $data that the lock file no longer allows. Argument: the paths of the links that stay.
+remove_old_links() {
+  [ -d "$data/providers" ] || return 0
+  found=$(find "$data/providers/." -name "*$NEWLINE*" -prune -o -type l -print)
+  for link in $found; do
+    link=$data/providers/${link#"$data/providers/./"}
+    if ! is_listed "$1" "$link" && is_own_link "$link"; then rm -f "$link"; fi
+  done
+}
+
+# Sets $answer to the mirror's lines for $lock_file; empty when it has none. The mirror may have to download first.
+request_locked_providers() {
+  answer=
+  if [ ! -r "$lock_file" ]; then say "warning: cannot read $lock_file"; return; fi
+  if ! status=$(request --max-time 900 -o "$scratch/answer" -w '%{http_code}' -H 'Content-Type: application/octet-stream' \
+    --data-binary "@$lock_file" "$URL/setup/providers?platform=$platform"); then
+    fail "cannot reach $URL/setup/providers"
+  fi
+  answer=$(cat "$scratch/answer")
+  [ "$status" = 200 ] || { say "warning: $lock_file is left to init: $(reason)"; answer=; }
+}
+
+# Adds the providers of $root to $archives (H1 SHA256 URL_PATH) and to $links (H1 URL_PATH PATH).
+plan_links() {
+  lock_file=$root/.terraform.lock.hcl answer='' kept=''
+  if ! choose_data_directory; then
+    [ ! -f "$lock_file" ] || sharing_roots=$sharing_roots$root$NEWLINE
+    return 0
+  fi
+  if [ ! -f "$lock_file" ]; then :
+  elif is_terragrunt_unit; then units=$units$root$NEWLINE
+  else request_locked_providers; fi
+  for line in $answer; do
+    IFS=' ' read -r kind h1 digest path place <<LINE
+$line
+LINE
+    case $kind in
+      link) plan_link "$data/providers/$place" ;;
+      unhashed) is_listed "$unhashed" "$lock_file" || unhashed=$unhashed$lock_file$NEWLINE ;;
+      *) say "warning: $lock_file: ${line#* }" ;;
+    esac
+  done
+  remove_old_links "$kept"
+}
+
+plan_link() {
+  case $h1 in '' | *[!0-9a-f]*) fail "$URL/setup/providers has sent a line that this script cannot read" ;; esac
+  # What init has installed there, or has linked from its plugin cache, stays.
+  if [ -e "$1" ] && ! is_own_link "$1"; then installed_count=$((installed_count + 1)); return; fi
+  mkdir -p "$boundary"
+  if leads_out "$1" "$boundary"; then say "warning: $place is left to init, because a link leads $1 out of $boundary"; return; fi
+  is_listed "$archives" "$h1 $digest $path" || archives=$archives$h1\ $digest\ $path$NEWLINE
+  links=$links$h1\ $path\ $1$NEWLINE
+  kept=$kept$1$NEWLINE
+}
+
+# Provides all of $archives, eight at a time. Adds the line "H1 URL_PATH" to $scratch/provided for each success.
+provide_archives() {
+  : >"$scratch/provided"
+  running=0
+  for line in $archives; do
+    IFS=' ' read -r h1 digest path <<LINE
+$line
+LINE
+    provide_archive </dev/null >/dev/null &
+    running=$((running + 1))
+    if [ $running = 8 ]; then wait; running=0; fi
+  done
+  wait
+}
+
+create_links() {
+  provided=$(cat "$scratch/provided") linked_count=0
+  for line in $links; do
+    h1=${line%% *} link=${line#* * }
+    if ! is_listed "$provided" "${line%" $link"}"; then rm -f "$link"; continue; fi
+    # Another job may use the link, so a correct one is left alone.
+    if [ ! -L "$link" ] || [ "$(readlink "$link")" != "$store/$h1/files" ]; then
+      { mkdir -p "${link%/*}" && ln -sfn "$store/$h1/files" "$link"; } || [ -L "$link" ] || continue
+    fi
+    linked_count=$((linked_count + 1))
+  done
+  say "providers linked from $provider_cache: $linked_count"
+  [ "$installed_count" = 0 ] || say "providers that init has installed already: $installed_count"
+}
+
+name_slow_roots() {
+  if [ -n "$unhashed" ]; then
+    files=$(for file in $unhashed; do printf ' %s' "$(quote_for_sh "${file#"$PWD"/}")"; done)
+    say "note: some providers have no h1: hash for $platform in their lock file, so init downloads them as usual. To make it fast, run this and commit the result:
+    larder lock --server $(quote_for_sh "$URL") --fetch --platform $platform$files"
+  fi
+  [ -z "$units" ] ||
+    say "note: these Terragrunt units are not sped up, because Terragrunt runs init in a copy. For a single unit, set TF_DATA_DIR to an absolute path.$NEWLINE$(indent "$units")"
+  [ -z "$sharing_roots" ] ||
+    say "note: these directories are not sped up, because TF_DATA_DIR is an absolute path, which serves one root module. Give --providers that module, or make the path relative.$NEWLINE$(indent "$sharing_roots")"
+}
+
+# Checks the options before anything is changed, and makes their paths absolute.
+validate_provider_options() {
+  for program in find stat readlink; do has $program || fail "--providers needs $program"; done
+  named=$provider_folders provider_folders=''
+  for folder in $named; do
+    case $folder in /*) absolute=$folder ;; *) absolute=$PWD/$folder ;; esac
+    provider_folders=$provider_folders$(cd "$absolute" 2>/dev/null && pwd)$NEWLINE || fail "--providers $folder: there is no such directory"
+  done
+  case $provider_cache in /*) ;; *) provider_cache=$PWD/$provider_cache ;; esac
+  if contains "$provider_cache$PWD${TF_DATA_DIR:-}" "$NEWLINE"; then fail '--providers cannot use a directory with a newline in its name'; fi
+  read_cache_limit
+}
+
+# Runs in a subshell, which keeps its variables apart from those of the set-up.
+link_providers() (
+  platform=$(print_platform) roots=$(list_roots)
+  archives='' links='' unhashed='' units='' sharing_roots='' installed_count=0 locked_roots=''
+  for root in $roots; do
+    if [ -f "$root/.terraform.lock.hcl" ]; then locked_roots=$locked_roots${locked_roots:+$NEWLINE}$root; fi
+  done
+  [ -n "$locked_roots" ] || say 'warning: --providers has found no .terraform.lock.hcl, so init downloads the providers as usual'
+  if [ -n "$is_dry" ]; then
+    for root in $locked_roots; do say "would link the providers of $root from $provider_cache"; done
+    exit 0
+  fi
+  # An absolute TF_DATA_DIR belongs to the only root module, or else to the first directory of --providers.
+  main_root=$locked_roots
+  if [ -z "$main_root" ] || contains "$main_root" "$NEWLINE"; then main_root=${provider_folders%%"$NEWLINE"*}; fi
+  is_listed "$roots" "$main_root" || roots=$roots$NEWLINE$main_root
+
+  [ -z "$locked_roots" ] || open_provider_cache
+  for root in $roots; do plan_links; done
+  [ -n "$locked_roots" ] || exit 0
+  provide_archives
+  create_links
+  name_slow_roots
+  trim_provider_cache
+)
