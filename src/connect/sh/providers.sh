@@ -70,7 +70,7 @@ plan_links() {
 $line
 LINE
     case $kind in
-      link) plan_link "$data/providers/$place" ;;
+      link) plan_link ;;
       unhashed) is_listed "$unhashed" "$lock_file" || unhashed=$unhashed$lock_file$NEWLINE ;;
       *) say "warning: $lock_file: ${line#* }" ;;
     esac
@@ -78,15 +78,30 @@ LINE
   remove_old_links "$kept"
 }
 
+# Sets $link to the path for the link to $place. When Terraform installs a provider again, as it does after the lock
+# file was deleted, it unpacks through a link at the usual path, into files that other jobs run. It also finds providers
+# under HOSTNAME:443, where it never writes. OpenTofu reads only the usual path, and leaves correct files there alone.
+choose_link() {
+  link=$data/providers/$place
+  if ! contains "${place%%/*}" : && grep -q 'maintained automatically by "terraform init"' "$lock_file"; then
+    link=$data/providers/${place%%/*}:443/${place#*/}
+  fi
+}
+
 plan_link() {
   case $h1 in '' | *[!0-9a-f]*) fail "$URL/setup/providers has sent a line that this script cannot read" ;; esac
-  # What init has installed there, or has linked from its plugin cache, stays.
-  if [ -e "$1" ] && ! is_own_link "$1"; then installed_count=$((installed_count + 1)); return; fi
-  mkdir -p "$boundary"
-  if leads_out "$1" "$boundary"; then say "warning: $place is left to init, because a link leads $1 out of $boundary"; return; fi
+  choose_link
+  # What init has installed, or has linked from its plugin cache, stays.
+  if [ -e "$data/providers/$place" ] && ! is_own_link "$data/providers/$place"; then
+    installed_count=$((installed_count + 1))
+    [ -d "$store/$h1" ] || return 0 # init may have refused the cached copy, so that is still checked
+  elif mkdir -p "$boundary" && ! leads_out "$link" "$boundary"; then
+    links=$links$h1\ $path\ $link$NEWLINE kept=$kept$link$NEWLINE
+  else
+    say "warning: $place is left to init, because a link leads $link out of $boundary"
+    return
+  fi
   is_listed "$archives" "$h1 $digest $path" || archives=$archives$h1\ $digest\ $path$NEWLINE
-  links=$links$h1\ $path\ $1$NEWLINE
-  kept=$kept$1$NEWLINE
 }
 
 # Provides all of $archives, eight at a time. Adds the line "H1 URL_PATH" to $scratch/provided for each success.
@@ -108,7 +123,7 @@ create_links() {
   provided=$(cat "$scratch/provided") linked_count=0
   for line in $links; do
     h1=${line%% *} link=${line#* * }
-    if ! is_listed "$provided" "${line%" $link"}"; then rm -f "$link"; continue; fi
+    if ! is_listed "$provided" "${line%" $link"}"; then [ ! -L "$link" ] || rm -f "$link"; continue; fi
     # Another job may use the link, so a correct one is left alone.
     if [ ! -L "$link" ] || [ "$(readlink "$link")" != "$store/$h1/files" ]; then
       { mkdir -p "${link%/*}" && ln -sfn "$store/$h1/files" "$link"; } || [ -L "$link" ] || continue

@@ -16,9 +16,9 @@ import { writeWhole } from '../../transfer/manifest.ts';
 import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { moduleLayout } from '../modules/layout.ts';
 import { repositoryLayout } from '../repositories/layout.ts';
-import { zipHashFirst } from './mirror-protocol.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
+import { zipHashFirst } from './mirror-protocol.ts';
 import type { Release } from './release.ts';
 import { releaseSchema } from './release.ts';
 
