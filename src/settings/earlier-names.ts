@@ -12,7 +12,10 @@ export function upgradeSettings(written: Tree, { warn, fail }: { warn: Report; f
   if (workers !== 1) warn(['workers'], NO_WORKERS);
   if (isTree(tracing) ? tracing['endpoint'] : tracing) warn(['tracing'], NO_TRACING);
 
-  const { modules, git, upstreams } = settings;
+  const { freshness, modules, git, upstreams } = settings;
+  if (isTree(freshness) && 'packages' in freshness && 'releases' in freshness)
+    fail(['freshness', 'packages'], 'this is the older name of freshness.releases, which is set too; keep one');
+
   if (!isTree(modules) || !('git' in modules)) return settings;
   const { git: oldHosts, ...otherSettings } = modules;
   if ((oldHosts && !isTree(oldHosts)) || (git && !isTree(git))) return settings; // the schema will report it

@@ -1,72 +1,87 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/yaml.ts';
 import { findFileProblem } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
-import { schema } from './schema.ts';
+import { ANY_KEY, allows, listNames, shapesAt } from './shapes.ts';
+import { explainUnseenFile, substituteFor } from './unseen.ts';
 
-type Shape = z.core.JSONSchema.BaseSchema;
 export type Report = (path: readonly PropertyKey[], message: string) => void;
 
-interface Context {
-  /** Of the settings file. */
+export interface Context {
+  /** The directory of the configuration file. */
   readonly directory: string;
   readonly env: NodeJS.ProcessEnv;
   readonly fail: Report;
   readonly warn: Report;
+  /** If it is given, a missing variable or secret file is reported here and is no failure. */
+  readonly skip: Report | undefined;
 }
+
+const VARIABLE = /\$\{(\w+)\}/g;
 
 /**
  * Brings settings as people write them into the form that the schema expects: inserts variables, converts their text,
  * fills keys that have no value, and resolves paths.
  */
 export function normalize(settings: Tree, context: Context): Tree {
-  const shape = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
-  return normalizeMap(settings, [shape], [], context);
+  const normalized = normalizeMap(settings, [], context);
+  const { tls } = normalized;
+  if (isTree(tls) && ('cert' in tls || 'key' in tls) && !('mode' in tls)) tls['mode'] = 'files';
+  return normalized;
 }
 
-/** @param shapes what the schema allows at this path */
-function normalizeValue(value: unknown, shapes: Shape[], path: PropertyKey[], context: Context): unknown {
+function normalizeValue(value: unknown, path: PropertyKey[], context: Context): unknown {
+  const shapes = shapesAt(path);
   if (value === undefined) {
     if (allows(shapes, 'null')) return null;
     if (allows(shapes, 'array')) return [];
     return allows(shapes, 'object') ? {} : null;
   }
   if (shapes.length === 0) return value; // the schema will report it
-  if (typeof value === 'string') return normalizeText(value, shapes, path, context);
-  if (isTree(value)) return normalizeMap(value, shapes, path, context);
+  if (typeof value === 'string') return normalizeText(value, path, context);
+  if (isTree(value)) return normalizeMap(value, path, context);
   if (!Array.isArray(value)) return value;
-  const itemShapes = shapes.flatMap(({ items }) => alternatives(items));
-  return value.map((item, index) => normalizeValue(item, itemShapes, [...path, index], context));
+  return value.map((item, index) => normalizeValue(item, [...path, index], context));
 }
 
-function normalizeMap(map: Tree, shapes: Shape[], path: PropertyKey[], context: Context): Tree {
+function normalizeMap(map: Tree, path: PropertyKey[], context: Context): Tree {
+  const shapes = shapesAt(path);
   const hasHostKeys = shapes.some(({ propertyNames }) => isTree(propertyNames) && propertyNames.format === 'hostname');
+  // With too little indentation, a host's `credentials` would be a valid registry of that name.
+  const hostSettings = hasHostKeys || path.join('.') === 'git' ? listNames([...path, ANY_KEY]) : [];
   const names = new Set<string>();
   const entries = Object.entries(map).map(([key, value]) => {
+    const inner = [...path, key];
+    if (hostSettings.includes(key)) context.fail(inner, "this is a setting of a host; indent it under the host's name");
     const name = hasHostKeys ? canonicalHostname(key) : key;
-    if (names.has(name)) context.warn([...path, key], `${name} occurs in two spellings; only the last counts`);
+    if (names.has(name)) context.warn(inner, `${name} occurs in two spellings; only the last counts`);
     names.add(name);
-    const inner = shapes.flatMap((shape) => alternatives(shape.properties?.[key] ?? shape.additionalProperties));
     // A section cannot be removed, so null leaves it as it is.
-    const isSection = allows(inner, 'object') && shapes.some(({ required }) => required?.includes(key));
-    return [name, normalizeValue(value === null && isSection ? undefined : value, inner, [...path, key], context)];
+    const isSection = allows(shapesAt(inner), 'object') && shapes.some(({ required }) => required?.includes(key));
+    return [name, normalizeValue(value === null && isSection ? undefined : value, inner, context)];
   });
   return Object.fromEntries(entries);
 }
 
-function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], context: Context): unknown {
-  const isPath = shapes.some(({ format }) => format === 'path');
+function normalizeText(written: string, path: PropertyKey[], context: Context): unknown {
+  const { env, fail, warn, skip } = context;
+  const shapes = shapesAt(path);
+  const isPath = shapes.some(({ format }) => format === 'path' || format === 'file');
   const placeholder = isPath ? undefined : explainPlaceholder(String(path.at(-1)), written);
-  if (placeholder) context.fail(path, placeholder);
-  else if (/\$\$|\$\{(?!\w+\})/.test(written))
-    context.warn(path, `only \${NAME} is replaced; any other $ stays as written`);
-  const text = written.replace(/\$\{(\w+)\}/g, (_, name) => {
-    if (context.env[name] === undefined) context.fail(path, `the environment variable ${name} is not set`);
-    return context.env[name] ?? '';
-  });
+  if (placeholder) fail(path, placeholder);
+  else if (/\$\$|\$\{(?!\w+\})/.test(written)) warn(path, `only \${NAME} is replaced; any other $ stays as written`);
+
+  const unset = Array.from(written.matchAll(VARIABLE), ([, name = '']) => name).filter((name) => env[name] === undefined);
+  for (const name of unset) {
+    const message = `the environment variable ${name} is not set`;
+    if (skip) skip(path, message);
+    else fail(path, `${message}; set it for the process that runs Larder`);
+  }
+  if (unset.length > 0) return substituteFor(shapes);
+
+  const text = written.replace(VARIABLE, (_, name) => env[name] ?? '');
   if (text !== '' && isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
     return Number(text);
@@ -75,10 +90,19 @@ function normalizeText(written: string, shapes: Shape[], path: PropertyKey[], co
 }
 
 /** Looks in the working directory, then beside the settings file. */
-function resolvePath(text: string, path: PropertyKey[], { directory, warn }: Context): string {
+function resolvePath(text: string, path: PropertyKey[], { directory, warn, skip }: Context): unknown {
+  const setting = String(path.at(-1));
+  const shapes = shapesAt(path);
   const [found, other] = [...new Set([resolve(text), resolve(directory, text)])].filter(existsSync);
   if (other) warn(path, `${found} is used, but ${other} exists too; write an absolute path`);
-  const problem = found && findFileProblem(String(path.at(-1)), found);
+  if (/^(?:~\/|\$\w)/.test(text))
+    warn(path, `~ and $NAME are not expanded in a path; write an absolute path, or begin it like \${HOME}/`);
+  const unseen = skip && shapes.some(({ format }) => format === 'file') && explainUnseenFile(setting, found ?? text);
+  if (unseen) {
+    skip(path, unseen);
+    return substituteFor(shapes);
+  }
+  const problem = found && findFileProblem(setting, found);
   if (problem) warn(path, `${found} ${problem}`);
   return found ?? text;
 }
@@ -90,14 +114,4 @@ export function canonicalHostname(text: string): string {
   } catch {
     return text;
   }
-}
-
-function alternatives(shape: unknown): Shape[] {
-  if (!isTree(shape)) return [];
-  const { anyOf = [], oneOf = [] } = shape as Shape;
-  return [shape as Shape, ...[...anyOf, ...oneOf].flatMap(alternatives)];
-}
-
-function allows(shapes: Shape[], type: string): boolean {
-  return shapes.some((shape) => [shape.type].flat().some((allowed) => allowed === type));
 }

@@ -12,27 +12,10 @@ import { CONFIG_DIRECTORY } from '../installation.ts';
 import { cliNameSchema } from '../terraform/input.ts';
 import { decodeText } from '../text.ts';
 import { productsSchema } from './clis.ts';
+import { duration, size } from './units.ts';
 
-const UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-const DURATION = /^(\d+(?:\.\d+)?) ?(ms|s|m|h|d)$/;
-const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kKMGT])(i)?)?B$/;
+export { duration };
 
-/** In milliseconds. */
-export const duration = z
-  .string('write it like 30s, 5m or 7d')
-  .regex(DURATION, 'write it like 30s, 5m or 7d')
-  .transform((text) => {
-    const [, number, unit] = DURATION.exec(text) ?? [];
-    return Number(number) * UNITS[unit as keyof typeof UNITS];
-  });
-/** In bytes. */
-const size = z
-  .string('write it like 500GB or 2TiB')
-  .regex(SIZE, 'write it like 500GB or 2TiB')
-  .transform((text) => {
-    const [, number, prefix = ' ', binary] = SIZE.exec(text) ?? [];
-    return Math.round(Number(number) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix.toUpperCase()));
-  });
 /** Returns a schema that reads a text with `parse`, and reports the error of `parse` as an invalid setting. */
 const parsed = (parse: (text: string) => string) =>
   z.string().transform((text, context) => {
@@ -44,15 +27,17 @@ const parsed = (parse: (text: string) => string) =>
     }
   });
 const hostname = parsed(parseHostname).meta({ format: 'hostname' });
-const addressRange = parsed((text) => parseAddressRange(text) && text);
+const addressRange = parsed((text) => parseAddressRange(text) && text).meta({ format: 'ip-range' });
 const platforms = z.array(parsed(parsePlatform)).min(1, 'name a platform, such as linux_amd64');
 const cron = parsed((text) => {
   if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
   return text;
 });
-/** The loader makes a setting with this format absolute. */
+/** The loader makes settings with the formats `path` and `file` absolute. */
 const path = z.string().meta({ format: 'path' });
-const file = path.refine(existsSync, 'there is no such file');
+const file = path
+  .refine(existsSync, 'there is no such file, or this user may not open its directory; check the path')
+  .meta({ format: 'file' });
 const secret = { token: z.string().min(1).optional(), tokenFile: file.optional() };
 
 const redis = z
@@ -63,6 +48,7 @@ const redis = z
         parseRedisUrl,
         'write it like redis://HOST:PORT, redis+sentinel://HOST,HOST/MASTER or redis+cluster://HOST,HOST',
       )
+      .meta({ format: 'redis' })
       .nullable(),
     ca: file.nullable(),
     passwordFile: file.nullable(),
@@ -108,6 +94,7 @@ const archiveHost = z.preprocess(
 );
 
 const upstream = z.strictObject({
+  ...secret,
   credentials: z
     .strictObject({ ...secret, forward: z.boolean().optional(), archiveHosts: z.array(archiveHost).optional() })
     .refine(
@@ -122,6 +109,20 @@ const upstream = z.strictObject({
   include: z.array(z.string()).default([]),
   exclude: z.array(z.string()).default([]),
 });
+
+/** Moves a `token` or `tokenFile` that stands directly on an upstream into its `credentials`. */
+function moveToken<Upstream extends z.output<typeof upstream>>(
+  { token, tokenFile, ...settings }: Upstream,
+  context: z.RefinementCtx,
+): Omit<Upstream, 'token' | 'tokenFile'> {
+  if (!token && !tokenFile) return settings;
+  const { credentials } = settings;
+  if ((token && tokenFile) || credentials.token || credentials.tokenFile || credentials.forward) {
+    const message = 'set one of token, tokenFile and forward, either here or under credentials';
+    context.addIssue({ code: 'custom', path: [token ? 'token' : 'tokenFile'], message });
+  }
+  return { ...settings, credentials: { ...credentials, ...(token ? { token } : { tokenFile }) } };
+}
 
 /** Returns the schema for the publisher of a CLI. @param key the file with its public key */
 const publisher = (key: string) =>
@@ -283,7 +284,7 @@ const namespaceName = z
 
 export const schema = z.strictObject({
   listen: z.strictObject({
-    host: z.string(),
+    host: z.string().refine((host) => !/^[^:]*:\d+$|[/[]/.test(host), 'write only an address, such as 0.0.0.0 or "::"; the port goes into listen.port'),
     port: z.number('must be a number').int().min(0).max(65_535),
     drainDelay: duration.nullable(),
     keepAlive: duration,
@@ -299,7 +300,7 @@ export const schema = z.strictObject({
     .regex(/^\P{C}{1,40}$/u, 'write one line of 1 to 40 characters, such as Staging')
     .nullable(),
   publicUrl: z
-    .url({ protocol: /^https?$/ })
+    .url({ protocol: /^https?$/, error: 'write a complete URL that begins with https://, such as https://larder.corp.example' })
     .transform((url) => url.replace(/\/+$/, ''))
     .nullable(),
   trustedProxies: z.array(addressRange),
@@ -311,11 +312,11 @@ export const schema = z.strictObject({
   upstreams: z.strictObject({
     default: hostname,
     cliConfig: file.nullable(),
-    hosts: z.record(hostname, registry),
+    hosts: z.record(hostname, registry.transform(moveToken)),
   }),
   clis: z.strictObject({
-    'releases.hashicorp.com': publisher('hashicorp.asc').extend({ products: productsSchema }).optional(),
-    'get.opentofu.org': publisher('opentofu.asc').optional(),
+    'releases.hashicorp.com': publisher('hashicorp.asc').extend({ products: productsSchema }).transform(moveToken).optional(),
+    'get.opentofu.org': publisher('opentofu.asc').transform(moveToken).optional(),
   }),
   github,
   tools,
@@ -346,10 +347,11 @@ export const schema = z.strictObject({
   freshness: z.strictObject({
     discovery: duration,
     versions: duration,
-    packages: duration,
+    releases: duration,
+    packages: duration.optional(),
     absent: duration,
     keep: duration,
-  }),
+  }).transform(({ releases, packages = releases, ...others }) => ({ ...others, packages })),
   cooldown: z.preprocess((value) => (typeof value === 'object' && value ? value : { default: value }), cooldown),
   policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
   limits: z.strictObject({

@@ -27,14 +27,17 @@ export class YamlFile {
   private readonly lines = new LineCounter();
   private readonly document: Document;
 
-  /** @param schema with `failsafe`, every scalar is text: the version 1.10 does not become the number 1.1 */
-  constructor({ path: file, text }: ConfigFile, schema: 'core' | 'failsafe' = 'core') {
+  /**
+   * @param schema with `failsafe`, every scalar is text: the version 1.10 does not become the number 1.1
+   * @param hasVariables reads `${NAME}` as text everywhere. Plain YAML refuses it in `{ token: ${NAME} }`.
+   */
+  constructor({ path: file, text }: ConfigFile, schema: 'core' | 'failsafe' = 'core', { hasVariables = false } = {}) {
     const report = (offset: number, message: string): void => {
       this.problems.push({ file, line: this.lines.linePos(offset).line, message });
     };
     const options = { lineCounter: this.lines, prettyErrors: false, merge: true, schema };
     const source = text.replace(/\r\n?/g, '\n');
-    this.document = parseDocument(source, options);
+    this.document = parseDocument(hasVariables ? hideBraces(source) : source, options);
 
     const pastedSpace = /^[ -]*(?:[\w.:]+:)?\u00A0/m.exec(source);
     if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
@@ -43,6 +46,9 @@ export class YamlFile {
     visit(this.document, {
       Alias: (_, node) => {
         if (!error && !node.resolve(this.document)) report(node.range?.[0] ?? 0, NEEDS_QUOTES);
+      },
+      Scalar: (_, node) => {
+        if (hasVariables && typeof node.value === 'string') node.value = restoreBraces(node.value);
       },
       Pair: (_, pair) => {
         const { value } = pair;
@@ -69,6 +75,17 @@ export class YamlFile {
   }
 }
 
+/** Replaces the braces of each `${NAME}` with two private-use characters, which mean nothing to the parser. */
+function hideBraces(source: string): string {
+  return source.replace(/\$\{([^{}\n]*)\}/g, '$$\uE000$1\uE001');
+}
+
+function restoreBraces(text: string): string {
+  return text.replace(/\$\uE000([^\uE001]*)\uE001/g, '$${$1}');
+}
+
+const BAD_INDENTATION =
+  'check this line and the one above: keys of one section need the same indentation, and each key ends with a colon and a space';
 const NEEDS_QUOTES = 'this value begins with a character that has a meaning in YAML; put it in quotes';
 
 /** Clearer messages for the parser's errors, by its error code. */
@@ -76,6 +93,10 @@ const MESSAGES: Record<string, string> = {
   BAD_ALIAS: NEEDS_QUOTES,
   BAD_SCALAR_START: NEEDS_QUOTES,
   TAG_RESOLVE_FAILED: NEEDS_QUOTES,
+  BAD_DQ_ESCAPE: 'a backslash has a meaning inside double quotes; use single quotes',
+  BLOCK_AS_IMPLICIT_KEY: 'a key cannot have both a value and keys under it; check the indentation of the next line, or put a value that contains ": " in quotes',
+  MULTILINE_IMPLICIT_KEY: BAD_INDENTATION,
+  TAB_AS_INDENT: 'this line is indented with a tab; use spaces',
   DUPLICATE_KEY: 'this key occurs twice; keep one',
   MULTIPLE_DOCS: 'a second document begins here; remove the ---',
 };
@@ -83,6 +104,7 @@ const MESSAGES: Record<string, string> = {
 function describeError({ code, message, pos: [offset] }: YAMLError, source: string): string {
   // YAML reads the `{name}` of `{name}/v{version}` as a map, and then does not expect the rest.
   if (code === 'UNEXPECTED_TOKEN' && /^\}[\w/.{-]/.test(source.slice(offset - 1, offset + 1))) return NEEDS_QUOTES;
+  if (/same column|Implicit map keys|block sequence as an implicit/.test(message)) return BAD_INDENTATION;
   // The rest of the message quotes a value, which may be a secret.
   return MESSAGES[code] ?? message.replace(/: .*/s, '');
 }

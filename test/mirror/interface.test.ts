@@ -12,6 +12,7 @@ import { addEarlierMetrics } from '../../src/upgrade/metrics.ts';
 import { writeCommandsPage } from '../support/commands-page.ts';
 import { program, startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';
+import { writeSettingsPage } from '../support/settings-reference.ts';
 
 type Names = Record<string, string[]>;
 type Shape = z.core.JSONSchema.BaseSchema;
@@ -116,4 +117,8 @@ Generated from \`GET /metrics\` by \`npm run docs\`. Node.js adds its usual \`pr
 |---|---|---|---|
 `;
   await expect(head + rows.sort().join('')).toMatchFileSnapshot('../../docs/metrics.md');
+});
+
+test('docs/settings.md is current; `npm run docs` writes it', async () => {
+  await expect(writeSettingsPage()).toMatchFileSnapshot('../../docs/settings.md');
 });

@@ -1,0 +1,34 @@
+/** `larder serve --check`. It writes nothing and contacts no host. */
+
+import { explain, hasCode, ProblemList } from '../errors.ts';
+import { readCertificate } from '../http/certificates.ts';
+import type { Unseen } from '../settings/load.ts';
+import { summarize } from '../settings/summary.ts';
+import { loadConfig } from './load-config.ts';
+import { print, printError } from './print.ts';
+
+/** Prints what the mirror would run with, or the mistakes. Returns whether there are no mistakes. */
+export async function checkConfig(file: string | undefined, env: NodeJS.ProcessEnv): Promise<boolean> {
+  const warnings: string[] = [];
+  const unseen: Unseen[] = [];
+  const printNotes = (): void =>
+    print([...warnings.map((line) => `warning: ${line}`), ...unseen.map(({ message }) => `not checked: ${message}`)]);
+  try {
+    const config = loadConfig(file, env, (line) => warnings.push(line), (setting) => unseen.push(setting));
+    const settings = [...new Set(unseen.map(({ setting }) => setting))];
+    if (config.tls.mode === 'files' && !settings.some((setting) => setting.startsWith('tls.')))
+      await readCertificate(config.tls);
+    print([...summarize(config, env, settings), '']);
+    printNotes();
+    const subject = file ? `${file} is valid` : 'No file is named in --config or LARDER_CONFIG. The defaults are valid';
+    const count = settings.length === 1 ? '1 setting' : `${settings.length} settings`;
+    print([`${subject}${settings.length > 0 ? `, as far as it can be checked here: ${count} could not be seen` : ''}.`]);
+    return true;
+  } catch (error) {
+    if (!hasCode(error, 'INVALID_REQUEST')) throw error;
+    printNotes();
+    const problems = error instanceof ProblemList ? error.problems : [explain(error)];
+    printError(['larder: the configuration cannot be used:', ...problems.map((line) => `  ${line}`)]);
+    return false;
+  }
+}
