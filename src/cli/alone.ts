@@ -61,6 +61,10 @@ export async function diagnoseAlone(
   const config = loadWithWarnings(options.config, environment);
   const target = { store: placeOfStore(config) };
   announceTarget(target, options);
+  if (!options.config && !options.json)
+    printError([
+      'larder: no mirror and no configuration file is named, so this checks the default settings; add --server or --config to check yours',
+    ]);
   await actForOwnerOf(config.data);
   const logger = createLogger(config.log, environment.log);
   logger.silent = true; // the checks say it all

@@ -14,7 +14,12 @@ export async function checkConfig(file: string | undefined, env: NodeJS.ProcessE
   const printNotes = (): void =>
     print([...warnings.map((line) => `warning: ${line}`), ...unseen.map(({ message }) => `not checked: ${message}`)]);
   try {
-    const config = loadConfig(file, env, (line) => warnings.push(line), (setting) => unseen.push(setting));
+    const config = loadConfig(
+      file,
+      env,
+      (line) => warnings.push(line),
+      (setting) => unseen.push(setting),
+    );
     const settings = [...new Set(unseen.map(({ setting }) => setting))];
     if (config.tls.mode === 'files' && !settings.some((setting) => setting.startsWith('tls.')))
       await readCertificate(config.tls);
@@ -22,7 +27,9 @@ export async function checkConfig(file: string | undefined, env: NodeJS.ProcessE
     printNotes();
     const subject = file ? `${file} is valid` : 'No file is named in --config or LARDER_CONFIG. The defaults are valid';
     const count = settings.length === 1 ? '1 setting' : `${settings.length} settings`;
-    print([`${subject}${settings.length > 0 ? `, as far as it can be checked here: ${count} could not be seen` : ''}.`]);
+    print([
+      `${subject}${settings.length > 0 ? `, as far as it can be checked here: ${count} could not be seen` : ''}.`,
+    ]);
     return true;
   } catch (error) {
     if (!hasCode(error, 'INVALID_REQUEST')) throw error;

@@ -22,7 +22,18 @@ export const doctorCommand: Command = serverCommand(
   },
 );
 
+/** The worst come last, where they stay on the screen. */
+const VERDICTS = ['ok', 'not checked', 'warning', 'failed'] as const;
+
 function report(checks: readonly Check[]): Report {
-  const rows = checks.map(({ verdict, subject, name, detail }) => [verdict, subject, name, detail]);
+  const groups = VERDICTS.map((verdict) => checks.filter((check) => check.verdict === verdict));
+  const counts = groups.flatMap(({ length }, index) => {
+    const verdict = VERDICTS[index];
+    return length === 0 ? [] : `${length} ${verdict === 'warning' && length > 1 ? 'warnings' : verdict}`;
+  });
+  const rows = [
+    ...groups.flat().map(({ verdict, subject, name, detail }) => [verdict, subject, name, detail]),
+    [`${checks.length} checks: ${counts.join(', ')}`],
+  ];
   return { value: { checks }, rows, isBad: checks.some(({ verdict }) => verdict === 'failed'), isChanged: false };
 }

@@ -11,6 +11,7 @@ import { connectionTo } from '../http/application.ts';
 import { createLogger } from '../logger.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
 import type { Config } from '../settings/schema.ts';
+import { summarize } from '../settings/summary.ts';
 import { loadConfig } from './load-config.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */
@@ -45,19 +46,24 @@ export async function prepareServer(
   const listen = async (): Promise<string> => {
     const { port, host } = config.listen;
     await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
-      const hint = 'set listen.port or PORT to another port';
+      const isPortFault = code === 'EADDRINUSE' || code === 'EACCES';
+      const hint = isPortFault
+        ? 'set listen.port or PORT to another port'
+        : 'set listen.host to an address of this machine, or to 0.0.0.0';
       throw new LarderError('INVALID_REQUEST', `cannot listen on ${host}:${port}: ${code}`, { hint });
     });
     app.jobs.takeOver(app.background);
     app.schedules.start(config.warm.schedules);
     app.refreshAhead();
-    return welcome(config, (app.server.address() as AddressInfo).port, app.adminToken);
+    const bound = { ...config.listen, port: (app.server.address() as AddressInfo).port };
+    return welcome({ ...config, listen: bound }, environment.variables, app.adminToken);
   };
   return { app, listen };
 }
 
-/** Says where the mirror is, and what to paste to use it. */
-function welcome(config: Config, port: number, own: App['adminToken']): string {
+/** Says where the mirror is, what it runs with, and what to paste to use it. */
+function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminToken']): string {
+  const { port } = config.listen;
   const isAddressUnknown = config.publicUrl === null && config.tls.mode === 'off';
   const url = config.publicUrl ?? (isAddressUnknown ? 'https://YOUR-PROXY' : `https://localhost:${port}`);
   const proxy = isAddressUnknown
@@ -71,6 +77,8 @@ function welcome(config: Config, port: number, own: App['adminToken']): string {
   };
   return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
 ${proxy}${place}
+${summarize(config, variables).join('\n')}
+
 This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs:
 
 ${setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux')}`;

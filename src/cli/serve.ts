@@ -5,10 +5,19 @@ import { Subcommand } from './help.ts';
 export const serveCommand = new Subcommand('serve', {
   summary: 'Run the mirror.',
   details: 'It needs no configuration file to start.',
-  examples: ['larder serve --config larder.yaml'],
+  examples: ['larder serve --config larder.yaml', 'larder serve --check --config larder.yaml'],
+  exitsWith1: '--check found a mistake',
 })
   .addOption(new Option('-c, --config <file>', 'the configuration file, in YAML').env('LARDER_CONFIG'))
-  .action(async ({ config }: { config?: string }, command: Command) => {
-    const { runServer } = await import('./run-server.ts'); // commands with --server start without the mirror's code
-    await runServer(config, (command.parent as Program).environment);
+  .option('--check', 'check the configuration and exit; writes nothing, and works without the secrets')
+  .action(async ({ config, check }: { config?: string; check?: true }, command: Command) => {
+    const { environment } = command.parent as Program;
+    // Both are loaded late, so that commands with --server start without the mirror's code.
+    if (check) {
+      const { checkConfig } = await import('./check-config.ts');
+      if (!(await checkConfig(config, environment.variables))) process.exitCode = 1;
+    } else {
+      const { runServer } = await import('./run-server.ts');
+      await runServer(config, environment);
+    }
   });

@@ -25,6 +25,7 @@ export const statusCommand = serverCommand<ServerOptions>(
         'stored',
         unknown.includes('stored') ? 'not known' : `${describeCounts(stored)}, ${bytes(stored.bytes)}${limit}`,
       ],
+      ...(value.redis ? [['Redis', `in use: ${value.redis}`]] : []),
       ...registries.map((host) => [host.hostname, describeTrouble(host)]),
       ...otherHosts.map((host) => [`${host.hostname} (${host.serves})`, describeTrouble(host)]),
       ...(store.announcement ? [['note', store.announcement]] : []),

@@ -13,6 +13,7 @@ import {
 import type { Blocks } from '../policy/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
+import { describeRedis } from '../settings/summary.ts';
 import { GITHUB_API } from '../upstream/github-credential.ts';
 import type { AskedFor, LastTrouble } from '../upstream/host.ts';
 import { checkAuditLog } from './audit-log.ts';
@@ -32,6 +33,7 @@ export const statusSchema = z.object({
     id: z.string().optional().describe('For the setting storeId; missing for a new store that cannot be written'),
     announcement: z.string().optional().describe('For a day after a start has found the store empty'),
   }),
+  redis: z.string().nullable().optional().describe('The Redis servers that this replica uses, or null if it uses none'),
   warnings: z.array(z.string()).describe('What fails although clients are served, such as Redis'),
   registries: z.array(hostSchema),
   otherHosts: z
@@ -94,6 +96,7 @@ export async function readStatus(
   return {
     sealed: isSealed(),
     store: { id: store.storeId, announcement: store.announceIfNew() },
+    redis: describeRedis(config.redis) ?? null,
     warnings: [
       ...redisWarnings,
       ...store.warnings(),

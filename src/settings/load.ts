@@ -65,10 +65,12 @@ export function loadSettings(
       problems.push(describe(path, message));
       reported.push(path);
     },
-    skip: onUnseen && ((path, message) => {
-      onUnseen({ setting: path.join('.'), message: describe(path, message) });
-      reported.push(path);
-    }),
+    skip:
+      onUnseen &&
+      ((path, message) => {
+        onUnseen({ setting: path.join('.'), message: describe(path, message) });
+        reported.push(path);
+      }),
   };
   const settings = normalize(upgradeSettings(written, context), context);
 
@@ -106,7 +108,8 @@ function readText(file: string): string {
     return decodeText(readFileSync(file));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    const fix = code === 'EACCES' ? 'run this as a user who may read it' : 'check the path in --config or LARDER_CONFIG';
+    const fix =
+      code === 'EACCES' ? 'run this as a user who may read it' : 'check the path in --config or LARDER_CONFIG';
     throw unusable([`${file} cannot be read: ${code}; ${fix}`]);
   }
 }

@@ -29,7 +29,9 @@ export function explainIssue(issue: RawIssue): string | undefined {
     case 'invalid_format':
       return issue.format === 'url' ? 'write a complete URL that begins with https://' : undefined;
     case 'too_small':
-      return issue.origin === 'string' ? 'is empty; give it a value, or remove the line' : `must be at least ${issue.minimum}`;
+      return issue.origin === 'string'
+        ? 'is empty; give it a value, or remove the line'
+        : `must be at least ${issue.minimum}`;
     case 'too_big':
       return `must be at most ${issue.maximum}${issue.origin === 'string' ? ' characters long' : ''}`;
     default:
@@ -46,8 +48,13 @@ function explainType(expected: string, input: unknown, path: readonly PropertyKe
     return Array.isArray(input) ? 'must be a single value, not a list' : 'must be text; put the value in quotes';
   if (expected !== 'object' && expected !== 'record') return `must be ${TYPES[expected] ?? expected}`;
 
-  if (Array.isArray(input)) return 'must be a map, not a list; write each entry as "NAME: ..." without a dash or brackets';
-  if (typeof input === 'string' && /^[a-z]\w*(?:=| =|:(?!\/\/))/i.test(input) && listNames(path).some((name) => input.startsWith(name)))
+  if (Array.isArray(input))
+    return 'must be a map, not a list; write each entry as "NAME: ..." without a dash or brackets';
+  if (
+    typeof input === 'string' &&
+    /^[a-z]\w*(?:=| =|:(?!\/\/))/i.test(input) &&
+    listNames(path).some((name) => input.startsWith(name))
+  )
     return 'must be a map; write each setting under it as "NAME: VALUE", with a space after the colon';
   const names = listNames(path);
   if (names.length === 0) return 'must be a map; write each entry as "NAME: {}" on an indented line';

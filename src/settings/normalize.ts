@@ -73,7 +73,9 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
   if (placeholder) fail(path, placeholder);
   else if (/\$\$|\$\{(?!\w+\})/.test(written)) warn(path, `only \${NAME} is replaced; any other $ stays as written`);
 
-  const unset = Array.from(written.matchAll(VARIABLE), ([, name = '']) => name).filter((name) => env[name] === undefined);
+  const unset = Array.from(written.matchAll(VARIABLE), ([, name = '']) => name).filter(
+    (name) => env[name] === undefined,
+  );
   for (const name of unset) {
     const message = `the environment variable ${name} is not set`;
     if (skip) skip(path, message);

@@ -284,8 +284,13 @@ const namespaceName = z
 
 export const schema = z.strictObject({
   listen: z.strictObject({
-    host: z.string().refine((host) => !/^[^:]*:\d+$|[/[]/.test(host), 'write only an address, such as 0.0.0.0 or "::"; the port goes into listen.port'),
-    port: z.number('must be a number').int().min(0).max(65_535),
+    host: z
+      .string()
+      .refine(
+        (host) => !/^[^:]*:\d+$|[/[]/.test(host),
+        'write only an address, such as 0.0.0.0 or "::"; the port goes into listen.port',
+      ),
+    port: z.number().int().min(0).max(65_535),
     drainDelay: duration.nullable(),
     keepAlive: duration,
   }),
@@ -300,7 +305,10 @@ export const schema = z.strictObject({
     .regex(/^\P{C}{1,40}$/u, 'write one line of 1 to 40 characters, such as Staging')
     .nullable(),
   publicUrl: z
-    .url({ protocol: /^https?$/, error: 'write a complete URL that begins with https://, such as https://larder.corp.example' })
+    .url({
+      protocol: /^https?$/,
+      error: 'write a complete URL that begins with https://, such as https://larder.corp.example',
+    })
     .transform((url) => url.replace(/\/+$/, ''))
     .nullable(),
   trustedProxies: z.array(addressRange),
@@ -315,7 +323,10 @@ export const schema = z.strictObject({
     hosts: z.record(hostname, registry.transform(moveToken)),
   }),
   clis: z.strictObject({
-    'releases.hashicorp.com': publisher('hashicorp.asc').extend({ products: productsSchema }).transform(moveToken).optional(),
+    'releases.hashicorp.com': publisher('hashicorp.asc')
+      .extend({ products: productsSchema })
+      .transform(moveToken)
+      .optional(),
     'get.opentofu.org': publisher('opentofu.asc').transform(moveToken).optional(),
   }),
   github,
@@ -344,14 +355,16 @@ export const schema = z.strictObject({
     links: z.strictObject({ lifetime: duration }),
     jobTokens: z.strictObject({ lifetime: duration }),
   }),
-  freshness: z.strictObject({
-    discovery: duration,
-    versions: duration,
-    releases: duration,
-    packages: duration.optional(),
-    absent: duration,
-    keep: duration,
-  }).transform(({ releases, packages = releases, ...others }) => ({ ...others, packages })),
+  freshness: z
+    .strictObject({
+      discovery: duration,
+      versions: duration,
+      releases: duration,
+      packages: duration.optional(),
+      absent: duration,
+      keep: duration,
+    })
+    .transform(({ releases, packages = releases, ...others }) => ({ ...others, packages })),
   cooldown: z.preprocess((value) => (typeof value === 'object' && value ? value : { default: value }), cooldown),
   policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
   limits: z.strictObject({

@@ -29,7 +29,11 @@ export function summarize(config: Config, env: NodeJS.ProcessEnv, unseen: readon
     row('Address', ['listen.host', 'listen.port', 'tls.mode'], describeAddress(config)),
     row('Readers', ['access.anonymous'], describeReaders(config)),
     row('Store', ['data', 's3.bucket', 's3.prefix'], store),
-    row('Limit', ['limits.disk'], limits.disk === null ? 'none; set limits.disk to limit the cache' : formatSize(limits.disk)),
+    row(
+      'Limit',
+      ['limits.disk'],
+      limits.disk === null ? 'none; set limits.disk to limit the cache' : formatSize(limits.disk),
+    ),
     row('Redis', ['redis.url'], describeRedis(redis) ?? 'not used'),
     ...(config.sealed ? [row('Sealed', ['sealed'], 'yes, so no upstream is contacted')] : []),
     ...(variables.length > 0 ? [row('Variables', [], variables.join(', '))] : []),

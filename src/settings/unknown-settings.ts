@@ -5,10 +5,19 @@ import { ANY_ITEM, ANY_KEY, formatSetting, listNames, listSettings, shapesAt } f
 
 /** Names that people know from other programs, matched against the simplified key. */
 const ADVICE = [
-  [/^(?:https?|no|egress)?proxy(?:url)?$/, 'for an egress proxy, set the variables HTTPS_PROXY and NO_PROXY; for a reverse proxy, set publicUrl and trustedProxies'],
+  [
+    /^(?:https?|no|egress)?proxy(?:url)?$/,
+    'for an egress proxy, set the variables HTTPS_PROXY and NO_PROXY; for a reverse proxy, set publicUrl and trustedProxies',
+  ],
   [/^admintoken$/, 'set the variable LARDER_ADMIN_TOKEN, or add a token with roles: [read, admin] to access.tokens'],
-  [/^(?:insecure|(?:insecure|tls)?skip(?:tls)?verify|verify(?:ssl|tls))$/, "Larder always verifies certificates; set ca for the host to its CA's PEM file"],
-  [/^(?:storage|cache|(?:data|cache)(?:dir|directory|path))$/, 'set data for the directory, limits.disk for its size, or s3 for a bucket'],
+  [
+    /^(?:insecure|(?:insecure|tls)?skip(?:tls)?verify|verify(?:ssl|tls))$/,
+    "Larder always verifies certificates; set ca for the host to its CA's PEM file",
+  ],
+  [
+    /^(?:storage|cache|(?:data|cache)(?:dir|directory|path))$/,
+    'set data for the directory, limits.disk for its size, or s3 for a bucket',
+  ],
 ] as const;
 
 /** Other words for a setting's name. They are suggested where that setting exists. */
@@ -33,7 +42,9 @@ export function explainUnknown(parent: readonly PropertyKey[], key: string): str
   if (parent.join('.') === 'tls' && names.includes(key))
     return 'this is used only with mode: files; change tls.mode, or remove this line';
   if (key.includes('.') && shapesAt([...parent, ...key.split('.')]).length > 0) {
-    const nested = key.split('.').reduceRight((inner, name) => `${name}: ${inner.includes(':') ? `{ ${inner} }` : inner}`, '...');
+    const nested = key
+      .split('.')
+      .reduceRight((inner, name) => `${name}: ${inner.includes(':') ? `{ ${inner} }` : inner}`, '...');
     return `unknown setting; a key cannot have dots, so write ${nested}`;
   }
   if (/^[\w-]+(?:\.[\w-]+)+(?::\d+)?$/.test(key) && ['', 'upstreams'].includes(parent.join('.')))
@@ -51,13 +62,18 @@ export function explainUnknown(parent: readonly PropertyKey[], key: string): str
   if (places) return `unknown setting here; move it to ${places}`;
   if (advice) return `unknown setting; ${advice}`;
   const similar = findSimilar(key, names) ?? names.find((name) => sharesStart(simple, simplify(name)));
-  const guess = similar ?? findNearest(parent, (path) => isSynonym(path.at(-1) ?? '') || !!findSimilar(key, path.slice(-1), 1));
+  const guess =
+    similar ?? findNearest(parent, (path) => isSynonym(path.at(-1) ?? '') || !!findSimilar(key, path.slice(-1), 1));
   if (guess) return `unknown setting; did you mean ${guess}?`;
   return `unknown setting; the settings here are ${names.join(', ')} (docs/settings.md)`;
 }
 
 /** Returns the name that differs least from a mistyped word, if one is close enough. Case, `_` and `-` are ignored. */
-export function findSimilar(word: string, names: readonly string[], maxEdits = word.length > 3 ? 2 : 1): string | undefined {
+export function findSimilar(
+  word: string,
+  names: readonly string[],
+  maxEdits = word.length > 3 ? 2 : 1,
+): string | undefined {
   const edits = (name: string): number => distance(simplify(word), simplify(name));
   return names
     .filter((name) => edits(name) <= Math.min(maxEdits, name.length / 2))

@@ -10,7 +10,12 @@ import { allows, type Shape } from './shapes.ts';
 
 const SECRET_FILE = /^(?:(?:token|password|secretAccessKey|clientSecret|key)File|key|sshKey|cliConfig)$/;
 const EXISTING_FILE = join(CONFIG_DIRECTORY, 'default.yaml');
-const BY_FORMAT: Record<string, string> = { uri: 'https://unseen.invalid', file: EXISTING_FILE, redis: 'rediss://unseen.invalid', 'ip-range': '192.0.2.1' };
+const BY_FORMAT: Record<string, string> = {
+  uri: 'https://unseen.invalid',
+  file: EXISTING_FILE,
+  redis: 'rediss://unseen.invalid',
+  'ip-range': '192.0.2.1',
+};
 const TEXTS = ['unseen.invalid', 'unseen', '1s', '1GB', '0'.repeat(64), '00000000-0000-0000-0000-000000000000'];
 
 /** Returns a value that a setting is likely to accept. */

@@ -94,7 +94,8 @@ const MESSAGES: Record<string, string> = {
   BAD_SCALAR_START: NEEDS_QUOTES,
   TAG_RESOLVE_FAILED: NEEDS_QUOTES,
   BAD_DQ_ESCAPE: 'a backslash has a meaning inside double quotes; use single quotes',
-  BLOCK_AS_IMPLICIT_KEY: 'a key cannot have both a value and keys under it; check the indentation of the next line, or put a value that contains ": " in quotes',
+  BLOCK_AS_IMPLICIT_KEY:
+    'a key cannot have both a value and keys under it; check the indentation of the next line, or put a value that contains ": " in quotes',
   MULTILINE_IMPLICIT_KEY: BAD_INDENTATION,
   TAB_AS_INDENT: 'this line is indented with a tab; use spaces',
   DUPLICATE_KEY: 'this key occurs twice; keep one',

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { explain } from '../errors.ts';
+import { type ErrorCode, explain, LarderError } from '../errors.ts';
 import type { Infer } from '../schemas.ts';
 
 /** One line of a diagnosis. */
@@ -24,6 +24,23 @@ export interface Examination {
   readonly targets?: readonly Step[];
 }
 
+/** For errors that have no hint of their own, usually because they are worded for clients and not for operators. */
+const FIXES: Partial<Record<ErrorCode, string>> = {
+  NOT_FOUND: 'check the address, and that the credentials for this host may read it',
+  NOT_ALLOWED: 'check include, exclude and privateNetwork in the settings for this host',
+  UPSTREAM_UNREACHABLE:
+    'try again later, and check that the host is up and that your firewall and HTTPS_PROXY let this machine reach it',
+  UPSTREAM_REFUSED: 'check the credentials for this host',
+  UPSTREAM_INVALID: 'check the URL in the settings for this host, and that no proxy or firewall responds in its place',
+  STORAGE: "check that the storage is available, and that the server's user may read and write it",
+};
+
+function explainWithFix(error: unknown): string {
+  if (error instanceof LarderError && error.hint) return explain(error);
+  const fix = error instanceof LarderError ? FIXES[error.code] : undefined;
+  return `${explain(error)}; ${fix ?? 'check the settings and files that belong to this check (docs/settings.md)'}`;
+}
+
 export async function examine({ subject, steps, targets = [] }: Examination): Promise<Check[]> {
   const checks: Check[] = [];
   for (const [name, run] of [...steps, ...targets]) {
@@ -34,7 +51,7 @@ export async function examine({ subject, steps, targets = [] }: Examination): Pr
       else if ('warning' in found) checks.push({ subject, name, verdict: 'warning', detail: found.warning });
       else checks.push({ subject, name, verdict: 'not checked', detail: found.notChecked });
     } catch (error) {
-      checks.push({ subject, name, verdict: 'failed', detail: explain(error) });
+      checks.push({ subject, name, verdict: 'failed', detail: explainWithFix(error) });
     }
   }
   return checks;

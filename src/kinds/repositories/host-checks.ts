@@ -73,9 +73,11 @@ function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Exami
     const isServed = settings.serve?.some((text) => new Pattern(text, host).matches(address));
     return `git lists its branches and tags${isServed ? '' : `; clients cannot clone it until git.${host}.serve names it`}`;
   };
+  const unserved =
+    settings.serve?.length === 0 ? `; clients cannot clone from this host until you set git.${host}.serve` : '';
   const noRepository = async (): Outcome =>
     standIn || hasGitCredentials(settings)
-      ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git` }
+      ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git${unserved}` }
       : 'none are set';
   const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
   const url = new URL(standIn ?? `https://${host}`);
