@@ -76,6 +76,14 @@ groups:
         annotations:
           summary: Less than 5 GB are free for new archives. Enlarge the disk, or set limits.disk to what it can hold.
 
+      - alert: LarderTokenExpires
+        expr: max(larder_tokens_expiring) > 0
+        for: 1h
+        annotations:
+          summary: >-
+            A token from `larder create-token` expires within two weeks, and the program that uses it will then get 401.
+            `larder status` names the token. Give the program a new token, and then revoke the old one.
+
       - alert: LarderReleaseChanged
         expr: increase(larder_changed_releases_total[1d]) > 0
         annotations:

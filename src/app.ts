@@ -4,7 +4,9 @@ import type { Server } from 'node:http';
 import { join } from 'node:path';
 import { bulkhead } from 'cockatiel';
 import express from 'express';
+import { Days } from './activity/days.ts';
 import { Failures } from './activity/failures.ts';
+import { TokenUses } from './activity/token-uses.ts';
 import { Traffic } from './activity/traffic.ts';
 import { Usage } from './activity/usage.ts';
 import { admin } from './admin/admin.ts';
@@ -252,7 +254,9 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   privatePackages.start(background);
   kinds.module.confirmPackage = (path) => privatePackages.confirm(path);
   const adminToken = await addAdminToken(config.access, store);
-  const issued = new IssuedTokens(store);
+  const tokenUses = new TokenUses(files, logger);
+  const issued = new IssuedTokens(store, (id) => tokenUses.add([id]));
+  metrics.countExpiringTokens = async () => (await issued.listExpiring())?.length;
   const issuers = new Issuers(config.access.issuers, upstreamClient, store, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(background), clients.start(background)]);
@@ -301,9 +305,11 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   };
 
   const traffic = new Traffic(files, logger, metrics);
-  const usage = new Usage(files, logger);
+  const days = new Days(files, logger, metrics);
+  const usage = new Usage(files, logger, days);
   const failures = new Failures(files, logger);
-  for (const counts of [traffic, usage, failures]) counts.start(background);
+  const allCounts = [traffic, days, usage, failures, tokenUses];
+  for (const counts of allCounts) counts.start(background);
   const pages = createModulePages({
     ...parts,
     modules: kinds.module,
@@ -334,14 +340,17 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     browse,
     jobs,
     traffic,
+    days,
     usage,
+    usedLists,
     failures,
     disputes: artifacts.disputes,
     issued,
+    tokenUses,
     jobNames: issuers.jobNames,
     tickets,
     access,
-    blocks: policy.blocks,
+    policy,
     allowances,
   });
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, jobs), version)));
@@ -365,7 +374,8 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     await closeServer();
     await app.locals.audit.close();
     await Promise.all([artifacts.close(), pages.descriptions.close()]);
-    await Promise.all([traffic.flush(), usage.flush(), failures.flush()]);
+    app.locals.answers.count();
+    await Promise.all(allCounts.map((counts) => counts.flush()));
     await Promise.all([catalog.close(), ...allKinds.map((kind) => kind.close?.())]);
     await usedLists.share();
     await documents.close();

@@ -10,6 +10,12 @@ import {
 } from 'prom-client';
 import { hasCode, LarderError } from './errors.ts';
 
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+
+/** `redirectedBytes` is the size of a cached file that the client downloads from the bucket, and not from Larder. */
+type CountedResponse = ServerResponse & { readonly locals?: { readonly redirectedBytes?: number | undefined } };
+
 /**
  * The Prometheus metrics of one Larder. The label `host` is always a configured registry, also for the hosts of its
  * files, so that an upstream's answers cannot add labels.
@@ -21,166 +27,253 @@ export class Metrics {
    * beginning of the minute, in milliseconds since the epoch.
    */
   readonly minutes = new Map<number, Record<string, number>>();
+  /** The same by day, until `Days` collects them: the `sent` and `fetched` bytes of files, and each `hit` and `miss`. */
+  readonly days = new Map<number, Record<string, number>>();
+  /** Is called for each scrape. Resolves to undefined while the tokens cannot be read. */
+  countExpiringTokens: () => Promise<number | undefined> = async () => undefined;
 
   // Requests of clients
   readonly requests = this.counter({
     name: 'larder_requests_total',
     help:
-      'Answers to clients. hit: a stored archive or package; miss: one that had to be fetched; ok: anything else that ' +
-      'succeeded; stale: an old answer, because its registry is in trouble; refused: 4xx; error: 5xx; aborted: the ' +
-      'connection ended too early.',
+      'Responses sent to clients, by protocol (door) and outcome. The outcome is hit for a cached archive or ' +
+      'package, miss for one that had to be fetched, ok for any other success, stale for an expired response that ' +
+      'was served because its registry is failing, refused for 4xx, error for 5xx, and aborted if the connection ' +
+      'closed early.',
     labelNames: ['door', 'outcome'],
   });
-  readonly servedBytes = this.counter({ name: 'larder_served_bytes_total', help: 'Sent to clients.' });
+  readonly servedBytes = this.counter({
+    name: 'larder_served_bytes_total',
+    help: 'Total size of all responses sent to clients, in bytes.',
+  });
   readonly responseBytes = this.counter({
     name: 'larder_response_bytes_total',
-    help: 'Sent to clients.',
+    help: 'Total size of the responses sent to clients, in bytes, by protocol (door).',
     labelNames: ['door'],
   });
   readonly requestSeconds = this.histogram({
     name: 'larder_request_seconds',
-    help: 'From a request to the end of its answer. Answers that are ready in memory are not timed.',
+    help:
+      'Time from receiving a request to the end of its response, in seconds, by protocol (door). Responses that are ' +
+      'served straight from memory are not timed.',
     labelNames: ['door'],
     buckets: [0.005, 0.025, 0.1, 0.5, 2, 10, 60],
   });
   readonly authFailures = this.counter({
     name: 'larder_auth_failures_total',
-    help: 'kind: unauthenticated for 401, forbidden for 403.',
+    help:
+      'Requests that were refused for lack of a valid token or of rights. The kind is unauthenticated for 401 and ' +
+      'forbidden for 403.',
     labelNames: ['kind'],
   });
   readonly cacheLookups = this.counter({
     name: 'larder_cache_lookups_total',
-    help: 'cache: metadata, archives or packages. result: hit or miss.',
+    help:
+      'Lookups in the caches. The cache is metadata, archives (providers, CLIs and tools) or packages (modules), ' +
+      'and the result is hit or miss.',
     labelNames: ['cache', 'result'],
   });
 
   // Requests to upstreams
   readonly upstreamRequests = this.counter({
     name: 'larder_upstream_requests_total',
-    help: 'Requests for a registry, each with its retries. code: OK, or that of the error.',
+    help:
+      'Requests sent to each upstream registry and its file hosts. A request and its retries count once. The code ' +
+      'is OK or the error code.',
     labelNames: ['registry', 'code'],
   });
   readonly upstreamSeconds = this.histogram({
     name: 'larder_upstream_seconds',
-    help: 'From a request for a registry to the headers of its answer. Each attempt counts.',
+    help:
+      'Time from sending a request to an upstream until its response headers arrive, in seconds, by registry ' +
+      '(host). Each retry is timed separately.',
     labelNames: ['host'],
   });
   readonly receivedBytes = this.counter({
     name: 'larder_upstream_received_bytes_total',
-    help: 'Of documents and archives. What git fetches and what is passed on is not counted.',
+    help:
+      'Total size of the metadata and archives received from upstreams, in bytes, by registry (host). Git fetches ' +
+      'and requests that are only passed through are not counted.',
     labelNames: ['host'],
   });
   readonly upstreamFailures = this.counter({
     name: 'larder_upstream_failures_total',
-    help: 'Requests that failed after all retries. reason: connection, timeout, busy (429), failing (5xx), refused or invalid.',
+    help:
+      'Requests to upstreams that still failed after all retries, by registry (host). The reason is connection, ' +
+      'timeout, busy (429), failing (5xx), refused or invalid.',
     labelNames: ['host', 'reason'],
   });
   readonly troubledHosts = this.gauge({
     name: 'larder_circuit_open',
-    help: 'How many hosts of a registry are slow, silent or failing. No client waits for them for what is known.',
+    help:
+      'Number of hosts of a registry that are slow, unreachable or failing. While a host is in this state, clients ' +
+      'get cached responses without waiting for it.',
     labelNames: ['host'],
   });
   readonly waitingRequests = this.gauge({
     name: 'larder_upstream_requests_waiting',
-    help: 'Requests for a registry that wait for their turn. Only downloads do.',
+    help: 'Number of downloads that are queued because of limits.downloads, by registry (host).',
     labelNames: ['host'],
   });
   readonly refreshedLists = this.counter({
     name: 'larder_refreshed_lists_total',
-    help: 'Lists of versions that were asked for before they expired. code: OK, or that of the error.',
+    help: 'Version lists that were refreshed in the background before they expired. The code is OK or the error code.',
     labelNames: ['code'],
   });
   readonly changedReleases = this.counter({
     name: 'larder_changed_releases_total',
-    help: 'How often a registry listed other bytes for a known version.',
+    help:
+      'Number of times that a registry listed a different checksum or content for a version that the mirror already ' +
+      'knew.',
   });
 
   // Downloads
   readonly downloads = this.counter({
     name: 'larder_downloads_total',
-    help: 'Archives and packages that were fetched. code: OK, or that of the error.',
+    help: 'Downloads of provider archives, module packages and tools from upstreams. The code is OK or the error code.',
     labelNames: ['code'],
   });
-  readonly fetchedBytes = this.counter({ name: 'larder_fetched_bytes_total', help: 'Of archives and packages.' });
-  readonly runningDownloads = this.gauge({ name: 'larder_downloads_running', help: 'Downloads that have not ended.' });
+  readonly fetchedBytes = this.counter({
+    name: 'larder_fetched_bytes_total',
+    help: 'Total size of the provider archives, module packages and tools downloaded from upstreams, in bytes.',
+  });
+  readonly runningDownloads = this.gauge({
+    name: 'larder_downloads_running',
+    help: 'Number of downloads from upstreams that are in progress.',
+  });
   readonly waitingDownloads = this.gauge({
     name: 'larder_downloads_waiting',
-    help: 'Downloads that limits.downloads holds back.',
+    help: 'Number of downloads that are queued because of limits.downloads, for all registries together.',
   });
   readonly runningPackages = this.gauge({
     name: 'larder_packages_in_progress',
-    help: 'Module packages that are being fetched or packed.',
+    help: 'Number of module packages that are being fetched or packed.',
   });
   /** By the name of the task. */
   readonly waitingTasks: Partial<Record<string, Gauge>> = {
-    repack: this.gauge({ name: 'larder_packages_waiting', help: 'Module packages that wait for a worker thread.' }),
-    hashZip: this.gauge({ name: 'larder_hashes_waiting', help: 'Archives whose h1: hash waits for a worker thread.' }),
+    repack: this.gauge({
+      name: 'larder_packages_waiting',
+      help: 'Number of module packages that are waiting for a worker thread to pack them.',
+    }),
+    hashZip: this.gauge({
+      name: 'larder_hashes_waiting',
+      help: 'Number of provider archives that are waiting for a worker thread to compute their h1: hash.',
+    }),
   };
 
   // Warm jobs
-  readonly runningJobs = this.gauge({ name: 'larder_warm_jobs', help: 'Warm jobs that this process is running.' });
+  readonly runningJobs = this.gauge({
+    name: 'larder_warm_jobs',
+    help: 'Number of warm jobs that this replica is running.',
+  });
   readonly endedJobs = this.counter({
     name: 'larder_warm_jobs_ended_total',
-    help: 'Warm jobs that have ended. state: finished, cancelled or failed.',
+    help:
+      'Warm jobs that have ended. The state is finished, cancelled or failed. A finished job can have failed items, ' +
+      'which larder_warm_items_total counts.',
     labelNames: ['state'],
   });
   readonly jobItems = this.counter({
     name: 'larder_warm_items_total',
-    help: 'Items of the warm jobs that have ended. outcome: present, stored or failed.',
+    help:
+      'Items of the warm jobs that have ended. The outcome is present if the item was already cached, stored if the ' +
+      'job fetched it, or failed.',
     labelNames: ['outcome'],
   });
 
   // The store and Redis
-  readonly storedBytes = this.gauge({ name: 'larder_stored_bytes', help: 'Of providers, modules and repositories.' });
-  readonly storedLimit = this.gauge({ name: 'larder_stored_limit_bytes', help: 'limits.disk, or 0.' });
-  readonly evictions = this.counter({ name: 'larder_evictions_total', help: 'Files removed because of limits.disk.' });
-  readonly freeDisk = this.gauge({ name: 'larder_disk_free_bytes', help: 'On the disk of the data directory.' });
+  readonly storedBytes = this.gauge({
+    name: 'larder_stored_bytes',
+    help: 'Total size of the cached providers, CLIs, modules, tools and git repositories, in bytes.',
+  });
+  readonly storedLimit = this.gauge({
+    name: 'larder_stored_limit_bytes',
+    help: 'The cache size that limits.disk allows, in bytes. It is 0 if there is no limit.',
+  });
+  readonly evictions = this.counter({
+    name: 'larder_evictions_total',
+    help: 'Files that were removed from the cache to stay below limits.disk.',
+  });
+  readonly freeDisk = this.gauge({
+    name: 'larder_disk_free_bytes',
+    help: 'Free space on the disk of the data directory, in bytes.',
+  });
   readonly storeUp = this.gauge({
     name: 'larder_store_up',
-    help: '1 while the data directory or the bucket can be read.',
+    help: 'Whether the data directory or the bucket can be read: 1 if it can, and 0 if it cannot.',
   });
   readonly storeIsNew = this.gauge({
     name: 'larder_store_new',
-    help: '1 for a day after a start has found the store empty, unless storeId names the store.',
+    help:
+      'Whether Larder started with an empty store during the last day, which may mean a missing volume: 1 if it ' +
+      'did. It stays 0 if the setting storeId names the store.',
   });
   readonly stateProblems = this.gauge({
     name: 'larder_state_problems',
-    help: 'Files of seal, blocks, tokens, keys, pins and first-seen dates that are not good. condition: unreadable, damaged, or unreachable, which is 1 for the whole store.',
+    help:
+      'Number of state files (seal, blocks, tokens, keys, pins and first-seen dates) that cannot be used. The ' +
+      'condition is unreadable or damaged. The condition unreachable is 1 while the whole store is unreachable.',
     labelNames: ['condition'],
   });
   readonly bucketRequests = this.counter({
     name: 'larder_bucket_requests_total',
-    help: 'Calls to the bucket, each with its retries. operation: read or write. outcome: ok or error.',
+    help:
+      'Requests sent to the S3 bucket. A request and its retries count once. The operation is read or write, and ' +
+      'the outcome is ok or error.',
     labelNames: ['operation', 'outcome'],
   });
   readonly localCopyBytes = this.gauge({
     name: 'larder_bucket_cache_bytes',
-    help: 'Of local copies, which s3.cache limits.',
+    help: 'Total size of the local copies of files in the S3 bucket, in bytes. The setting s3.cache limits it.',
   });
   readonly metadataUp = this.gauge({
     name: 'larder_metadata_store_up',
-    help: '1 while the store of cached answers works. kind: redis, or embedded for the local directory.',
+    help:
+      'Whether the cache of registry responses works: 1 if it does, and 0 if it does not. The kind is redis, or ' +
+      'embedded for the local directory.',
     labelNames: ['kind'],
   });
   readonly metadataSeconds = this.histogram({
     name: 'larder_metadata_store_seconds',
-    help: 'How long Redis and the local directory of cached answers take.',
+    help:
+      'Time that one operation on the cache of registry responses takes, in Redis or in the local directory, in ' +
+      'seconds.',
     labelNames: ['operation'],
     buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2],
   });
   readonly metadataFailures = this.counter({
     name: 'larder_metadata_store_failures_total',
-    help: 'Failed calls to Redis and the local directory of cached answers.',
+    help: 'Failed operations on the cache of registry responses, in Redis or in the local directory.',
     labelNames: ['operation'],
   });
   readonly unsharedLeases = this.counter({
     name: 'larder_leases_unshared_total',
-    help: 'Leases that were taken while Redis failed, so that another replica may have done the same work.',
+    help:
+      'Locks that this replica took only for itself because Redis was failing. Another replica may have repeated ' +
+      'the same work.',
   });
 
   // The mirror
-  readonly info = this.gauge({ name: 'larder_info', help: 'Always 1.', labelNames: ['version'] });
-  readonly sealed = this.gauge({ name: 'larder_sealed', help: '1 while the mirror is sealed.' });
+  readonly info = this.gauge({
+    name: 'larder_info',
+    help: 'The version of Larder, in the label version. The value is always 1.',
+    labelNames: ['version'],
+  });
+  readonly sealed = this.gauge({
+    name: 'larder_sealed',
+    help: 'Whether the mirror is sealed, and so sends no requests to upstreams: 1 if it is, and 0 if it is not.',
+  });
+  readonly expiringTokens: Gauge = this.gauge({
+    name: 'larder_tokens_expiring',
+    help:
+      'Number of tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI jobs, ' +
+      'and the tokens that people create for themselves, are not counted.',
+    collect: async () => {
+      const count = await this.countExpiringTokens();
+      if (count === undefined) this.expiringTokens.remove();
+      else this.expiringTokens.set(count);
+    },
+  });
 
   constructor() {
     // A series has to exist before its first event, or alerts miss that event.
@@ -189,11 +282,12 @@ export class Metrics {
   }
 
   /** Counts a request when its answer ends. @param door the label of its protocol */
-  countRequest({ socket }: IncomingMessage, res: ServerResponse, door: string): void {
+  countRequest({ socket }: IncomingMessage, res: CountedResponse, door: string): void {
     const before = socket.bytesWritten;
     const stopTimer = this.requestSeconds.startTimer({ door });
     res.once('close', () => {
       stopTimer();
+      if (res.locals?.redirectedBytes) addTo(this.days, DAY_MS, 'sent', res.locals.redirectedBytes);
       if (res.statusCode === 401) this.authFailures.inc({ kind: 'unauthenticated' });
       if (res.statusCode === 403) this.authFailures.inc({ kind: 'forbidden' });
       this.countAnswers(1, door, res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
@@ -207,15 +301,18 @@ export class Metrics {
     this.responseBytes.inc({ door }, bytes);
     if (outcome === 'hit' || outcome === 'miss') {
       this.cacheLookups.inc({ cache: door === 'modules' ? 'packages' : 'archives', result: outcome }, answers);
+      addTo(this.days, DAY_MS, outcome, answers);
+      addTo(this.days, DAY_MS, 'sent', bytes);
     }
     if (door === 'other') return; // such as a health check
-    this.addToMinute('served', bytes);
-    this.addToMinute(outcome, answers);
+    addTo(this.minutes, MINUTE_MS, 'served', bytes);
+    addTo(this.minutes, MINUTE_MS, outcome, answers);
   }
 
   countFetched(bytes: number): void {
     this.fetchedBytes.inc(bytes);
-    this.addToMinute('fetched', bytes);
+    addTo(this.minutes, MINUTE_MS, 'fetched', bytes);
+    addTo(this.days, DAY_MS, 'fetched', bytes);
   }
 
   /** Counts a download that begins or ends waiting for its turn. */
@@ -231,14 +328,6 @@ export class Metrics {
     if (reason) this.upstreamFailures.inc({ host, reason });
   }
 
-  private addToMinute(name: string, amount: number): void {
-    const now = Date.now();
-    const minute = now - (now % 60_000);
-    const counts = this.minutes.get(minute) ?? {};
-    counts[name] = (counts[name] ?? 0) + amount;
-    this.minutes.set(minute, counts);
-  }
-
   private counter<Label extends string>(configuration: CounterConfiguration<Label>): Counter<Label> {
     return new Counter({ ...configuration, registers: [this.registry] });
   }
@@ -250,6 +339,15 @@ export class Metrics {
   private histogram<Label extends string>(configuration: HistogramConfiguration<Label>): Histogram<Label> {
     return new Histogram({ ...configuration, registers: [this.registry] });
   }
+}
+
+/** Adds to a count of the current minute or day. */
+function addTo(periods: Map<number, Record<string, number>>, periodMs: number, name: string, amount: number): void {
+  const now = Date.now();
+  const start = now - (now % periodMs);
+  const counts = periods.get(start) ?? {};
+  counts[name] = (counts[name] ?? 0) + amount;
+  periods.set(start, counts);
 }
 
 /** Returns the label for what a promise was rejected with. */

@@ -5,6 +5,7 @@ import { type Paging, pagedSchema, pageOf } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
+import type { Days } from './days.ts';
 
 /** How often one client has downloaded one version. */
 const usageRowSchema = z.object({
@@ -31,12 +32,17 @@ interface UsageQuery extends Paging {
 
 /** Counts the downloads of each client and version, across all replicas. */
 export class Usage extends Tally<[kind: Subject['kind'], address: string, version: string, client: string]> {
-  constructor(files: Files, logger: Logger) {
+  constructor(
+    files: Files,
+    logger: Logger,
+    private readonly days: Days,
+  ) {
     super(files, 'state/counts-v1/usage.json', logger, { maxRows: 20_000 });
   }
 
   record(client: string, { kind, address, version = '' }: Subject): void {
     this.add([kind, address, version, client]);
+    this.days.recordDownload({ kind, address });
   }
 
   /** Lists the latest downloads first. @throws INVALID_ADDRESS, STORAGE */

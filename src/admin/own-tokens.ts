@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { TokenUses } from '../activity/token-uses.ts';
 import { LarderError } from '../errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
@@ -6,19 +7,20 @@ import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../pol
 import { checkReadable } from '../policy/rules.ts';
 import type { Infer } from '../schemas.ts';
 import { type Config, duration } from '../settings/schema.ts';
-import { tokenAddresses, tokenName } from './token-schemas.ts';
+import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 
 /** Keeps state/tokens.json small: any person can add to it, and every replica reads all of it after each change. */
 const MAX_ADDRESSES_LENGTH = 2_000;
 
 const ownTokenListSchema = z.object({
   tokens: z.array(issuedTokenSchema),
+  usesSince,
   longestLifetime: z.string().describe('Such as 30d'),
 });
 export type OwnTokenList = Infer<typeof ownTokenListSchema>;
 
 /** The routes with which people manage their own tokens. Each needs the token of a sign-in to the web UI or a command. */
-export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
+export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Config): Route[] {
   const common = { path: '/own-tokens', role: 'read' } as const;
   const longestMs = (): number => {
     if (config.access.login) return config.access.login.lifetime;
@@ -33,7 +35,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, config: Config): Route[] {
       answer: ownTokenListSchema,
       handle: async ({ res }) => ({
         longestLifetime: formatDuration(longestMs()),
-        tokens: await tokens.listOwn(clientOf(res).id),
+        ...(await uses.addTo(await tokens.listOwn(clientOf(res).id))),
       }),
     }),
     route({

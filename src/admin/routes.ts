@@ -1,4 +1,6 @@
+import type { Days } from '../activity/days.ts';
 import type { Failures } from '../activity/failures.ts';
+import type { TokenUses } from '../activity/token-uses.ts';
 import type { Traffic } from '../activity/traffic.ts';
 import type { Usage } from '../activity/usage.ts';
 import type { Background } from '../background.ts';
@@ -12,11 +14,12 @@ import type { Store } from '../inventory/inventory.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Kind } from '../kinds/kind.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
+import type { UsedLists } from '../mirror/used-lists.ts';
 import type { Allowances } from '../policy/allowances.ts';
-import type { Blocks } from '../policy/blocks.ts';
 import { OPERATOR } from '../policy/client.ts';
-import type { IssuedTokens } from '../policy/issued-tokens.ts';
+import { describeExpiring, type IssuedTokens } from '../policy/issued-tokens.ts';
 import type { JobNames } from '../policy/job-names.ts';
+import type { Policy } from '../policy/policy.ts';
 import type { Seal } from '../policy/seal.ts';
 import type { Tickets } from '../policy/tickets.ts';
 import type { State } from '../storage/state.ts';
@@ -25,10 +28,12 @@ import { allowanceRoutes } from './allowances.ts';
 import { blockRoutes } from './blocks.ts';
 import { browseRoutes } from './browse.ts';
 import { doctorRoutes } from './doctor.ts';
+import { heldRoutes } from './held.ts';
 import { jobRoutes } from './jobs.ts';
 import { linkRoutes } from './links.ts';
 import { lockRoutes } from './lock.ts';
 import { needsRoutes } from './needs.ts';
+import { overviewRoutes } from './overview.ts';
 import { pinRoutes } from './pins.ts';
 import { sealRoutes } from './seal.ts';
 import { statusRoutes } from './status.ts';
@@ -46,25 +51,30 @@ interface AdminParts {
   readonly browse: Browse;
   readonly jobs: Jobs;
   readonly traffic: Traffic;
+  readonly days: Days;
   readonly usage: Usage;
+  readonly usedLists: UsedLists;
   readonly failures: Failures;
   readonly disputes: Disputes;
   readonly issued: IssuedTokens;
+  readonly tokenUses: TokenUses;
   readonly jobNames: JobNames;
   readonly tickets: Tickets;
   readonly access: Access;
-  readonly blocks: Blocks;
+  readonly policy: Policy;
   readonly allowances: Allowances;
 }
 
 /** Lists the routes of the admin API, in the order of the OpenAPI document. `upgrade/` adds those of earlier releases. */
 export function listAdminRoutes(parts: AdminParts): Route[] {
   const { base, kinds, mirrors, inventory, pins, browse, jobs, traffic, usage, failures } = parts;
-  const { issued, jobNames, tickets, access, blocks, allowances } = parts;
+  const { issued, jobNames, tickets, access, policy, allowances, days, tokenUses, usedLists } = parts;
+  const { blocks } = policy;
   const { config, files, background, seal, workers } = base;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
     ...(await parts.disputes.describe()),
+    ...((await issued.listExpiring()) ?? []).map(describeExpiring),
     ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
   const getStatus = () => readStatus(inventory, blocks, traffic, base, listWarnings);
@@ -73,6 +83,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...lockRoutes(mirrors.for(OPERATOR)),
     ...jobRoutes(jobs),
     ...statusRoutes(getStatus),
+    ...overviewRoutes(days, usage, inventory, blocks),
     ...doctorRoutes({
       ...base,
       listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
@@ -81,10 +92,11 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...browseRoutes(browse),
     ...usageRoutes(usage, failures),
     ...sealRoutes(seal),
-    ...tokenRoutes(issued, jobNames, config),
+    ...tokenRoutes(issued, tokenUses, jobNames, config),
     ...linkRoutes(tickets),
     ...blockRoutes(blocks, access),
     ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
+    ...heldRoutes({ config, kinds, mirrors, policy, usedLists, isSealed: base.isSealed }),
     ...pinRoutes(pins),
     ...kinds.flatMap((kind) => kind.adminRoutes()),
   ];

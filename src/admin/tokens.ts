@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { TokenUses } from '../activity/token-uses.ts';
 import { LarderError } from '../errors.ts';
 import { clientOf, tokenIn } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
@@ -9,7 +10,7 @@ import { checkReadable } from '../policy/rules.ts';
 import { type Infer, time } from '../schemas.ts';
 import { type Config, duration, rights } from '../settings/schema.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
-import { tokenAddresses, tokenName } from './token-schemas.ts';
+import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 
 const LONGEST_LIFETIME_MS = 730 * 86_400_000;
 
@@ -29,6 +30,7 @@ const request = z.strictObject({
 
 const tokenListSchema = z.object({
   tokens: z.array(issuedTokenSchema),
+  usesSince,
   jobs: z
     .array(z.object({ name: z.string(), expiresAt: time.describe('At the latest') }))
     .describe('The names under which CI jobs have job tokens'),
@@ -42,7 +44,7 @@ const revokedTokensSchema = z.object({
 });
 export type RevokedTokens = Infer<typeof revokedTokensSchema>;
 
-export function tokenRoutes(tokens: IssuedTokens, jobNames: JobNames, config: Config): Route[] {
+export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: JobNames, config: Config): Route[] {
   const common = { path: '/tokens', role: 'admin' } as const;
   return [
     route({
@@ -51,7 +53,7 @@ export function tokenRoutes(tokens: IssuedTokens, jobNames: JobNames, config: Co
       summary: 'List the tokens that the mirror has issued, the newest first',
       answer: tokenListSchema,
       handle: async () => ({
-        tokens: await tokens.list(),
+        ...(await uses.addTo(await tokens.list())),
         jobs: (await jobNames.list()).map(({ name, until }) => ({ name, expiresAt: new Date(until).toISOString() })),
       }),
     }),
@@ -95,7 +97,7 @@ export function tokenRoutes(tokens: IssuedTokens, jobNames: JobNames, config: Co
         return { revoked, jobs, remaining: (await tokens.list()).filter(({ by }) => owners.has(by)) };
       },
     }),
-    ...ownTokenRoutes(tokens, config),
+    ...ownTokenRoutes(tokens, uses, config),
     route({
       method: 'post',
       path: '/session',

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
 import { LarderError } from '../errors.ts';
-import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
+import { type CreatedToken, formatTime, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { isJobToken } from '../policy/job-tokens.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
@@ -15,16 +15,11 @@ export const tokensCommand: Command = serverCommand(
   },
   async (server) => {
     const value = await server.json<TokenList>('/admin/tokens');
-    const { tokens, jobs = [] } = value;
-    const ofJobs = jobs.map(({ name, expiresAt }) => [
-      '-',
-      name,
-      '',
-      'job tokens',
-      `expires ${expiresAt.slice(0, 10)}`,
-    ]);
-    const rows = [...tokens.map(describe), ...ofJobs];
-    return { value, rows: rows.length > 0 ? rows : [['no token is issued']] };
+    const { tokens, usesSince, jobs = [] } = value;
+    const ofJobs = jobs.map(({ name, expiresAt }) => ['-', name, '', 'job tokens', dayOf(expiresAt)]);
+    const rows = [...tokens.map((token) => describe(token, usesSince)), ...ofJobs];
+    const headings = ['ID', 'NAME', 'ROLES', 'ORIGIN', 'EXPIRES', 'LAST USED', 'ADDRESSES'];
+    return { value, rows: rows.length > 0 ? [headings, ...rows] : [['no token is issued']] };
   },
 );
 
@@ -46,7 +41,8 @@ export const createTokenCommand: Command = serverCommand<{
     const roles = refresh ? ['refresh'] : ['read', ...(warm ? ['warm'] : []), ...(admin ? ['admin'] : [])];
     const request = { name, roles, addresses, lifetime };
     const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
-    return { value, rows: [[value.token]], isChanged: true };
+    const notes = [`the token expires on ${formatTime(Date.parse(value.expiresAt))}`];
+    return { value, rows: [[value.token]], notes, isChanged: true };
   },
 )
   .option('--address <pattern>', 'limit the token to these addresses (repeatable); by default all', collect)
@@ -95,7 +91,20 @@ export const revokeTokenCommand: Command = serverCommand(
   },
 );
 
-function describe({ id, name, roles, addresses = ['*'], by, label, expiresAt }: IssuedToken): string[] {
+function describe(token: IssuedToken, usesSince: string | undefined): string[] {
+  const { id, name, roles, addresses = ['*'], by, label, expiresAt, expiresSoon } = token;
   const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
-  return [id, name, roles.join(', '), origin, `expires ${expiresAt.slice(0, 10)}`, addresses.join(', ')];
+  const expiry = dayOf(expiresAt) + (expiresSoon ? ' (soon)' : '');
+  return [id, name, roles.join(', '), origin, expiry, describeLastUse(token, usesSince), addresses.join(', ')];
+}
+
+/** @param usesSince undefined when the server could not read the uses, or is too old to record them */
+function describeLastUse({ lastUsedAt, createdAt }: IssuedToken, usesSince: string | undefined): string {
+  if (lastUsedAt) return formatTime(Date.parse(lastUsedAt));
+  if (!usesSince) return 'not known';
+  return createdAt < usesSince ? `not since ${formatTime(Date.parse(usesSince))}` : 'not yet';
+}
+
+function dayOf(iso: string): string {
+  return iso.slice(0, 10);
 }

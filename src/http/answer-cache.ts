@@ -114,7 +114,8 @@ export class AnswerCache {
     if (entry.isDownload && res.statusCode === 200) this.audit.recordDownload(req, client, entry.subject);
   }
 
-  private count(): void {
+  /** Adds the answers since the last call to the metrics. Call it once more when the server stops. */
+  count(): void {
     for (const entry of this.uncounted) {
       this.metrics.countAnswers(entry.answers, entry.door, entry.outcome, entry.bytes);
       entry.countUses?.(entry.answers);

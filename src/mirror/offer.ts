@@ -2,6 +2,7 @@ import type { Version } from '../address/version.ts';
 import type { Answer, HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, type LarderError } from '../errors.ts';
+import { WithheldError } from '../policy/withheld-error.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
 import { type Ages, explainMissingDates } from './cooldown.ts';
@@ -46,9 +47,11 @@ export function makeOffer(
     delete since[entry.version]; // what is stored has no cooldown
   }
   const now = Date.now();
-  const withheld = [...versions.keys()].flatMap((version) => {
+  const withheld = [...versions.keys()].flatMap((version): Withheld[] => {
     const refusal = rules.refusal(version, since[version]);
-    return refusal ? [{ version, refusal: explainMissingDates(refusal, missingDates) }] : [];
+    if (!(refusal instanceof WithheldError && refusal.isCooldown)) return refusal ? [{ version, refusal }] : [];
+    const heldUntil = rules.heldUntil(version, since[version] ?? 0);
+    return [{ version, refusal: explainMissingDates(refusal, missingDates), heldUntil }];
   });
   for (const { version, refusal } of withheld) {
     const heldUntil = rules.heldUntil(version, since[version] ?? 0);

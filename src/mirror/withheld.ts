@@ -7,6 +7,8 @@ import type { VersionList } from '../upstream/version-list.ts';
 export interface Withheld {
   readonly version: Version;
   readonly refusal: LarderError;
+  /** When the cooldown ends, in milliseconds since the epoch. Set only if the cooldown is the reason. */
+  readonly heldUntil?: number;
 }
 
 /**

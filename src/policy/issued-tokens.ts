@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
-import { nextRunOf } from '../async.ts';
+import { nextRunOf, unlessLate } from '../async.ts';
 import { LarderError } from '../errors.ts';
 import { type Infer, time } from '../schemas.ts';
 import { rights } from '../settings/schema.ts';
@@ -22,6 +22,10 @@ const KEPT_EXPIRED = 1_000;
 const MAX_SIGN_INS_OF_ONE = 20;
 const MAX_OWN_TOKENS = 20;
 const CODE_LIFETIME_MS = 120_000;
+/** How long before a token expires operators are warned. */
+const WARNING_MS = 14 * 86_400_000;
+/** How long `status` and `/metrics` wait for the first read of the tokens. */
+const FIRST_READ_MS = 1_000;
 
 /** What operators see of a token. */
 export const issuedTokenSchema = z.object({
@@ -32,6 +36,11 @@ export const issuedTokenSchema = z.object({
   label: z.string().optional().describe("What a person's own token is used for"),
   createdAt: time,
   expiresAt: time,
+  expiresSoon: z
+    .literal(true)
+    .optional()
+    .describe('Set during the last 14 days of a token that an operator has created'),
+  lastUsedAt: time.optional().describe('Only in lists. Missing when no use was recorded; up to 30 s behind'),
 });
 export type IssuedToken = Infer<typeof issuedTokenSchema>;
 
@@ -90,11 +99,16 @@ export class IssuedTokens {
   private readonly state: State<readonly Entry[]>;
   private readonly added: AddedRoles;
   private indexed: { readonly entries: readonly Entry[]; readonly added: object } | undefined;
-  private clients = new Map<string, Client>();
+  /** By the SHA-256 of the token. */
+  private clients = new Map<string, { readonly id: string; readonly client: Client }>();
   /** A read that is under way may miss a token that another replica has just issued. */
   private readonly readAgain = nextRunOf(() => this.state.read());
 
-  constructor(store: StateStore) {
+  /** @param onUse is called with the ID of a token for each request that has the token or one of its download links */
+  constructor(
+    store: StateStore,
+    private readonly onUse: (id: string) => void = () => {},
+  ) {
     this.state = store.follow(TOKENS_FILE);
     this.added = new AddedRoles(store);
   }
@@ -106,16 +120,30 @@ export class IssuedTokens {
     return entries.map(this.describe).reverse();
   }
 
-  /** Finds the owner of a token in memory. @param sha256 of the token */
+  /**
+   * Lists the tokens with `expiresSoon`, the first to expire first. Returns undefined if the tokens cannot be read, which
+   * `StateStore` reports.
+   */
+  async listExpiring(): Promise<IssuedToken[] | undefined> {
+    if (!this.state.isKnown) await unlessLate(FIRST_READ_MS, this.readAgain()).catch(() => {});
+    if (!this.state.isKnown) return undefined;
+    const expiring = this.state.value.filter(expiresSoon).map(this.describe);
+    return expiring.sort((a, b) => Date.parse(a.expiresAt) - Date.parse(b.expiresAt));
+  }
+
+  /** Finds the owner of a token in memory, and records the use. @param sha256 of the token */
   find(sha256: string): Client | undefined {
     if (!this.state.isKnown) return undefined; // `confirm` says why
     const { value } = this.state;
     if (value !== this.indexed?.entries || this.added.entries !== this.indexed.added) {
       const tokens = value.filter(({ code }) => !code);
-      this.clients = new Map(tokens.map((one) => [one.sha256, this.toClient(one)]));
+      this.clients = new Map(tokens.map((one) => [one.sha256, { id: one.id, client: this.toClient(one) }]));
       this.indexed = { entries: value, added: this.added.entries };
     }
-    return unlessExpired(this.clients.get(sha256));
+    const found = this.clients.get(sha256);
+    const client = unlessExpired(found?.client);
+    if (found && client) this.onUse(found.id);
+    return client;
   }
 
   /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
@@ -130,7 +158,11 @@ export class IssuedTokens {
     const client = await this.confirm(sha256);
     if (client) return client;
     const hint = 'sign in again, or ask an operator for a new one; if setup.sh wrote the token, run it again';
-    throw new LarderError('TOKEN_REFUSED', 'the token has expired or has been revoked', { hint });
+    const expiresAt = this.clients.get(sha256)?.client.expiresAt;
+    const message = expiresAt
+      ? `the token has expired, on ${formatTime(expiresAt)}`
+      : 'this mirror does not know the token: it is mistyped or has been revoked';
+    throw new LarderError('TOKEN_REFUSED', message, { hint });
   }
 
   /** Returns a new token with its secret, which cannot be had again. @throws INVALID_REQUEST, STORAGE */
@@ -268,8 +300,26 @@ export class IssuedTokens {
 
   private readonly describe = (entry: Entry): IssuedToken => {
     const { id, name, addresses, by, label, createdAt, expiresAt } = entry;
-    return { id, name, roles: this.rolesOf(entry), addresses, by, label, createdAt, expiresAt };
+    const token = { id, name, roles: this.rolesOf(entry), addresses, by, label, createdAt, expiresAt };
+    return expiresSoon(entry) ? { ...token, expiresSoon: true } : token;
   };
+}
+
+/** Returns the warning of `status` about a token from `listExpiring`. */
+export function describeExpiring({ id, name, expiresAt }: IssuedToken): string {
+  const remedy = `replace it with one from larder create-token, and then run larder revoke-token ${id}`;
+  return `the token ${name} expires on ${formatTime(Date.parse(expiresAt))}: ${remedy}`;
+}
+
+/** Writes a time like `2026-03-26 14:05 UTC`. @param time in milliseconds since the epoch */
+export function formatTime(time: number): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+/** Sign-ins and people's own tokens are left out: they are short-lived, and their owners renew them without an operator. */
+function expiresSoon(entry: Entry): boolean {
+  const isCreatedByOperator = entry.by !== undefined && entry.owner === undefined;
+  return isCreatedByOperator && isValid(entry) && Date.parse(entry.expiresAt) - Date.now() <= WARNING_MS;
 }
 
 function createToken(): string {

@@ -1,11 +1,12 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { AllowanceOutcome } from '../admin/allowance-outcomes.ts';
 import type { AllowanceList, OutcomeList } from '../admin/allowances.ts';
-import type { HeldList } from '../kinds/modules/own/held-route.ts';
+import type { HeldList } from '../admin/held.ts';
 import type { Allowance } from '../policy/allowances.ts';
 import { json, useData } from './api.ts';
-import { Action, Failure, Field, Form, Time } from './components.tsx';
+import { Action, Failure, Field, Form, Loading, Time } from './components.tsx';
+import { HeldVersions } from './held-versions.tsx';
 import { OtherRegistries } from './other-registries.tsx';
 import { useParameters } from './page.ts';
 import { type Column, FilteredTable } from './table.tsx';
@@ -17,7 +18,7 @@ const STATES = {
   unchecked: 'could not be checked',
 };
 
-/** Lets versions in that the cooldown holds back, lists them, and takes them back. */
+/** Lists the versions that the cooldown holds back, lets them in, and takes them back. */
 export function Cooldown(): VNode {
   const { value, error, reload } = useData<AllowanceList>('allowed');
   const held = useData<HeldList>('held', { isLive: false });
@@ -36,6 +37,12 @@ export function Cooldown(): VNode {
     setLinked({ pattern: '' });
     setPattern('');
     setReason('');
+  };
+  const form = useRef<HTMLDivElement>(null);
+  const choose = (chosen: string): void => {
+    setLinked({ pattern: chosen });
+    setPattern(chosen);
+    form.current?.querySelector('input')?.focus();
   };
   const columns: Column<Allowance>[] = [
     { name: 'Version', cell: ({ pattern }) => <code>{pattern}</code> },
@@ -61,10 +68,10 @@ export function Cooldown(): VNode {
     <>
       <h1>Cooldown</h1>
       <p class="lead">
-        Let a new version in before its cooldown ends. A block still holds. Once the version is stored, only a block
-        keeps it from clients.
+        The cooldown hides new versions from clients for a while. If you need one sooner, let it in here. Blocks still
+        apply, and once the version is cached, only a block keeps it from clients.
       </p>
-      <div class="panel">
+      <div class="panel" ref={form}>
         <Form action="Let in" run={letIn}>
           <Field
             name="Version"
@@ -88,8 +95,8 @@ export function Cooldown(): VNode {
           </p>
         ))}
       </div>
-      <Failure message={held.error} />
-      {held.value && <HeldVersions {...held.value} />}
+      <h2>Held back</h2>
+      {held.value && !held.error ? <HeldVersions {...held.value} onChoose={choose} /> : <Loading error={held.error} />}
       <h2>Let in</h2>
       <Failure message={error} />
       {value && (
@@ -100,29 +107,6 @@ export function Cooldown(): VNode {
           empty="No version was let in."
         />
       )}
-    </>
-  );
-}
-
-const HELD_COLUMNS: Column<HeldList['held'][number]>[] = [
-  { name: 'Version', cell: ({ address, version }) => <code>{`${address} ${version}`}</code> },
-  { name: 'State', cell: ({ reason }) => reason },
-];
-
-function HeldVersions({ held, unchecked }: HeldList): VNode | null {
-  if (held.length === 0 && unchecked.length === 0) return null;
-  return (
-    <>
-      <h2>Own modules that are held back</h2>
-      {unchecked.length > 0 && (
-        <p class="notice warning">The current versions of these modules could not be listed: {unchecked.join(', ')}</p>
-      )}
-      <FilteredTable
-        columns={HELD_COLUMNS}
-        items={held}
-        keyOf={({ address, version }) => `${address} ${version}`}
-        empty="No version of the other modules is held back."
-      />
     </>
   );
 }

@@ -1,31 +1,79 @@
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import { withQuery } from './api.ts';
-import { Loading } from './components.tsx';
+import { Failure, Loading } from './components.tsx';
+import { fileOf, followLink, isPage, readMenu } from './manual-menu.ts';
 import { Markdown } from './markdown.tsx';
 import { type PageProps, useParameters } from './page.ts';
 
+/** Most readers are developers who want to use a mirror that is already running. */
+const FIRST_PAGE = 'docs/clients';
 /** Screenshots are of no use in the application itself. */
 const IMAGE = /^!\[.*\)$/gm;
+/** From this width the menu is beside the page, as in operate.css. */
+const WIDE = '(min-width: 70rem)';
+
+/** Each link mounts the page anew. With the files kept here, the menu does not disappear meanwhile. */
+const loaded = new Map<string, string>();
 
 /** Shows the documents of this release, which the build copies, so that they can be read without the internet. */
 export function Manual({ id }: PageProps): VNode {
-  const path = /^(?:docs\/)?[\w-]+$/.test(id) ? id : 'README';
+  const page = isPage(id) ? id : FIRST_PAGE;
   const [{ section }] = useParameters({ section: '' });
-  const [text, setText] = useState<string>();
-  const [error, setError] = useState('');
-  useEffect(() => {
-    fetch(`manual/${path}.md`)
-      .then((response) => (response.ok ? response.text() : Promise.reject()))
-      .then(
-        (page) => setText(page.replace(IMAGE, '')),
-        () => setError(`The page ${path} cannot be loaded.`),
-      );
-  }, []);
+  const { text, error } = usePage(page);
   const resolve = (href: string): string | undefined => {
-    const { pathname, hash } = new URL(href, `file:///${path}.md`);
-    const [, page] = /^\/((?:docs\/)?[\w-]+)\.md$/.exec(pathname) ?? [];
-    return page && withQuery(`#/manual/${page}`, { section: hash.slice(1) });
+    const target = followLink(page, href);
+    return target && withQuery(`#/manual/${target.page}`, { section: target.section });
   };
-  return text === undefined ? <Loading error={error} /> : <Markdown text={text} resolve={resolve} section={section} />;
+  return (
+    <div class="manual">
+      <Menu current={page} />
+      {text === undefined ? <Loading error={error} /> : <Markdown text={text} resolve={resolve} section={section} />}
+    </div>
+  );
+}
+
+function Menu({ current }: { current: string }): VNode {
+  const { text, error } = usePage('README');
+  const groups = useMemo(() => readMenu(text ?? ''), [text]);
+  const [isWide, setWide] = useState(matchMedia(WIDE).matches);
+  useEffect(() => {
+    const query = matchMedia(WIDE);
+    query.onchange = () => setWide(query.matches);
+    return () => {
+      query.onchange = null;
+    };
+  }, []);
+  const link = ({ title, page }: { title: string; page: string }): VNode => (
+    <a key={page} href={`#/manual/${page}`} aria-current={page === current ? 'page' : undefined}>
+      {title}
+    </a>
+  );
+  return (
+    <details open={isWide}>
+      <summary>Contents</summary>
+      <nav aria-label="Manual">
+        {link({ title: 'About Larder', page: 'README' })}
+        {groups.map(({ title, pages }) => [<b key={title}>{title}</b>, pages.map(link)])}
+      </nav>
+      <Failure message={error} />
+    </details>
+  );
+}
+
+/** Loads a page as Markdown. A YAML file becomes a block of code. */
+function usePage(page: string): { text: string | undefined; error: string } {
+  const [state, setState] = useState({ text: loaded.get(page), error: '' });
+  useEffect(() => {
+    if (loaded.has(page)) return;
+    const show = (file: string): void => {
+      const text = page.endsWith('.yaml') ? `# ${page}\n\n~~~~yaml\n${file}~~~~\n` : file.replace(IMAGE, '');
+      loaded.set(page, text);
+      setState({ text, error: '' });
+    };
+    fetch(`manual/${fileOf(page)}`)
+      .then((response) => (response.ok ? response.text() : Promise.reject()))
+      .then(show, () => setState({ text: undefined, error: `The page ${page} cannot be loaded.` }));
+  }, []);
+  return state;
 }

@@ -6,6 +6,7 @@ import type { CreatedToken, IssuedToken } from '../policy/issued-tokens.ts';
 import { isSignedIn, json, useData } from './api.ts';
 import { Action, Failure, Field, Form, Loading, Snippet, Time } from './components.tsx';
 import { type Column, Table } from './table.tsx';
+import { describeExpiry, tokenColumns } from './token-columns.tsx';
 
 interface OwnTokensProps {
   /** Gets the secret of each new token, and undefined when that token is revoked. */
@@ -56,9 +57,8 @@ function PersonalTokens({ onChange }: OwnTokensProps): VNode {
   };
   const columns: Column<IssuedToken>[] = [
     { name: 'Used for', cell: labelOf },
-    { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
     { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
-    { name: 'Expires', type: 'number', cell: ({ expiresAt }) => <Time iso={expiresAt} /> },
+    ...tokenColumns(value?.usesSince),
     {
       name: 'Actions',
       type: 'actions',
@@ -76,7 +76,7 @@ function PersonalTokens({ onChange }: OwnTokensProps): VNode {
         </Form>
         {created && (
           <div class="secret">
-            <p>Copy your token now. It only reads, and it cannot be shown again.</p>
+            <p>Copy your token now. It only reads, and it cannot be shown again. {describeExpiry(created)}</p>
             <Snippet name="your token" text={created.token} />
           </div>
         )}

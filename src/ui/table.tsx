@@ -92,8 +92,7 @@ export function Pager({ page: { total, offset, limit }, onChange }: PagerProps):
 }
 
 /** A table whose rows are all in the browser. Its filter looks at what `keyOf` returns. */
-export function FilteredTable<T>({ items, ...table }: TableProps<T>): VNode {
-  const limit = 100;
+export function FilteredTable<T>({ items, limit = 100, ...table }: TableProps<T> & { limit?: number }): VNode {
   const [{ filter, offset }, setView] = useState({ filter: '', offset: 0 });
   const words = filter.toLowerCase().split(/\s+/);
   const found = items.filter((item) => words.every((word) => table.keyOf(item).toLowerCase().includes(word)));

@@ -5,6 +5,7 @@ import type { IssuedToken } from '../policy/issued-tokens.ts';
 import { json, useData } from './api.ts';
 import { Action, Choice, Failure, Field, Form, Snippet, Time } from './components.tsx';
 import { type Column, FilteredTable } from './table.tsx';
+import { describeExpiry, tokenColumns } from './token-columns.tsx';
 
 /** Lists, creates and revokes the tokens that the mirror issues. */
 export function Tokens(): VNode {
@@ -22,10 +23,16 @@ export function Tokens(): VNode {
       ),
     },
     { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
-    { name: 'Addresses', cell: ({ addresses = ['*'] }) => <code>{addresses.join(', ')}</code> },
-    { name: 'Created by', cell: ({ by = 'signing in', label }) => (label ? `${by}, for ${label}` : by) },
-    { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
-    { name: 'Expires', type: 'number', cell: ({ expiresAt }) => <Time iso={expiresAt} /> },
+    {
+      name: 'Created',
+      cell: ({ by, label, createdAt }) => (
+        <span class="address">
+          <Time iso={createdAt} />{' '}
+          <span class="note">{by === undefined ? 'by signing in' : `by ${by}${label ? `, for ${label}` : ''}`}</span>
+        </span>
+      ),
+    },
+    ...tokenColumns(value?.usesSince),
     {
       name: 'Actions',
       type: 'actions',
@@ -77,7 +84,9 @@ function NewToken({ onCreated }: { onCreated: () => void }): VNode {
       </Form>
       {created && (
         <div class="secret">
-          <p>Copy the token of {created.name} now. It cannot be shown again.</p>
+          <p>
+            Copy the token of {created.name} now. It cannot be shown again. {describeExpiry(created)}
+          </p>
           <Snippet name="the token" text={created.token} />
         </div>
       )}

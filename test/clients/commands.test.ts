@@ -24,7 +24,9 @@ test('a login serves its own mirror only, and a change names its server or its s
   expect(await run(['create-token', 'bot'])).toEqual({
     exitCode: 0,
     stdout: expect.stringMatching(/^larder_\S+\n$/),
-    stderr: `larder: working on the mirror at ${larder.url}\nlarder: changed the mirror at ${larder.url}\n`,
+    stderr: expect.stringMatching(
+      `^larder: working on the mirror at ${larder.url}\nlarder: the token expires on .* UTC\nlarder: changed the mirror at ${larder.url}\n$`,
+    ),
   });
   const { stdout, stderr } = await run(['seal', '--off', '--json']);
   expect(JSON.parse(stdout)).toMatchObject({ sealed: false, target: { server: larder.url } });

@@ -105,18 +105,34 @@ test('docs/commands.md is current; `npm run docs` writes it', async () => {
   await expect(writeCommandsPage(program)).toMatchFileSnapshot('../../docs/commands.md');
 });
 
+test('the help of every metric is a sentence', () => {
+  expect(metrics.filter(({ help }) => !/^[A-Z]\w* (?:\S+ ){5,}\S+\.$/.test(help))).toEqual([]);
+});
+
 test('docs/metrics.md is current; `npm run docs` writes it', async () => {
-  const rows = metrics.map(
-    ({ name, type, labels, help }) => `| \`${name}\` | ${type} | ${labels.join(', ')} | ${help} |\n`,
-  );
-  const head = `# Metrics
+  const current = new Metrics().registry;
+  const table = (isAlias: boolean): string => {
+    const rows = metrics
+      .filter(({ name }) => isAlias === !current.getSingleMetric(name))
+      .map(({ name, type, labels, help }) => `| \`${name}\` | ${type} | ${labels.join(', ')} | ${help} |\n`);
+    return `| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n${rows.sort().join('')}`;
+  };
+  const page = `# Metrics
 
-Generated from \`GET /metrics\` by \`npm run docs\`. Node.js adds its usual \`process_*\` and \`nodejs_*\` metrics.
+Each replica serves these Prometheus metrics at \`GET /metrics\`, together with the usual \`process_*\` and \`nodejs_*\` metrics of
+Node.js. \`npm run docs\` generates this page.
 
-| Metric | Type | Labels | Meaning |
-|---|---|---|---|
-`;
-  await expect(head + rows.sort().join('')).toMatchFileSnapshot('../../docs/metrics.md');
+The label \`door\` is the protocol of a request: \`mirror\` (the network mirror), \`registry\` (the provider registry), \`modules\`, \`oci\`,
+\`clis\`, \`tools\`, \`git\`, or \`other\` for everything else, such as the admin API. The labels \`host\` and \`registry\` both hold the
+hostname of a configured upstream.
+
+${table(false)}
+## Aliases
+
+These names keep older dashboards and alerts working. In new ones, use the metrics above.
+
+${table(true)}`;
+  await expect(page).toMatchFileSnapshot('../../docs/metrics.md');
 });
 
 test('docs/settings.md is current; `npm run docs` writes it', async () => {

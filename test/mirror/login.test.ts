@@ -48,7 +48,7 @@ test('a callback without the cookie of its browser is refused, and discovery nam
 test('a created token works at once at every replica, expires with its links, and is stored as a hash', async () => {
   const { exitCode, output } = await first.command(['create-token', 'bot', '--address', '*/acme/*']);
   expect(exitCode, output).toBe(0);
-  expect(output).toMatch(/^larder_[\w-]{43}\n$/);
+  expect(output).toMatch(/^larder_[\w-]{43}\nlarder: the token expires on .*\n$/);
   const { token } = await first.admin('POST', '/tokens', { name: 'brief', lifetime: '2s' });
   const headers = { authorization: `Bearer ${token}` };
   const { archives } = (await second.get(`/providers/${widget}/1.0.0.json`, { headers })).json();
@@ -56,7 +56,7 @@ test('a created token works at once at every replica, expires with its links, an
   expect((await first.get(link)).status).toBe(200);
   await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
   expect((await first.get(link)).status).toBe(403);
-  expect(await statusesOf(output.trim())).toEqual([200, 200]);
+  expect(await statusesOf(output.split('\n')[0])).toEqual([200, 200]);
 
   const state = join(first.data, 'state');
   const files = readdirSync(state, { withFileTypes: true }).filter((entry) => entry.isFile());
@@ -105,7 +105,7 @@ test('revoking takes a secret or a name in any case, and names what its owner ha
   const created = await first.command(['create-token', 'script', '--token', token]);
   const { output } = await first.command(['revoke-token', 'leaver']);
   expect(output).toMatch(/Leaver +revoked\n.* script +is still valid, and Leaver may know its secret/);
-  expect((await first.command(['revoke-token', created.output.trim()])).output).toMatch(/script +revoked/);
-  expect(readFileSync(audit, 'utf8')).not.toContain(created.output.trim());
+  expect((await first.command(['revoke-token', created.output.split('\n')[0]])).output).toMatch(/script +revoked/);
+  expect(readFileSync(audit, 'utf8')).not.toContain(created.output.split('\n')[0]);
   expect(await first.command(['create-token', 'anonymous'])).toMatchObject({ exitCode: 2 });
 });

@@ -104,9 +104,10 @@ describe('versions', () => {
     expect(refreshed.output).toContain(
       `fetched 1 repository\nlarder: ${cooled.name}/platform/cool/aws has 1.0.2, 1.0.1, 1.0.0;`,
     );
-    const reason = expect.stringContaining('held back until');
+    const heldVersion = { kind: 'module', address: `${cooled.name}/platform/cool/aws`, until: expect.any(String) };
     expect(await cooled.admin('GET', '/held')).toEqual({
-      held: ['1.0.2', '1.0.1'].map((version) => ({ address: `${cooled.name}/platform/cool/aws`, version, reason })),
+      rules: [{ pattern: '*', ageMs: 7 * 86_400_000 }],
+      held: ['1.0.2', '1.0.1'].map((version) => ({ ...heldVersion, version })),
       unchecked: [],
     });
     const diagnosis = (await cooled.command(['doctor', `${cooled.name}/platform/cool/aws`])).output;

@@ -113,7 +113,7 @@ describe('the role warm', () => {
   });
 
   test("shows and cancels no other client's job", async () => {
-    const token = (await larder.command(['create-token', 'nightly', '--warm'])).output.trim();
+    const token = (await larder.command(['create-token', 'nightly', '--warm'])).output.split('\n')[0];
     const { job } = (await ask('POST /admin/warm', await sign({ project: 'acme/warm' }))).json();
     expect((await ask('GET /admin/jobs', token)).json()).toEqual([]);
     for (const request of [`GET /admin/jobs/${job}`, `GET /admin/jobs/${job}/events`, `POST /admin/jobs/${job}/cancel`])
@@ -140,7 +140,7 @@ describe('the role refresh', () => {
 
   test('holds only for its addresses, and the audit log names the modules', async () => {
     const created = await larder.command(['create-token', 'hook', '--refresh', '--address', '*/platform/*']);
-    const token = created.output.trim();
+    const token = created.output.split('\n')[0];
     const modules = [`${larder.name}/platform/net/aws`];
     expect(await statusOf('POST /admin/refresh?module=infra/queue/aws', token)).toBe(403);
     expect(await statusOf('POST /admin/refresh?module=infra/queue/aws', await sign({ project: 'acme/release' }))).toBe(

@@ -33,7 +33,6 @@ import { Bindings } from './own/bindings.ts';
 import { CarriedBindings } from './own/carried-bindings.ts';
 import { ModuleAtLarder } from './own/chained-origin.ts';
 import { examineNamespaces } from './own/doctor.ts';
-import { heldRoute } from './own/held-route.ts';
 import { OwnModules } from './own/own-modules.ts';
 import { refreshRoute } from './own/refresh-route.ts';
 import { describeStranded } from './own/stranded.ts';
@@ -109,11 +108,6 @@ export class Modules implements Kind {
     const parts = transferPartsOf(this.parts, (module: Module, view) => this.openForTransfer(module, view));
     const view = this.parts.views.forMaintenance();
     const listOffered = (module: Module) => this.open(module, this.parts.views.for(OPERATOR)).versions();
-    const held = heldRoute({
-      own: this.own,
-      hasCooldown: (address) => this.parts.policy.hasCooldown(address),
-      listOffered,
-    });
     const refresh = refreshRoute({
       own: this.own,
       namespaces: this.parts.ownNamespaces,
@@ -122,7 +116,7 @@ export class Modules implements Kind {
       listOffered,
       timing: this.parts.timing,
     });
-    return [refresh, held, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
+    return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
   }
 
   async readExpected(file: StoredFile, hashFile: string | undefined): Promise<Expected> {

@@ -15,10 +15,13 @@ test('the page Cooldown lists a held version of an own module until it is let in
 
   const page = await openPage(`${larder.url}/#token=${LARDER_ADMIN_TOKEN}`);
   await page.getByRole('link', { name: 'Cooldown' }).click();
-  const row = page.getByRole('row', { name: /held back until/ });
-  expect(await row.textContent()).toContain(release);
+  const row = page.getByRole('row', { name: /platform\/net\/aws.* 1\.0\.0 .*Select/ });
+  const until = Date.parse(await row.locator('time').getAttribute('datetime'));
+  expect((until - Date.now()) / 86_400_000).toBeCloseTo(7, 1);
+  await page.getByText('held back until they are 7 days old').waitFor();
 
-  await page.getByLabel('Version').fill(release);
+  await row.getByRole('button').click();
+  expect(await page.getByLabel('Version').inputValue()).toBe(release);
   await page.keyboard.press('Enter');
   await row.waitFor({ state: 'detached' });
   expect(await listVersions(larder, 'platform/net/aws')).toEqual(['1.0.0']);

@@ -1,0 +1,115 @@
+import type { VNode } from 'preact';
+import type { Day } from '../activity/days.ts';
+import type { MostUsed, Outdated, Overview } from '../inventory/overview.ts';
+import { useData } from './api.ts';
+import { Address, bytes, Loading, Time } from './components.tsx';
+import { Figure, HitRate } from './figure.tsx';
+import { linkTo } from './page.ts';
+import { type Column, FilteredTable, Table } from './table.tsx';
+import { TrafficChart } from './traffic-chart.tsx';
+
+/** The part of Overview about the last 30 days. */
+export function LastDays(): VNode {
+  const { value, error } = useData<Overview>('overview', { isLive: false });
+  return (
+    <>
+      <h2>Last 30 days</h2>
+      {value ? <Summary {...value} /> : <Loading error={error} />}
+    </>
+  );
+}
+
+function Summary(overview: Overview): VNode {
+  const { since, clientsSince, days, savedBytes, providers, modules, outdated, outdatedCount } = overview;
+  const sum = (key: Exclude<keyof Day, 'time'>): number => days.reduce((total, day) => total + day[key], 0);
+  const isComplete = days.length === 30 && since === days[0]?.time;
+  return (
+    <>
+      {!isComplete && <p class="note">Traffic and downloads have been counted only since {dateAndTime(since)}.</p>}
+      <dl>
+        <Figure name="Traffic saved" value={bytes(savedBytes)}>
+          sent minus fetched
+        </Figure>
+        <HitRate hits={sum('hits')} misses={sum('misses')} />
+        <Figure name="Sent to clients" value={bytes(sum('sentBytes'))}>
+          without git and metadata
+        </Figure>
+        <Figure name="Fetched from upstreams" value={bytes(sum('fetchedBytes'))}>
+          including warm jobs
+        </Figure>
+      </dl>
+      <TrafficChart points={days} unit="day" />
+      <div class="halves">
+        <MostUsedTable noun="provider" items={providers} />
+        <MostUsedTable noun="module" items={modules} />
+      </div>
+
+      <h2>Who uses blocked or old versions</h2>
+      <p class="note">
+        From the downloads since {dateAndTime(clientsSince)}. A version is old if the mirror has cached a newer release.
+        Clients that install from their own cache are not seen.
+        {outdatedCount > outdated.length && ` These are the first ${outdated.length} of ${outdatedCount} versions.`}
+      </p>
+      <FilteredTable
+        columns={OUTDATED_COLUMNS}
+        items={outdated}
+        limit={10}
+        keyOf={({ address, version, clients }) => `${address} ${version} ${clients.join(' ')}`}
+        empty="No download of a blocked or old version was counted."
+      />
+    </>
+  );
+}
+
+function MostUsedTable({ noun, items }: { noun: string; items: readonly MostUsed[] }): VNode {
+  const columns: Column<MostUsed>[] = [
+    { name: 'Name', cell: ({ address }) => <a href={linkTo(address)}>{shorten(address)}</a> },
+    { name: 'Downloads', type: 'number', cell: ({ downloads }) => downloads.toLocaleString() },
+    { name: 'Clients', type: 'number', cell: ({ clients }) => clients.toLocaleString() },
+  ];
+  return (
+    <section>
+      <h2>Most used {noun}s</h2>
+      <Table
+        columns={columns}
+        items={items}
+        keyOf={({ address }) => address}
+        empty={`No download of a ${noun} was counted.`}
+      />
+    </section>
+  );
+}
+
+const OUTDATED_COLUMNS: Column<Outdated>[] = [
+  { name: 'Name', cell: (row) => <Address {...row} /> },
+  {
+    name: 'Version',
+    type: 'short',
+    cell: ({ version, blocked }) => (
+      <>
+        {version}{' '}
+        {blocked !== undefined && (
+          <span class="tag bad" title={blocked}>
+            blocked
+          </span>
+        )}
+      </>
+    ),
+  },
+  { name: 'Newest cached', type: 'number', cell: ({ newest }) => newest },
+  {
+    name: 'Clients',
+    cell: ({ clients, clientCount }) =>
+      clients.join(', ') + (clientCount > clients.length ? ` and ${clientCount - clients.length} more` : ''),
+  },
+  { name: 'Last download', type: 'number', cell: ({ lastAt }) => <Time iso={lastAt} /> },
+];
+
+/** Leaves out the hostname of a public registry, because the counts are for both. */
+function shorten(address: string): string {
+  return address.replace(/^registry\.(?:terraform\.io|opentofu\.org)\//, '');
+}
+
+function dateAndTime(iso: string): string {
+  return new Date(iso).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+}
