@@ -41,7 +41,7 @@ export function blockRoutes(blocks: Blocks, access: Access): Route[] {
     route({
       ...common,
       method: 'put',
-      summary: 'Refuse what the patterns cover to all clients, stored or not',
+      summary: 'Block the versions that match these patterns, whether they are cached or not',
       body: z.strictObject({ patterns, reason: blockReason }),
       isChange: true,
       handle: async ({ body, res }) => {

@@ -23,7 +23,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
     route({
       method: 'post',
       path: '/warm',
-      summary: 'Start a job that fetches what is needed',
+      summary: 'Start a job that fetches providers, modules and tools into the cache',
       isChange: 'without body',
       role: 'warm',
       body: needsSchema,

@@ -12,6 +12,7 @@ export function withOpenApi(routes: readonly Route[], version: string): Route[] 
       method: 'get',
       path: '/openapi.json',
       summary: 'Get the OpenAPI document of this API',
+      group: 'Status',
       role: 'read',
       answer: z.record(z.string(), z.unknown()),
       handle: () => {
@@ -40,11 +41,14 @@ function describeApi(routes: readonly Route[], version: string): Record<string, 
   };
 }
 
-function describeRoute({ path, summary, role, query, body, answer, status = 200 }: Route): object {
+function describeRoute(described: Route): object {
+  const { path, summary, group, isDeprecated, role, query, body, answer, status = 200 } = described;
   const names = Array.from(path.matchAll(/[:*](\w+)/g), ([, name]) => name);
   const { properties = {}, required = [] } = toJsonSchema(query ?? z.object({}));
   return {
     summary,
+    tags: group && [group],
+    deprecated: isDeprecated,
     security: [{ token: [role] }],
     parameters: [
       ...names.map((name) => ({ name, in: 'path', required: true, schema: { type: 'string' } })),

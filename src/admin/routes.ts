@@ -78,26 +78,31 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     ...(await Promise.all(kinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
   const getStatus = () => readStatus(inventory, blocks, traffic, base, listWarnings);
-  return [
-    ...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }),
-    ...lockRoutes(mirrors.for(OPERATOR)),
-    ...jobRoutes(jobs),
-    ...statusRoutes(getStatus),
-    ...overviewRoutes(days, usage, inventory, blocks),
-    ...doctorRoutes({
-      ...base,
-      listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
-    }),
-    ...storeRoutes(files, inventory, pins, jobs, blocks),
-    ...browseRoutes(browse),
-    ...usageRoutes(usage, failures),
-    ...sealRoutes(seal),
-    ...tokenRoutes(issued, tokenUses, jobNames, config),
-    ...linkRoutes(tickets),
-    ...blockRoutes(blocks, access),
-    ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
-    ...heldRoutes({ config, kinds, mirrors, policy, usedLists, isSealed: base.isSealed }),
-    ...pinRoutes(pins),
-    ...kinds.flatMap((kind) => kind.adminRoutes()),
-  ];
+  const doctor = doctorRoutes({
+    ...base,
+    listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
+  });
+  const groups: Record<string, Route[]> = {
+    'Warming and jobs': [
+      ...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }),
+      ...lockRoutes(mirrors.for(OPERATOR)),
+      ...jobRoutes(jobs),
+    ],
+    Status: [
+      ...statusRoutes(getStatus),
+      ...overviewRoutes(days, usage, inventory, blocks),
+      ...doctor,
+      ...usageRoutes(usage, failures),
+    ],
+    'The cache': [...storeRoutes(files, inventory, pins, jobs, blocks), ...pinRoutes(pins), ...sealRoutes(seal)],
+    Browsing: browseRoutes(browse),
+    Rules: [
+      ...blockRoutes(blocks, access),
+      ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
+      ...heldRoutes({ config, kinds, mirrors, policy, usedLists, isSealed: base.isSealed }),
+    ],
+    Tokens: [...tokenRoutes(issued, tokenUses, jobNames, config), ...linkRoutes(tickets)],
+    'Export and import': kinds.flatMap((kind) => kind.adminRoutes()),
+  };
+  return Object.entries(groups).flatMap(([group, routes]) => routes.map((route) => ({ group, ...route })));
 }

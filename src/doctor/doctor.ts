@@ -197,7 +197,9 @@ async function checkRedis(redis: Redis | undefined): Outcome {
   await redis.ready;
   const writing = redis.client.set('larder1:lease:doctor', '', { expiration: { type: 'PX', value: REDIS_MS } });
   await within(REDIS_MS, writing, () => new Error('it does not answer')).catch(({ message }) => {
-    throw new LarderError('STORAGE', message, { hint: 'check its memory, and the rights of its user (docs/redis.md)' });
+    throw new LarderError('STORAGE', message, {
+      hint: 'check its memory, and the rights of its user (docs/operating.md#redis)',
+    });
   });
   return 'a key was written';
 }

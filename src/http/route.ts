@@ -14,6 +14,10 @@ export interface Route {
   /** Below `/admin`, in the syntax of Express. */
   readonly path: string;
   readonly summary: string;
+  /** Its tag in the OpenAPI document, and its section in the manual. `listAdminRoutes` sets it unless the route has its own. */
+  readonly group?: string;
+  /** Whether it exists only for programs that were written for an earlier release. */
+  readonly isDeprecated?: boolean;
   /** With `read`, the handler must show only the addresses that the client may read. */
   readonly role: 'read' | 'admin' | 'refresh' | 'warm';
   /** Whether a person who has signed in may use it with any role. */

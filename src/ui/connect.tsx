@@ -63,7 +63,7 @@ function Computer(connection: Connection): VNode {
       <p class="note">
         <a href={script}>The script</a> configures OpenTofu, Terraform, {gitHosts.length > 0 && 'git, '}Terragrunt and
         the version managers, keeps what you have, and checks that the clients arrive here. It has{' '}
-        <a href="#/manual/docs/clients">options</a> such as <code>{dryRun}</code> and <code>{undo}</code>.
+        <a href="#/manual/docs/scripts">options</a> such as <code>{dryRun}</code> and <code>{undo}</code>.
       </p>
     </>
   );

@@ -43,8 +43,8 @@ export function Tokens(): VNode {
     <>
       <h1>Tokens</h1>
       <p class="lead">
-        For programs that have no <a href="#/manual/docs/identity">identity of their own</a>. Tokens of the settings are
-        not listed here.
+        For programs that have no <a href="#/manual/docs/access?section=single-sign-on">identity of their own</a>.
+        Tokens of the settings are not listed here.
       </p>
       <NewToken onCreated={reload} />
       <h2>Issued</h2>

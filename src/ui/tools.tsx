@@ -20,7 +20,7 @@ export function Tools({ connection }: { connection: Connection }): VNode {
       {SET_BY_SCRIPT.includes(name) && <p class="note">The set-up script does this for you.</p>}
       <Tool {...connection} />
       <p class="note">
-        The manual has <a href="#/manual/docs/clients">more clients, CI systems and containers</a>.
+        The manual has <a href="#/manual/docs/integrations">more clients, CI systems and containers</a>.
       </p>
     </>
   );

@@ -65,7 +65,7 @@ function cancelRoutes(current: Route, jobs: Jobs): Route[] {
     const job = await jobs.get(id);
     return summarizeJob(job.state === 'running' ? { ...job, state: 'cancelled' } : job); // it ends in a moment
   });
-  return [cancel, { ...cancel, method: 'delete', path: '/jobs/:id', status: 200 }];
+  return [cancel, { ...cancel, method: 'delete', path: '/jobs/:id', status: 200, isDeprecated: true }];
 }
 
 function withFiles(current: Route): Route {
@@ -149,7 +149,7 @@ function withPins(current: Route): Route {
 
 function scanRoutes(jobs: Jobs): Route[] {
   const list = async (): Promise<Job[]> => (await jobs.list()).filter(({ operation }) => operation === 'verify');
-  const common = { path: '/verify', role: 'admin', answer: scan } as const;
+  const common = { path: '/verify', group: 'The cache', isDeprecated: true, role: 'admin', answer: scan } as const;
   return [
     route({
       ...common,

@@ -16,7 +16,7 @@ const registry = await startRegistry();
 const github = new LimitedGitHub(registry);
 github.repositories.commit('private/net.git', { 'main.tf': '# confidential' });
 const env = { SSL_CERT_FILE: join(inject('identity'), 'ca.pem'), GITHUB_TOKEN };
-const [withToken, withApp] = readBlocks('docs/git.md', 'One credential for GitHub').map(({ text }) =>
+const [withToken, withApp] = readBlocks('docs/upstreams.md', 'One credential for GitHub').map(({ text }) =>
   parse(text.replace('/etc/larder/app.pem', github.keyFile)),
 );
 

@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 
 describe('Terragrunt', () => {
-  const readClients = () => readRecipe('Clients', { 'larder.corp.example': world.larder.name });
+  const readUnits = () => readRecipe('With Terragrunt', { 'larder.corp.example': world.larder.name });
   const [settings] = readRecipe('Clients', { 'larder.corp.example': '127.0.0.1' }); // it leaves out the port
   const plan = (unit, exitCode = 0) =>
     world.run(['terragrunt', 'plan', '-no-color'], unit, world.larder.name, { settings, exitCode });
@@ -23,7 +23,7 @@ describe('Terragrunt', () => {
 
   test('loses what a tfr:// module calls outside of its directory, which gaps foresees and a module block avoids', async () => {
     const { larder } = world;
-    const [, recipe, wrapper] = readClients();
+    const [recipe, wrapper] = readUnits();
     const unit = writeFiles({ 'terragrunt.hcl': recipe.replace('worker', 'queue') });
     expect(await plan(unit, 1)).toContain('Unreadable module directory');
     const foreseen = /terragrunt.hcl.* Terragrunt keeps only modules\/queue .*\.\.\/labels.*module block/;
@@ -40,7 +40,7 @@ describe('Terragrunt', () => {
 
   test('gets a tfr:// module that has a link to each module that it reaches', async () => {
     const { larder, repositories } = world;
-    const [, recipe] = readClients();
+    const [recipe] = readUnits();
     const files = {
       'modules/worker/main.tf': call('./role'),
       'modules/worker/role': '-> ../role',

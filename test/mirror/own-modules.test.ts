@@ -117,7 +117,8 @@ describe('versions', () => {
     expect(await listVersions(cooled, 'platform/cool/aws')).toEqual(['1.0.0']);
     await expect(download(cooled, 'platform/cool/aws', '1.0.2')).rejects.toThrow('held back');
 
-    const exempt = await startOwn(parse(readRecipe('Rules, warming and freezes', {})[0]), 'larder.corp.example');
+    const { cooldown } = parse(readRecipe('Set up a namespace', {})[0]);
+    const exempt = await startOwn({ cooldown: { ...cooldown, default: '7d' } }, 'larder.corp.example');
     expect(await listVersions(exempt, 'platform/cool/aws')).toEqual(['1.0.0', '1.0.1', '1.0.2']);
   });
 

@@ -4,7 +4,16 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { admitPod, forwardPort, getObject, startCluster, startPod } from '../support/cluster.ts';
-import { configure, follow, PAGE, PUBLIC_URL, startCompany, waitUntilReady } from '../support/company.ts';
+import {
+  ACCESS_PAGE,
+  addSignIn,
+  configure,
+  follow,
+  PAGE,
+  PUBLIC_URL,
+  startCompany,
+  waitUntilReady,
+} from '../support/company.ts';
 import { buildImage, type Image, startContainer } from '../support/container.ts';
 import { canStartMachine, MACHINE_ADDRESS, type Machine } from '../support/machine.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';
@@ -23,9 +32,10 @@ describe.runIf(canRun)('containers', { timeout: 180_000 }, () => {
     company = await startCompany();
     ({ machine } = company);
     await configure(machine);
+    await addSignIn(machine);
     image = await buildImage(machine);
     forwardPort(machine, MACHINE_ADDRESS, 443, 8443);
-    machine.write('/home/job/.tofurc', readBlocks(PAGE, 'People, without the script')[0].text);
+    machine.write('/home/job/.tofurc', readBlocks(ACCESS_PAGE, 'Signing in with the CLI')[0].text);
     await startCluster(machine);
   }, 600_000);
 
@@ -89,10 +99,8 @@ describe.runIf(canRun)('containers', { timeout: 180_000 }, () => {
     expect(await pod.stop()).toBe(0);
   });
 
-  test('with the example of docs/identity.md, the token of a service account gets in', async () => {
-    const { access } = parse(
-      readBlocks('docs/identity.md', 'Kubernetes').find(({ language }) => language === 'yaml').text,
-    );
+  test('with the example of docs/access.md, the token of a service account gets in', async () => {
+    const { access } = parse(readBlocks(ACCESS_PAGE, 'Kubernetes').find(({ language }) => language === 'yaml').text);
     const settings = parse(machine.read('/etc/larder/larder.yaml'));
     settings.access.issuers = access.issuers;
     machine.write('/root/values.yaml', stringify({ settings }));
@@ -112,7 +120,7 @@ describe.runIf(canRun)('containers', { timeout: 180_000 }, () => {
   });
 
   test('the values for replicas behind an ingress are accepted, and their settings arrive', async () => {
-    const [{ text }] = readBlocks(PAGE, 'Replicas behind an ingress');
+    const { text } = readBlocks('docs/operating.md', 'Several replicas').find(({ file }) => file === 'values.yaml');
     const { spec } = await install('replicas', text);
     expect(spec).toMatchObject({ serviceAccountName: 'replicas', imagePullSecrets: [{ name: 'registry-login' }] });
     expect(spec.containers[0].readinessProbe.httpGet.scheme).toBe('HTTP');

@@ -1,9 +1,18 @@
-/** Follows docs/production.md on a machine of its own, by the branch for systemd. */
+/** Follows docs/production.md on a machine of its own, by the branch for systemd, and adds the sign-in of docs/access.md. */
 import { createServer } from 'node:http';
 import { expect, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { openPage } from '../support/browser.ts';
-import { configure, follow, PAGE, PUBLIC_URL, startCompany, waitUntilReady } from '../support/company.ts';
+import {
+  ACCESS_PAGE,
+  addSignIn,
+  configure,
+  follow,
+  PAGE,
+  PUBLIC_URL,
+  startCompany,
+  waitUntilReady,
+} from '../support/company.ts';
 import { CLIENT_ADDRESS, canStartMachine } from '../support/machine.ts';
 import { readBlocks } from '../support/manual.ts';
 import { listen } from '../support/proxy.ts';
@@ -39,8 +48,7 @@ test.runIf(canRun)(
       machine.run(check.replace('larder doctor', command).replace(PUBLIC_URL, url));
     const report = await machine.run(check);
     expect(report).toMatch(/^ok +registry\.opentofu\.org/m);
-    for (const host of ['releases.hashicorp.com', 'get.opentofu.org'])
-      expect(report).toMatch(new RegExp(`^warning +${host} +cooldown`, 'm'));
+    expect(report).not.toMatch(/^(?:warning|failed) /m);
     await asOperator(nameStore);
     expect(parse(machine.read(CONFIG)).storeId).toBe(machine.read('/var/lib/larder/state/store-id'));
 
@@ -52,12 +60,21 @@ test.runIf(canRun)(
     await waitForService(machine);
 
     // 4.
-    const [script] = readBlocks(PAGE, 'People');
+    const [script] = readBlocks(PAGE, '4. Connect clients');
+    await machine.run('mkdir -p /home/anybody');
+    await machine.run(script.text, { network: 'office', env: { HOME: '/home/anybody' }, cwd: '/home/anybody' });
+    await company.init('/home/anybody');
+    await expectDownloadBy('anonymous');
+
+    // Single sign-on.
+    await addSignIn(machine);
+    await machine.run('larder serve --check --config /etc/larder/larder.yaml && systemctl restart larder');
+    await waitForService(machine);
     await connect(machine, '/home/first', script.text, PUBLIC_URL);
     await company.init('/home/first');
     await expectDownloadBy('engineering@example.test');
 
-    const [block, login] = readBlocks(PAGE, 'People, without the script');
+    const [block, login] = readBlocks(ACCESS_PAGE, 'Signing in with the CLI');
     machine.write('/home/second/.tofurc', block.text);
     await signInWithCli(machine, '/home/second', login.text);
     await company.init('/home/second');
@@ -164,7 +181,7 @@ async function startGitHub({ machine, github, writeProject }) {
     res.end(JSON.stringify({ value: await github.sign({ ...claims, sub: 'repo', aud }) }));
   });
   await machine.addServer('actions.example.test', '10.0.0.40', 80, Number((await listen(server)).split(':')[1]));
-  const { steps } = parse(readBlocks(PAGE, 'CI jobs')[0].text).jobs.plan;
+  const { steps } = parse(readBlocks(ACCESS_PAGE, 'CI jobs')[0].text).jobs.plan;
 
   return async (ofJob, url = PUBLIC_URL) => {
     claims = ofJob;

@@ -1,4 +1,4 @@
-/** Runs Renovate itself with the configuration of docs/clients.md, and then the CLIs on the branch that it has pushed. */
+/** Runs Renovate itself with the configuration of docs/integrations.md, and then the CLIs on the branch that it has pushed. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ const larder = await startLarder({ registry, config });
 
 /** Returns the blocks of JSON in the manual's section on Renovate, for this mirror. */
 function readManual() {
-  const manual = readFileSync(join(import.meta.dirname, '../../docs/clients.md'), 'utf8');
+  const manual = readFileSync(join(import.meta.dirname, '../../docs/integrations.md'), 'utf8');
   const [section] = /^## Renovate\n.*?(?=^## )/ms.exec(manual);
   const filled = section.replaceAll('https://larder.corp.example', larder.url).replaceAll('YOUR TOKEN', TOKEN);
   const [tofu, terraform, bot] = Array.from(filled.matchAll(/```json\n(.*?)```/gs), ([, json]) => JSON.parse(json));

@@ -1,4 +1,4 @@
-/** Two Larders in a chain, with the settings of docs/upstreams.md. Only the outer one reaches the registry. */
+/** Two Larders in a chain, with the settings of docs/air-gap.md. Only the outer one reaches the registry. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inject } from 'vitest';
@@ -35,7 +35,7 @@ export async function startChain(start: (options: LarderOptions) => Promise<Lard
     },
   });
 
-  const manual = readFileSync(join(import.meta.dirname, '../../docs/upstreams.md'), 'utf8');
+  const manual = readFileSync(join(import.meta.dirname, '../../docs/air-gap.md'), 'utf8');
   const [, example = ''] = /## Another mirror as upstream.*?```yaml(.*?)```/s.exec(manual) ?? [];
   const secrets = writeFiles({ 'dmz-token': OUTER_TOKEN });
   const settings = parse(

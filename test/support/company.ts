@@ -11,6 +11,7 @@ import { atEnd } from './resources.ts';
 import { zip } from './zip.ts';
 
 export const PAGE = 'docs/production.md';
+export const ACCESS_PAGE = 'docs/access.md';
 export const PUBLIC_URL = 'https://larder.corp.example';
 
 /**
@@ -29,8 +30,6 @@ export async function startCompany(publicUrls = [PUBLIC_URL]) {
 
   const provider = registry.provider('registry.opentofu.org/acme/widget');
   registry.provider('registry.terraform.io/acme/widget');
-  // With a cooldown, doctor reads the dates of this provider.
-  for (const host of ['registry.opentofu.org', 'registry.terraform.io']) registry.provider(`${host}/hashicorp/random`);
   const source = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
@@ -75,10 +74,15 @@ export async function configure(machine: Machine): Promise<void> {
   await follow(machine, '1. Configure');
 }
 
-/** Runs the commands below a heading of the page, and adds the other blocks to the files that they name. */
-export async function follow(machine: Machine, heading: string): Promise<string> {
+/** Adds the sign-in for people and jobs to the files of the first step. */
+export async function addSignIn(machine: Machine): Promise<void> {
+  await follow(machine, 'Single sign-on', ACCESS_PAGE);
+}
+
+/** Runs the commands below a heading of a page, and adds the other blocks to the files that they name. */
+export async function follow(machine: Machine, heading: string, page = PAGE): Promise<string> {
   let output = '';
-  for (const { language, file, text } of readBlocks(PAGE, heading)) {
+  for (const { language, file, text } of readBlocks(page, heading)) {
     if (language === 'sh') output += await machine.run(text);
     else if (file) machine.append(file.startsWith('/') ? file : `${CHECKOUT}/${file}`, text);
     else throw new Error(`a block below ${heading} is no command, and names no file`);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { marked } from 'marked';
+import { expect } from 'vitest';
 
 export const ROOT = join(import.meta.dirname, '../..');
 
@@ -24,4 +25,11 @@ export function readBlocks(page: string, heading?: string): Block[] {
   });
   if (heading && blocks.length === 0) throw new Error(`${page} has no code below the heading ${heading}`);
   return blocks;
+}
+
+/** Compares what a command has printed with what the manual shows, where `...` stands for any text. */
+export function expectOutput(printed: string, shown: string): void {
+  const parts = shown.trim().split('...');
+  const pattern = parts.map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('[^]*');
+  expect(printed.replaceAll('\r', '').trim()).toMatch(new RegExp(`^${pattern}$`));
 }

@@ -1,4 +1,4 @@
-/** Runs the recipes of docs/own-modules.md with the real clients, which have no git credentials and no host block. */
+/** Runs the recipes of docs/modules.md with the real clients, which have no git credentials and no host block. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';

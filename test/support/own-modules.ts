@@ -1,4 +1,4 @@
-/** A company's git host, and a Larder with the settings of docs/own-modules.md. */
+/** A company's git host, and a Larder with the settings of docs/modules.md. */
 
 import { join } from 'node:path';
 import { inject } from 'vitest';
@@ -16,10 +16,10 @@ export const READER_TOKEN = 'token-of-reader';
 const GIT_TOKEN = 'token-of-git';
 
 /** Returns the code blocks below a heading of the manual, with other hostnames. */
-export function readRecipe(heading: string, hosts: Record<string, string>): string[] {
+export function readRecipe(heading: string, hosts: Record<string, string>, page = 'docs/modules.md'): string[] {
   const replace = (text: string, [from, to]: [string, string]) => text.replaceAll(from, to);
   const all = Object.entries({ 'git.corp.example': GIT_HOST, 'YOUR TOKEN': READER_TOKEN, ...hosts });
-  return readBlocks('docs/own-modules.md', heading).map(({ text }) => all.reduce(replace, text));
+  return readBlocks(page, heading).map(({ text }) => all.reduce(replace, text));
 }
 
 /** @param start starts each Larder */
@@ -64,7 +64,7 @@ export async function startCompanyGit(start = startLarder) {
     const port = await freePort();
     const name = `127.0.0.1:${port}`;
     const hosts = { 'larder.corp.example': first.name, 'larder.plant.example': name };
-    const config = parse(readRecipe('Chains and sealed mirrors', hosts)[0]);
+    const config = parse(readRecipe('Own modules at an inner mirror', hosts, 'docs/air-gap.md')[0]);
     config.upstreams.hosts[first.name].ca = ca;
     config.access = { tokens: [{ name: 'reader', token: READER_TOKEN }] };
     change(config);

@@ -77,7 +77,7 @@ async function writeCertificates(directory: string): Promise<void> {
   const publishers = ['releases.hashicorp.com', 'get.opentofu.org', 'api.opentofu.org', 'github.com'];
   publishers.push('api.github.com', 'release-assets.githubusercontent.com');
   const names = ['localhost', 'registry.terraform.io', 'registry.opentofu.org', ...publishers, '*.example.test'];
-  names.push('larder.corp.example', 'sso.corp.example', 'token.actions.githubusercontent.com'); // as in the manual
+  names.push('larder.corp.example', 'registry.corp.example', 'sso.corp.example', 'token.actions.githubusercontent.com'); // as in the manual
   const server = await generate([{ name: 'commonName', value: 'localhost' }], {
     ...options,
     ca: { key: authority.private, cert: authority.cert },

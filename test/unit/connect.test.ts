@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { githubStep, gitlabInclude, jobLines, setupLine } from '../../src/connect/lines.ts';
 import { renovateBot } from '../../src/connect/renovate.ts';
 import { fillTemplate, readTemplate } from '../../src/connect/scripts.ts';
 import * as snippets from '../../src/connect/snippets.ts';
+import { readBlocks } from '../support/manual.ts';
 
 const open = {
   url: 'https://larder.corp.example',
@@ -29,9 +29,9 @@ test.for([
   ["Terragrunt's variable", snippets.terragrunt(closed)],
   ["Terragrunt's token", snippets.terragruntCredentials(closed)],
   ['tfenv', snippets.tfenv(closed)],
-])('docs/clients.md has what "Connect" shows for %s', ([_name, text]) => {
-  const manual = readFileSync(new URL('../../docs/clients.md', import.meta.url), 'utf8');
-  expect(Array.from(manual.matchAll(/^```\w+\n([^`]*)^```$/gm), ([, block]) => block)).toContain(text);
+])('the manual has what "Connect" shows for %s', ([_name, text]) => {
+  const blocks = ['clients', 'integrations', 'modules', 'tools'].flatMap((page) => readBlocks(`docs/${page}.md`));
+  expect(blocks.map((block) => block.text)).toContain(text);
 });
 
 test("a person's new token replaces the placeholder everywhere, but is in no job's lines", () => {

@@ -86,9 +86,9 @@ test('the pages that messages, the web UI and deploy/ name exist', () => {
   expect(links.filter(isBroken)).toEqual([]);
 });
 
-test('the README gives a reason for each package, and for no other', () => {
+test('docs/architecture.md gives a reason for each package, and for no other', () => {
   const { dependencies, devDependencies } = JSON.parse(read('package.json'));
   const packages = Object.keys({ ...dependencies, ...devDependencies }).filter((name) => !name.startsWith('@types/'));
-  const { rows } = tokensOf('README.md', 'table').find(({ header }) => header[0].text === 'package');
+  const { rows } = tokensOf('docs/architecture.md', 'table').find(({ header }) => header[0].text === 'package');
   expect(rows.flatMap(([{ text }]) => text.split(', ')).sort()).toEqual(packages.sort());
 });

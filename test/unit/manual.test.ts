@@ -2,7 +2,7 @@
  * Every YAML example of the manual is a configuration file, unless a comment in its first line names another file:
  * `# warm.yaml` is a warm list, `# values.yaml` is for the Helm chart, and any other name is for another program.
  */
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
@@ -31,9 +31,9 @@ function load(text: string) {
   return loadConfig(file, Object.fromEntries(variables));
 }
 
-/** A provider's recipe replaces a part of the page's complete file. */
+/** The examples of a sign-in are added to the file of docs/production.md, which has `publicUrl`. */
 function complete({ page, text }: { page: string; text: string }): string {
-  const needsUrl = page === 'docs/production.md' && !/^publicUrl:/m.test(text);
+  const needsUrl = page === 'docs/access.md' && !/^publicUrl:/m.test(text);
   return needsUrl ? `${text}publicUrl: https://larder.corp.example\n` : text;
 }
 
@@ -64,8 +64,16 @@ test.for([
   ['GitLab', { groups: ['acme/web'] }, { groups: ['acme/platform'] }, { groups: ['acme-fans', 'other/acme'] }],
   ['Keycloak', { groups: ['/engineering'] }, { groups: ['/platform'] }, { groups: ['/sales/platform'] }],
 ] as const)('the rules for %s tell a reader, an operator and a stranger apart', ([provider, ...people]) => {
-  const [{ text }] = readBlocks('docs/production.md', provider);
-  const { rules } = load(complete({ page: 'docs/production.md', text })).access.login;
+  const row = readFileSync(join(ROOT, 'docs/access.md'), 'utf8')
+    .split('\n')
+    .findLast((line) => line.startsWith(`| ${provider} |`));
+  const [issuer, readers, operators] = Array.from(row.matchAll(/`(.*?)`/g), ([, code]) => parse(code));
+  const login = {
+    issuer,
+    clientId: 'larder',
+    rules: [{ claims: readers }, { claims: operators, roles: ['read', 'admin'] }],
+  };
+  const { rules } = load(complete({ page: 'docs/access.md', text: stringify({ access: { login } }) })).access.login;
   expect(people.map((claims) => grantFor(rules, claims, 'name')?.roles)).toEqual([
     ['read'],
     ['read', 'admin'],

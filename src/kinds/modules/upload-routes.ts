@@ -25,7 +25,8 @@ export function moduleUploadRoutes(parts: ModuleTransferParts): Route[] {
     route({
       method: 'get',
       path: PACKAGE,
-      summary: 'Read a stored package, as in 0.1',
+      summary: 'Read a stored package',
+      isDeprecated: true,
       role: 'admin',
       answer: 'application/gzip',
       handle: async ({ params, res }) => {
@@ -45,7 +46,8 @@ export function moduleUploadRoutes(parts: ModuleTransferParts): Route[] {
     route({
       method: 'put',
       path: PACKAGE,
-      summary: 'Store a package, as in 0.1',
+      summary: 'Store a package',
+      isDeprecated: true,
       role: 'admin',
       isChange: true,
       query: digestQuery.extend({ subdir: z.string().max(2_048).default('') }),

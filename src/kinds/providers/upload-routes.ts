@@ -39,7 +39,8 @@ function archiveRoutes(parts: ProviderTransferParts): Route[] {
     route({
       method: 'get',
       path: ARCHIVE,
-      summary: 'Read a stored archive, as in 0.1',
+      summary: 'Read a stored archive',
+      isDeprecated: true,
       role: 'admin',
       answer: 'application/zip',
       handle: ({ params, res }) => sendArchive(parts, res, archiveIn(params)),
@@ -47,7 +48,8 @@ function archiveRoutes(parts: ProviderTransferParts): Route[] {
     route({
       method: 'put',
       path: ARCHIVE,
-      summary: 'Store an archive, as in 0.1',
+      summary: 'Store an archive',
+      isDeprecated: true,
       role: 'admin',
       isChange: true,
       query: digestQuery,
@@ -77,7 +79,8 @@ function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
     route({
       method: 'get',
       path: RELEASE,
-      summary: 'Read stored SHA256SUMS with signature and keys, as in 0.1',
+      summary: 'Read stored SHA256SUMS with signature and keys',
+      isDeprecated: true,
       role: 'admin',
       answer: releaseFiles,
       handle: async ({ params }) => {
@@ -98,7 +101,8 @@ function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
     route({
       method: 'put',
       path: RELEASE,
-      summary: 'Store SHA256SUMS with signature and keys, as in 0.1',
+      summary: 'Store SHA256SUMS with signature and keys',
+      isDeprecated: true,
       isChange: 'without body',
       role: 'admin',
       body: releaseFiles,

@@ -8,7 +8,7 @@ export interface Case {
   readonly name: string;
   /** Of the client when it asks the source itself; `installs` unless given. */
   readonly direct?: Verdict;
-  /** Words in the table of docs/upstreams.md, when Larder deliberately comes to the other verdict or to other files. */
+  /** Words in the table of docs/compatibility.md, when Larder deliberately comes to the other verdict or to other files. */
   readonly differs?: string;
   /** The installed paths that differ, when the verdict does not. */
   readonly except?: RegExp;

@@ -13,7 +13,7 @@ const test = testWith('terraform', 'gpg');
 /** `CLIENT=tofu`, or the path of any release, compares with that one. */
 const cli = process.env['CLIENT'] ?? inject('cli');
 
-const manual = readFileSync(join(import.meta.dirname, '../../../docs/upstreams.md'), 'utf8');
+const manual = readFileSync(join(import.meta.dirname, '../../../docs/compatibility.md'), 'utf8');
 const [, differences] = manual.split('## Deliberate differences');
 
 // What one run of the client cannot show is tested elsewhere:

@@ -56,7 +56,7 @@ test('TLS sends the server name, and trusts ca', async () => {
 
 test('the access rule of the manual is enough', async () => {
   const server = await startRedis();
-  const manual = readFileSync(join(import.meta.dirname, '../../../docs/redis.md'), 'utf8');
+  const manual = readFileSync(join(import.meta.dirname, '../../../docs/operating.md'), 'utf8');
   server.command(...(/^ACL SETUSER.*/m.exec(manual)?.[0].split(' ') ?? []));
   const redis = await openRedis({ url: `redis://larder:PASSWORD@127.0.0.1:${server.port}/1` });
   const store = redis.openStore('larder1');

@@ -25,7 +25,7 @@ const test = testWith('tofu', 'terragrunt', 'tflint', 'mise', 'curl', 'busybox')
 vi.setConfig({ testTimeout: 400_000 }); // more than 500 MB pass through two mirrors
 const PLATFORM = `linux_${process.arch === 'x64' ? 'amd64' : process.arch}`;
 
-const [toolVersions, tflintConfig, outside, inside, job] = readBlocks('docs/tools.md', 'A whole job');
+const [toolVersions, tflintConfig, job, outside, inside] = readBlocks('docs/tools.md', 'A whole job');
 const REPOSITORY = {
   '.git/HEAD': '',
   '.tool-versions': toolVersions.text,

@@ -67,6 +67,7 @@ export function refreshRoute(parts: RefreshParts): Route {
     method: 'post',
     path: '/refresh',
     summary: 'Look for new tags of own modules now: those named, those of the repository in a webhook, or else all',
+    group: 'Own modules',
     role: 'refresh',
     isChange: 'without body',
     query: z.object({

@@ -1,0 +1,98 @@
+/** Runs docs/getting-started.md from its own code blocks, and compares the output that it shows. */
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, inject, vi } from 'vitest';
+import { MAIN } from '../support/larder.ts';
+import { expectOutput, readBlocks } from '../support/manual.ts';
+import { startRegistry } from '../support/registry.ts';
+import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+
+const PRIVATE_HOST = 'registry.corp.example:8443';
+const PRIVATE_TOKEN = 'YOUR TOKEN';
+
+async function startInternet() {
+  const registry = await startRegistry();
+  registry.provider('registry.opentofu.org/hashicorp/random', { versions: ['3.7.1', '3.7.2'] });
+  registry.provider('registry.opentofu.org/hashicorp/null', { versions: ['3.2.4'] });
+  registry.provider(`${PRIVATE_HOST}/platform/vault`);
+  registry.on(` ${PRIVATE_HOST}/v1/`, (req, res, next) =>
+    req.headers.authorization === `Bearer ${PRIVATE_TOKEN}` ? next() : res.writeHead(401).end(),
+  );
+  return registry;
+}
+
+/** Returns a directory in which `npx larder` finds the built program. */
+function createCheckout() {
+  const checkout = temporaryDirectory();
+  mkdirSync(join(checkout, 'node_modules/.bin'), { recursive: true });
+  symlinkSync(MAIN, join(checkout, 'node_modules/.bin/larder'));
+  return checkout;
+}
+
+testWith(
+  'curl',
+  'jq',
+  'redis-server',
+  'tofu',
+)('the five jobs work as the page shows', async () => {
+  const [registry, port, redisPort] = [await startInternet(), await freePort(), await freePort()];
+  const [checkout, home] = [createCheckout(), temporaryDirectory()];
+  const [trial, ca] = [join(checkout, 'trial'), join(inject('identity'), 'ca.pem')];
+  const env = { PATH: process.env.PATH, HOME: home, NO_COLOR: '1', npm_config_offline: 'true' };
+  atEnd(() => start('redis-cli', ['-p', `${redisPort}`, 'shutdown']).exited);
+
+  let stopServer = null;
+  /** The first terminal, which alone reaches the internet. Stops the server that runs there. */
+  const serve = async (commands) => {
+    await stopServer?.();
+    const internet = { PORT: `${port}`, HTTPS_PROXY: registry.proxy, NODE_EXTRA_CA_CERTS: ca };
+    const options = { cwd: stopServer ? trial : checkout, env: { ...env, ...internet }, detached: true };
+    const { child, exited, output } = start('bash', ['-ec', commands], options);
+    const stop = () => {
+      if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, 'SIGINT');
+      return exited;
+    };
+    atEnd(stop);
+    stopServer = stop;
+    await vi.waitFor(() => expect(output()).toContain('setup.sh'), 60_000);
+    return output();
+  };
+
+  /** The second terminal, which keeps its variables from one block to the next. */
+  const variables = join(home, 'variables');
+  writeFileSync(variables, '');
+  const run = async (commands) => {
+    const script = `set -a; . ${variables}\n${commands}\nexport -p >${variables}`;
+    const options = {
+      cwd: trial,
+      env: { ...env, TF_CLI_ARGS: '-no-color', HTTPS_PROXY: registry.proxy, NO_PROXY: 'localhost' },
+    };
+    const { exited, output } = start('bash', ['-e', '-o', 'pipefail', '-c', script], options);
+    expect(await exited, output()).toBe(0);
+    return output();
+  };
+
+  let output = '';
+  let compared = 0;
+  for (const block of readBlocks('docs/getting-started.md')) {
+    const text = block.text.replaceAll('localhost:8443', `localhost:${port}`).replaceAll('6379', `${redisPort}`);
+    if (block.file) writeFileSync(join(trial, block.file), text);
+    else if (block.language === 'sh') output = await (text.includes('larder serve') ? serve(text) : run(text));
+    else {
+      expectOutput(output, text);
+      compared++;
+    }
+    if (block.file === 'larder.yaml') copyFileSync(ca, join(trial, 'corp-ca.pem'));
+  }
+
+  expect(compared).toBe(8);
+  const { requests } = registry;
+  expect(
+    requests.filter(({ via }) => !via),
+    'no client goes past Larder',
+  ).toEqual([]);
+  expect(new Set(requests.filter(({ authorization }) => authorization).map(({ host }) => host))).toEqual(
+    new Set([PRIVATE_HOST]),
+  );
+  expect(requests.filter(({ path }) => path.endsWith('random_3.7.2_linux_amd64.zip'))).toHaveLength(1);
+});
