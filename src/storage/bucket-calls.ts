@@ -1,7 +1,7 @@
 import { unlessLate } from '../async.ts';
 import { statusOf } from './bucket-client.ts';
 
-/** How long the bucket may be silent, before an answer and within it. */
+/** How long the bucket may send nothing, either before a response or in the middle of it. */
 export const SILENCE_MS = 2_000;
 const MAX_ATTEMPTS = 3;
 const MAX_THROTTLED_ATTEMPTS = 6;
@@ -9,16 +9,18 @@ const PAUSE_MS = 100;
 /** Google Cloud Storage and R2 allow one write a second to a key. */
 const THROTTLED_PAUSE_MS = 1_000;
 
-/** One request to the bucket. It has to be safe to repeat. */
+/** One request to the bucket. It must be safe to repeat. */
 export type Call<T> = (options: { abortSignal: AbortSignal }) => Promise<T>;
 
 type Outcome<T> = { readonly stop: AbortController } & ({ readonly answer: T } | { readonly error: unknown });
 
 /**
- * Makes a call, and repeats it after a failure that may pass. A request that stays silent gets a second one beside it,
- * and the first answer counts. So neither a lost request nor a bucket that is slow for all of them fails the call.
- * @param ms for all attempts together
- * @param isTransfer whether the call may take long and retries by itself; it is repeated only when it is throttled
+ * Sends a request, and retries it after a temporary failure. If the bucket stays silent, this sends a second request
+ * without cancelling the first, and uses the response that arrives first. That way the call succeeds both when a
+ * request is lost and when the bucket is slow for all requests.
+ * @param ms the deadline for all attempts together
+ * @param isTransfer true for an upload or a copy, which can take long and has its own retries. It is retried here only
+ * when the bucket throttles it
  */
 export async function callWithRetries<T>(call: Call<T>, ms: number, isTransfer = false): Promise<T> {
   const deadline = performance.now() + ms;
@@ -53,25 +55,25 @@ export async function callWithRetries<T>(call: Call<T>, ms: number, isTransfer =
   }
 }
 
-/** Whether the bucket itself says that there is no such file, or another one than a condition names. */
+/** Whether the bucket itself reports that the file does not exist, or that it does not match `If-Match`. */
 export function isAbsent(error: unknown): boolean {
   return ['NoSuchKey', 'PreconditionFailed'].includes((error as Error).name);
 }
 
-/** Whether the bucket did not answer. A 404 without a code of S3 comes from a gateway that has lost its route. */
+/** Whether the bucket is down. A 404 without an S3 error code comes from a gateway that cannot reach the bucket. */
 export function isUnavailable(error: unknown): boolean {
   const status = statusOf(error);
   if (status === 404) return (error as { Code?: string }).Code === undefined;
   return !isThrottled(error) && (status === undefined || status >= 500);
 }
 
-/** S3 answers 409 when two writes of one key meet. */
+/** S3 responds with 409 when two requests write the same key at the same time. */
 function isThrottled(error: unknown): boolean {
   const status = statusOf(error);
   return status === 429 || status === 409 || (error as Error).name === 'SlowDown';
 }
 
-/** Returns the time before the next attempt in milliseconds; infinity when there is none. */
+/** Returns the milliseconds to wait before the next attempt, or infinity if the request must not be retried. */
 function pauseAfter(error: unknown, attempts: number, isTransfer: boolean): number {
   if (isThrottled(error) && attempts < MAX_THROTTLED_ATTEMPTS) return THROTTLED_PAUSE_MS * (1 + Math.random() / 2);
   const { name, $metadata } = error as Error & { $metadata?: { clockSkewCorrected?: boolean } };

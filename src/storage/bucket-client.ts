@@ -7,23 +7,23 @@ import { hasCode, LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
 
 export type BucketSettings = Config['s3'] & {
-  /** Creates the agents that follow the egress proxy and the trusted authorities. Without it, the SDK connects directly. */
+  /** Creates HTTP agents that use the egress proxy and the trusted CAs. Without this, the SDK connects directly. */
   readonly createAgents?: (pool: AgentOptions, timeoutMs: number) => { httpAgent: HttpAgent; httpsAgent: HttpsAgent };
 };
 
-/** Each client that reads an archive has a connection. Few stay open afterwards, because nothing ends an idle one. */
+/** Each download needs its own connection. Idle connections never time out, so only a few are kept. */
 const POOL = { keepAlive: true, maxSockets: Number.POSITIVE_INFINITY, maxFreeSockets: 32 };
 
-// On Node.js 20, the SDK would write lines of text about its future versions into the log.
+// On Node.js 20, the SDK would otherwise print a plain-text deprecation warning into the log.
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
 
 const CONNECT_MS = 1_500;
-/** Shorter, so that the error names a proxy that is silent. */
+/** Shorter than CONNECT_MS, so that the error blames the proxy when the proxy does not respond. */
 const PROXY_MS = CONNECT_MS - 100;
-/** For large requests, such as a part of an upload. */
+/** The timeout for large requests, such as one part of an upload. */
 const SLOW_MS = 60_000;
 
-/** By the code of the error. */
+/** Advice for the operator, by error code. */
 const HINTS: Record<string, string> = {
   AccessDenied: 'allow s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload',
   AuthorizationHeaderMalformed: 'check s3.region or AWS_REGION',
@@ -36,7 +36,7 @@ const GENERAL_HINT = 'check s3 in the configuration, and the credentials for it'
 const NETWORK_HINT = 'check that the bucket is up, and the network on the way to it, s3.endpoint included';
 const NO_ANSWER = /^(?:no answer within|its answer stalled|E(?:CONN\w+|TIMEDOUT|\w+UNREACH|NOTFOUND|AI_AGAIN|PIPE)$)/;
 
-/** Creates the client. What the settings leave out, the SDK finds by itself. */
+/** Creates the S3 client. For settings that are not given, the SDK uses its usual sources, such as AWS_REGION. */
 export function createBucketClient(settings: BucketSettings, maxAttempts: number): S3 {
   const { endpoint, pathStyle } = settings;
   const region = settings.region ?? (endpoint && findRegion());
@@ -48,8 +48,8 @@ export function createBucketClient(settings: BucketSettings, maxAttempts: number
     throwOnRequestTimeout: true,
     ...agents,
   };
-  // The SDK hands these settings to its providers of credentials. That for STS takes the request handler of the client,
-  // that for SSO only this one, and those for the metadata of an instance or container connect directly.
+  // The SDK passes these settings to its credential providers. The STS provider uses the client's request handler, but
+  // the SSO provider reads only `clientConfig`. The providers for instance and container metadata connect directly.
   const forCredentials = { clientConfig: { requestHandler } };
   return new S3({
     ...forCredentials,
@@ -58,19 +58,23 @@ export function createBucketClient(settings: BucketSettings, maxAttempts: number
     ...(region && { region }),
     ...(credentials && { credentials }),
     forcePathStyle: pathStyle ?? endpoint !== null,
-    requestChecksumCalculation: 'WHEN_REQUIRED', // others than Amazon may not know them
+    requestChecksumCalculation: 'WHEN_REQUIRED', // servers other than Amazon's may not support checksums
     responseChecksumValidation: 'WHEN_REQUIRED',
-    expectContinueHeader: false, // with it, Node.js writes the request line before an agent can address it to a proxy
+    // With this header, Node.js sends the request line before the agent can rewrite it for a proxy.
+    expectContinueHeader: false,
     requestHandler,
   });
 }
 
-/** Returns the HTTP status of an error; undefined when the bucket did not answer. */
+/** Returns the HTTP status of an error, or undefined if the bucket did not respond. */
 export function statusOf(error: unknown): number | undefined {
   return (error as Partial<S3ServiceException>).$metadata?.httpStatusCode;
 }
 
-/** Returns an error with the bucket's own code. Its message may name accounts, so it is only the cause, for the log. */
+/**
+ * Returns an error that names the bucket's error code. The bucket's message may contain account names, so it is kept
+ * only as the cause, which goes to the log.
+ */
 export function bucketError(bucket: string, cause: unknown): LarderError {
   if (hasCode(cause, 'UPSTREAM_UNREACHABLE'))
     return new LarderError('STORAGE', `the bucket ${bucket} failed: ${cause.message}`, { cause, hint: cause.hint });
@@ -81,7 +85,7 @@ export function bucketError(bucket: string, cause: unknown): LarderError {
   const isDown = NO_ANSWER.test(reason) || name === 'TimeoutError' || (status ?? 0) >= 500;
   const otherHint = isUnknownAuthority(reason) ? AUTHORITY_HINT : GENERAL_HINT;
   const hint = HINTS[reason] ?? (isDown ? NETWORK_HINT : otherHint);
-  // The SDK also names an error TimeoutError whose own message says more.
+  // The SDK calls some connection errors TimeoutError, although their own message is more precise.
   const said = (code && !Code && describeConnectionError(cause)) || reason;
   return new LarderError('STORAGE', `the bucket ${bucket} failed: ${said}`, { cause, hint });
 }
@@ -102,7 +106,7 @@ function credentialsOf({
     const text = await readFile(secretAccessKeyFile, 'utf8').catch((cause) => {
       throw new LarderError('STORAGE', 's3.secretAccessKeyFile cannot be read', { cause });
     });
-    // The SDK asks again for keys that expire within five minutes.
+    // The SDK reloads credentials that expire within five minutes, so it reads the file again after a second.
     return { accessKeyId, secretAccessKey: text.trim(), expiration: new Date(Date.now() + 301_000) };
   };
 }

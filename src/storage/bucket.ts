@@ -15,21 +15,21 @@ import { type BucketSettings, bucketError, createBucketClient, statusOf } from '
 import { updateText } from './file-lock.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
 
-/** For reading an archive. */
+/** How many requests in a row may fail while an archive is read. */
 const MAX_ATTEMPTS = 3;
-/** For a call with all its attempts: clients wait no longer than 10 s. */
+/** The deadline for a call, including its retries. Clients give up after 10 s. */
 const CALL_MS = 7_000;
-/** For an upload or a copy. */
+/** The deadline for an upload or a copy. */
 const TRANSFER_MS = 1_800_000;
 const PROBE_EVERY_MS = 500;
 const LINK_SECONDS = 300;
 
-/** Files in an S3 bucket. While it is down, every method fails at once. */
+/** Stores files in an S3 bucket. While the bucket is down, every method fails immediately. */
 export class BucketFiles implements Files {
   private readonly s3: S3;
-  /** For uploads and copies. It tries each part again by itself. */
+  /** The client for uploads and copies. It retries each part by itself. */
   private readonly transfers: S3;
-  /** Resolves to why the bucket is down, if it is. */
+  /** Set during an outage. Resolves to the error that explains the outage, or to undefined if the bucket is back. */
   private outage: Promise<LarderError | undefined> | undefined;
   private isClosed = false;
 
@@ -42,7 +42,7 @@ export class BucketFiles implements Files {
     this.transfers = createBucketClient(settings, 3);
   }
 
-  /** Stops asking whether the bucket is back. These requests would keep a command from ending. */
+  /** Stops checking whether the bucket is back, because these requests would keep a command from exiting. */
   close(): void {
     this.isClosed = true;
   }
@@ -51,7 +51,7 @@ export class BucketFiles implements Files {
     const head: Call<number | undefined> = (options) =>
       this.s3.headObject(this.at(path), options).then(
         ({ ContentLength }) => ContentLength,
-        (error) => (statusOf(error) === 404 ? undefined : Promise.reject(error)), // it has no body that could say more
+        (error) => (statusOf(error) === 404 ? undefined : Promise.reject(error)), // a HEAD response has no error code
       );
     return this.ask('read', head);
   }
@@ -67,7 +67,7 @@ export class BucketFiles implements Files {
   async link(path: string): Promise<string | undefined> {
     if (!this.settings.redirect || (await this.outage)) return undefined;
     const signing = getSignedUrl(this.s3, new GetObjectCommand(this.at(path)), { expiresIn: LINK_SECONDS });
-    return signing.catch(() => undefined); // without credentials, `open` serves a local copy or tells the reason
+    return signing.catch(() => undefined); // without credentials, `open` serves a local copy or reports the error
   }
 
   async readText(path: string): Promise<string | undefined> {
@@ -89,7 +89,7 @@ export class BucketFiles implements Files {
   }
 
   async createText(path: string, text: string): Promise<string> {
-    // Not with If-None-Match, which some servers refuse and others ignore.
+    // This uses a lock instead of If-None-Match, which some S3 servers reject and others ignore.
     return (await this.readText(path)) ?? updateText(this, path, (known) => known ?? text);
   }
 
@@ -109,7 +109,7 @@ export class BucketFiles implements Files {
     return names;
   }
 
-  /** @param delimiter `/` leaves out directories */
+  /** @param delimiter pass `/` to skip subdirectories */
   async *walk(directory: string, delimiter?: string): AsyncGenerator<FileInfo, void> {
     const where = { Bucket: this.bucket, Prefix: this.keyOf(directory, '/'), Delimiter: delimiter };
     const root = this.keyOf('/');
@@ -119,7 +119,7 @@ export class BucketFiles implements Files {
         this.s3.listObjectsV2({ ...where, ContinuationToken: next }, options),
       );
       for (const { Key = '', Size = 0, LastModified, ETag } of page.Contents ?? []) {
-        if (Key.endsWith('/')) continue; // a folder that a console has made
+        if (Key.endsWith('/')) continue; // an empty folder, created in a web console
         yield { path: Key.slice(root.length), size: Size, modifiedAt: LastModified?.getTime() ?? 0, tag: ETag };
       }
       next = page.NextContinuationToken;
@@ -137,7 +137,7 @@ export class BucketFiles implements Files {
     await this.ask('write', (options) => this.s3.deleteObject(this.at(path), options).catch(unlessAbsent));
   }
 
-  /** Goes on with another request when the connection ends or stalls. */
+  /** Reads a byte range. If the connection closes or stalls, a new request continues where it stopped. */
   private async *read(path: string, opened: Opened, { start, end }: ByteRange): Chunks {
     let position = start;
     let error: unknown = new Error('the file was removed');
@@ -146,7 +146,7 @@ export class BucketFiles implements Files {
       const isFirst = position === 0 && !opened.body.readableDidRead && !opened.body.destroyed;
       const part = { Range: `bytes=${position}-${end}`, IfMatch: opened.tag };
       const rest = isFirst ? undefined : await this.get(path, part);
-      const body = rest?.body ?? opened.body; // which has everything, also when the file was removed meanwhile
+      const body = rest?.body ?? opened.body; // the first response has the whole file, even if it was removed since
       let skip = rest ? 0 : position;
       try {
         for await (const chunk of readBody(body)) {
@@ -164,7 +164,7 @@ export class BucketFiles implements Files {
     }
   }
 
-  /** Begins to read a file. Resolves to undefined when there is none, or another one than `IfMatch` says. */
+  /** Starts to read a file. Resolves to undefined if the file does not exist or does not match `IfMatch`. */
   private async get(
     path: string,
     part?: Pick<GetObjectCommandInput, 'Range' | 'IfMatch'>,
@@ -174,7 +174,7 @@ export class BucketFiles implements Files {
     );
     if (!answer) return undefined;
     const body = answer.Body as Readable;
-    body.on('error', () => {}); // whoever reads it gets the error, too
+    body.on('error', () => {}); // the code that reads the body gets the error too
     return { body, size: answer.ContentLength ?? 0, tag: answer.ETag };
   }
 
@@ -191,7 +191,7 @@ export class BucketFiles implements Files {
     }
   }
 
-  /** Makes a call unless the bucket is down, and counts it. @throws STORAGE */
+  /** Sends a request unless the bucket is down, and counts it in the metrics. @throws STORAGE */
   private async ask<T>(operation: 'read' | 'write', call: Call<T>, ms = CALL_MS): Promise<T> {
     try {
       const outage = await this.outage;
@@ -202,13 +202,13 @@ export class BucketFiles implements Files {
     } catch (cause) {
       this.metrics.bucketRequests.inc({ operation, outcome: 'error' });
       const error = bucketError(this.bucket, cause);
-      // One failure is no outage: other calls wait a moment for the first probe.
+      // A single failure may not be an outage, so other calls wait briefly for the result of the first probe.
       if (isUnavailable(cause)) this.outage ??= Promise.race([this.probe(), delay(PROBE_EVERY_MS, error)]);
       throw error;
     }
   }
 
-  /** Ends the outage as soon as the bucket answers. */
+  /** Polls the bucket, and ends the outage as soon as the bucket responds. */
   private async probe(): Promise<undefined> {
     const get: Call<unknown> = (options) => this.getText('state/probe', undefined, options);
     while (!this.isClosed && (await callWithRetries(get, SILENCE_MS).then(() => false, isUnavailable))) {
@@ -227,24 +227,24 @@ export class BucketFiles implements Files {
 }
 
 interface Opened {
-  /** All of the file. */
+  /** The whole file. */
   readonly body: Readable;
   readonly size: number;
-  /** Changes with the file. */
+  /** The ETag, which changes when the file changes. */
   readonly tag: string | undefined;
 }
 
-/** Rethrows an error unless the bucket itself says that there is no such file. */
+/** Rethrows an error, unless the bucket itself reports that the file does not exist. */
 function unlessAbsent(error: unknown): undefined {
   if (!isAbsent(error)) throw error;
 }
 
-/** Some servers leave out the quotes in listings, and a proxy that compresses marks a tag as weak. */
+/** Makes ETags comparable. Some servers omit the quotes in listings, and a compressing proxy marks ETags as weak. */
 function normalizeTag(tag: string): string {
   return `"${tag.replace(/^W\/|"/g, '')}"`;
 }
 
-/** Throws when the bucket stalls. The time that the reader takes does not count. */
+/** Reads a response body, and throws if the bucket stalls. A slow reader does not cause a timeout. */
 async function* readBody(body: Readable): Chunks {
   const chunks = body[Symbol.asyncIterator]();
   const stalled = (): Error => new Error(`its answer stalled for ${SILENCE_MS / 1_000} s`);

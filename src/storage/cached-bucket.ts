@@ -11,18 +11,19 @@ import type { BucketSettings } from './bucket-client.ts';
 import { computeSha256, DiskFiles, type FileInfo, hashFile, type OpenFile } from './files.ts';
 
 /**
- * A bucket with local copies of the archives that were used last. A copy is named by its SHA-256, so it is never out of
- * date, and serving it takes no request. When the local disk fails, the bucket serves.
+ * A bucket with a local cache of the most recently used archives. Each local copy is named by its SHA-256, so it is
+ * never out of date, and serving it needs no request to the bucket. If the local disk fails, files are served from the
+ * bucket.
  */
 export class CachedBucket extends BucketFiles {
   private readonly local: DiskFiles;
-  /** By SHA-256. Those of an earlier process are verified at their first use. */
+  /** The local copies, by SHA-256. A copy that an earlier process left is verified when it is first used. */
   private readonly copies: LRUCache<string, { readonly size: number; isIntact?: Promise<boolean> }>;
-  /** By SHA-256. */
+  /** The downloads from the bucket that are in progress, by SHA-256. */
   private readonly fetching = new SingleFlight<boolean>();
   private readonly loaded: Promise<void>;
 
-  /** @param scratch in the same file system as `directory` */
+  /** @param scratch a directory for temporary files, on the same file system as `directory` */
   constructor(
     bucket: string,
     settings: BucketSettings,
@@ -57,14 +58,17 @@ export class CachedBucket extends BucketFiles {
     return direct ?? (await this.openLocal(sha256)) ?? super.open(path);
   }
 
-  /** Keeps a copy even if the upload fails, so that the file need not be fetched again during an outage. */
+  /** Keeps a local copy even if the upload fails, so that the file is not fetched again while the bucket is down. */
   override async add(localFile: string, path: string): Promise<void> {
     const write = (file: string): Promise<void> => link(localFile, file).catch(() => copyFile(localFile, file));
     await this.keep(write).catch((error) => this.warn(error));
     await super.add(localFile, path);
   }
 
-  /** Keeps a copy of a file in the bucket, and closes it. Returns false when it has other bytes. @throws STORAGE */
+  /**
+   * Copies a file from the bucket to the local disk, and closes it. Returns false if its SHA-256 does not match.
+   * @throws STORAGE
+   */
   private async copy(file: OpenFile, path: string, sha256: string): Promise<boolean> {
     try {
       const actual = await this.keep((temporary) => writeFile(temporary, file.read()));
@@ -79,7 +83,7 @@ export class CachedBucket extends BucketFiles {
     }
   }
 
-  /** Makes a copy of what `write` writes. Returns its SHA-256; undefined when it is too large. */
+  /** Caches the file that `write` creates. Returns its SHA-256, or undefined if it is too large for the cache. */
   private async keep(write: (file: string) => Promise<void>): Promise<string | undefined> {
     await this.loaded;
     const temporary = join(this.scratch, randomUUID());
@@ -97,7 +101,7 @@ export class CachedBucket extends BucketFiles {
     }
   }
 
-  /** Returns undefined when the copy is absent or damaged. The next one replaces it. */
+  /** Returns undefined if the local copy is missing or damaged. The next download replaces a damaged copy. */
   async openLocal(sha256: string): Promise<OpenFile | undefined> {
     await this.loaded;
     const copy = this.copies.get(sha256);

@@ -7,16 +7,17 @@ import { parseDisposable } from '../json.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
 
 const FILE = 'catalog/changes.json';
-/** How long a process puts its notice back when another one has written over it. */
+/** If another process overwrites a notice, its author writes it again for this long. */
 const REPEAT_MS = 10_000;
 const KEEP_MS = 60_000;
 
-/** When a process last changed a directory, in milliseconds since the epoch, by `PROCESS DIRECTORY`. */
+/** Maps `PROCESS DIRECTORY` to the time when that process last changed the directory, in epoch milliseconds. */
 const noticesSchema = z.record(z.string(), z.number());
 
 /**
- * Tells the processes that share a store which directories the others have changed. All of them read one small file and
- * add their notices to it. There is no lock: a process that misses its notice there writes it again.
+ * Tells the processes that share a store which directories the other processes have changed. They all poll one small
+ * file and add their notices to it. There is no lock: if a process finds that its notice was overwritten, it writes it
+ * again.
  */
 export class Changes {
   private readonly prefix = `${randomUUID().slice(0, 8)} `;
@@ -25,28 +26,31 @@ export class Changes {
   private seen: Record<string, number> | undefined;
   private readAt = Date.now();
   private writtenAt = 0;
-  /** The pause between exchanges while this process has notices. With the reader's pause, they arrive within two seconds. */
+  /**
+   * The polling interval while this process has notices to send. It is short enough for the other processes to see them
+   * within two seconds.
+   */
   private busyPauseMs = 0;
   private file: TaggedText | undefined;
   private exchangedAt = Number.NEGATIVE_INFINITY;
-  /** Why the last exchange has failed. */
+  /** The error of the last exchange, if it failed. */
   private failure: unknown;
 
-  /** @param onGap is called when notices may have been missed */
+  /** @param onGap called when this process may have missed notices */
   constructor(
     private readonly files: Files,
     private readonly onChange: (directory: string) => void,
     private readonly onGap: () => void,
   ) {}
 
-  /** Resolves when every later change will be reported. */
+  /** Starts polling. Once this resolves, every later change is reported. */
   async start(background: Background): Promise<void> {
     const { changesPollMs } = background.timing;
     this.busyPauseMs = changesPollMs / 2;
     await this.exchange();
     background.every('exchanging changes with other processes', changesPollMs / 10, async () => {
       const isBusy = this.unsent.size > 0 || this.sent.size > 0;
-      // At random, so that two replicas do not keep writing at the same moment.
+      // The pause is random, so that two replicas do not keep writing at the same moment.
       const pauseMs = isBusy ? this.busyPauseMs * (1 - Math.random() / 3) : changesPollMs;
       if (performance.now() - this.exchangedAt >= pauseMs) await this.exchange();
       if (this.failure) throw this.failure;
@@ -57,7 +61,7 @@ export class Changes {
     this.unsent.add(directory);
   }
 
-  /** Reads and sends notices now. Never rejects: the next exchange does what this one could not. */
+  /** Reads and sends notices now. Never rejects: after a failure, the next exchange catches up. */
   readonly exchange = nextRunOf(async (): Promise<void> => {
     try {
       await this.send(await this.receive());
@@ -68,7 +72,7 @@ export class Changes {
     this.exchangedAt = performance.now();
   });
 
-  /** Resolves when the other processes had time to learn of this one's changes. */
+  /** Sends the remaining notices, and sends them again if another process has overwritten them. */
   async close(): Promise<void> {
     if (this.unsent.size === 0 && this.sent.size === 0) return;
     await this.exchange();

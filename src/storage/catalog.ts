@@ -18,49 +18,49 @@ import {
   summarize,
 } from './listing.ts';
 
-/** Is announced like a directory. Releases before 0.4 take it for an empty one. */
+/** A purge is announced as a change to this directory. Releases before 0.4 see an empty directory and ignore it. */
 const PURGED = 'catalog/purged';
 const SCAN_EVERY_MS = 300_000;
-/** A store with fewer files costs as little to scan as one directory does. */
+/** With fewer files than this, scanning the whole store is about as cheap as listing one directory. */
 const FEW_FILES = 1_000;
-/** How long the store may take when an old listing can stand in. */
+/** How long to wait for the store before using an old listing instead. */
 const LISTING_WAIT_MS = 1_500;
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** A directory in memory. Times are by `performance.now()`. */
+/** The cached state of a directory. Times come from `performance.now()`. */
 interface Directory {
   listing?: Listing;
-  /** When the store was asked for the listing. */
+  /** When the listing was requested from the store. */
   listedAt: number;
   changedAt: number;
   loading?: { readonly since: number; readonly done: Promise<Listing> } | undefined;
-  /** Of a module: other directories that have its packages or records. */
+  /** For a module, the other directories that hold its packages or records. */
   readonly related: Set<string>;
 }
 
-/** What this process has written or removed, by directory and name. */
+/** The files that this process has written or removed. `entry` is undefined for a removed file. */
 type Edits = [directory: string, name: string, entry: Entry | undefined][];
 
-/** Returns when an archive or a package was last used, given the time of its hash file. In milliseconds. */
+/** Returns when an archive or a package was last used, given the time of its hash file. Both are epoch milliseconds. */
 export type LastUse = (path: string, hashedAt: number) => number;
 
 /**
- * Knows what is stored of each kind. It remembers the listings of directories and the texts of
- * small files; the files are the truth. Its own changes show at once, those of other processes within two seconds, and
- * those made by hand when a listing expires. Every asynchronous method throws STORAGE.
+ * Caches the store's directory listings and the text of small files; the store remains the source of truth. Changes by
+ * this process are visible immediately, changes by other processes within two seconds, and manual changes when the
+ * listing expires. Every asynchronous method throws STORAGE.
  */
 export class Catalog {
-  /** Is called after a purge in any process that shares the store. */
+  /** Called after a purge in any process that shares the store. */
   onPurge = (): void => {};
-  /** Is called when this process has written a small file, with its tag and text, or has removed any file. */
+  /** Called when this process writes a small file (with its tag and text) or removes any file. */
   onEdit = (_path: string, _written?: { tag: string; text: string }): void => {};
   private readonly directories: LRUCache<string, Directory>;
-  /** Of every directory with files, once the store has been scanned. */
+  /** A summary of every directory that has files. It is complete after the first scan. */
   private readonly summaries = new Map<string, Summary>();
   private readonly total = { bytes: 0, files: 0 };
-  /** Since when the listing and the summary of a directory are known to be wrong. */
+  /** The directories whose cached listing and summary are out of date, and since when. */
   private readonly outdated = new Map<string, number>();
-  /** By tag and path. */
+  /** The text of small files, by tag and path. */
   private readonly texts = new LRUCache<string, { text: string | undefined }, string>({
     maxSize: 16 * 1024 * 1024,
     sizeCalculation: ({ text = '' }, key) => text.length + key.length + 100,
@@ -70,7 +70,7 @@ export class Catalog {
     }),
   });
   private readonly reads = bulkhead(32, Number.POSITIVE_INFINITY);
-  /** For each walk under way, the edits that it may miss. */
+  /** For each walk in progress, the edits made since it began, which it may miss. */
   private readonly walks = new Set<Edits>();
   private readonly changes: Changes;
   private expiredAt = NEVER;
@@ -79,8 +79,8 @@ export class Catalog {
   private readonly scanning = new SingleFlight<void>();
 
   /**
-   * @param maxAgeMs how long a listing is used
-   * @param maxFiles how many files the listings in memory may have; each takes about 200 bytes
+   * @param maxAgeMs how long a cached listing is used
+   * @param maxFiles how many files the cached listings may hold in total; each file takes about 200 bytes
    */
   constructor(
     private readonly files: Files,
@@ -98,7 +98,7 @@ export class Catalog {
     this.changes = new Changes(files, onChange, () => this.expireAll());
   }
 
-  /** Begins to follow other processes, and to scan the store in the background. */
+  /** Starts to follow the changes of other processes, and to scan the store in the background. */
   async start(background: Background): Promise<void> {
     await this.changes.start(background);
     background.every('scanning the store', SCAN_EVERY_MS, () => this.scan(), 0);
@@ -108,23 +108,23 @@ export class Catalog {
     await this.changes.close();
   }
 
-  /** Makes `list` ask the store again, once for each directory. */
+  /** Expires all cached listings, so that `list` reads each directory from the store again. */
   expire(): void {
     this.expiredAt = performance.now();
   }
 
-  /** Throws while the store is down. `list` hides that where it has an old listing. */
+  /** Throws if the store is down. `list` does not throw then if it has an old listing. */
   async requireStore(): Promise<void> {
     await this.files.readText('state/probe');
   }
 
-  /** Also makes the next `survey` scan the store. */
+  /** Like `expire`, and also makes the next `survey` scan the store. */
   expireAll(): void {
     this.expire();
     this.scanExpiredAt = this.expiredAt;
   }
 
-  /** Returns a function that is true while nothing that is read about the directory from now on can have changed. */
+  /** Returns a function that is true as long as the directory is known to be unchanged since this call. */
   watch(path: string): () => boolean {
     const since = performance.now();
     const isUnchanged = (path: string): boolean => {
@@ -135,22 +135,22 @@ export class Catalog {
     return () => isUnchanged(path) && (related.size === 0 || [...related].every(isUnchanged));
   }
 
-  /** Lists the directories of a watch whose listings have expired. It is true again if they have not changed. */
+  /** Reloads the expired listings that a watch depends on. If they are unchanged, the watch is true again. */
   async renew(path: string): Promise<void> {
     await Promise.all([path, ...this.directoryAt(path).related].map((each) => this.list(each)));
   }
 
-  /** Ends the watches of a directory, because an answer about it may be incomplete. */
+  /** Makes the watches of a directory false, because a response that was built from it may be incomplete. */
   endWatches(path: string): void {
     this.directoryAt(path).changedAt = performance.now();
   }
 
-  /** Makes the watches of a directory cover another one. */
+  /** Makes the watches of `path` also depend on the directory `other`. */
   relate(path: string, other: string): void {
     if (other !== path) this.directoryAt(path).related.add(other);
   }
 
-  /** Lists a directory. While the store is in trouble, returns the last listing if there is one. */
+  /** Lists a directory. If the store is slow or down, this returns the last listing, if there is one. */
   async list(path: string): Promise<Listing> {
     const directory = this.directoryAt(path);
     const { listing } = directory;
@@ -160,7 +160,9 @@ export class Catalog {
     return (await unlessLate(since + LISTING_WAIT_MS - performance.now(), done).catch(() => undefined)) ?? listing;
   }
 
-  /** Lists a directory as `survey` has counted it, which may lack what was changed by hand since the last scan. */
+  /**
+   * Returns the listing that `survey` counted, even if it has expired. It may lack manual changes since the last scan.
+   */
   async recall(path: string): Promise<Listing> {
     const directory = this.directories.get(path);
     if (directory?.listing && !this.outdated.has(path)) return directory.listing;
@@ -172,7 +174,7 @@ export class Catalog {
     return (await this.list(directory)).get(name);
   }
 
-  /** Like `find`, but asks the store, which another process may have changed a moment ago. */
+  /** Like `find`, but checks the store, because another process may have changed the file a moment ago. */
   async confirm(path: string): Promise<Entry | undefined> {
     const [known, size] = await Promise.all([this.find(path), this.files.size(path)]);
     if (known?.size === size) return known;
@@ -181,7 +183,7 @@ export class Catalog {
     return (await this.load(directory).done).get(name);
   }
 
-  /** Reads a small file. Returns undefined only when the store has confirmed that there is none. */
+  /** Reads a small file. Returns undefined only if the store has confirmed that the file does not exist. */
   async readText(path: string): Promise<string | undefined> {
     const entry = (await this.find(path)) ?? (await this.confirm(path));
     if (!entry) return undefined;
@@ -206,14 +208,14 @@ export class Catalog {
 
   async writeText(path: string, text: string): Promise<void> {
     await this.files.writeText(path, text);
-    // The tag that most buckets give it. Where it is another one, the text is read once more.
+    // Most buckets use the MD5 as the ETag. If this store uses another tag, the text is read again once.
     const tag = `"${hash('md5', text)}"`;
     this.texts.set(`${tag} ${path}`, { text });
     this.onEdit(path, { tag, text });
     this.edit(path, { size: Buffer.byteLength(text), modifiedAt: Date.now(), tag });
   }
 
-  /** Takes over a finished local file of so many bytes. */
+  /** Moves a finished local file into the store. @param size in bytes */
   async add(localFile: string, path: string, size: number): Promise<void> {
     await this.files.add(localFile, path);
     this.edit(path, { size, modifiedAt: Date.now(), tag: randomUUID() });
@@ -225,7 +227,10 @@ export class Catalog {
     this.edit(path, undefined);
   }
 
-  /** Removes files in their order. Lists each directory once afterwards, where `remove` copies its listing each time. */
+  /**
+   * Removes files in the given order. For many files this is faster than `remove`, which copies the directory's listing
+   * for each file.
+   */
   async removeAll(paths: readonly string[]): Promise<void> {
     const directories = new Set<string>();
     for (const path of paths) {
@@ -255,7 +260,7 @@ export class Catalog {
   private edit(file: string, entry: Entry | undefined): void {
     const [path, name] = splitPath(file);
     const known = this.directories.get(path)?.listing;
-    // A hash is written again to record a use. Other processes learn that from their next scan.
+    // A hash file is rewritten to record a download. That is not announced: other processes see it at their next scan.
     if (!entry || known?.get(name)?.tag !== entry.tag) this.changes.announce(path);
     for (const edits of this.walks) edits.push([path, name, entry]);
     if (known) this.keep(path, applyEdits(path, new Map(known), [[path, name, entry]]));
@@ -272,7 +277,7 @@ export class Catalog {
     return Math.max(this.expiredAt, this.outdated.get(path) ?? NEVER);
   }
 
-  /** Whether a listing may be used. Renews one that will expire soon, so that clients need not wait. */
+  /** Whether a cached listing may be used. If it expires soon, this reloads it so that clients do not have to wait. */
   private isFresh(path: string, { listedAt }: Directory): boolean {
     const age = performance.now() - listedAt;
     if (age > this.maxAgeMs || listedAt <= this.validFrom(path)) return false;
@@ -280,7 +285,7 @@ export class Catalog {
     return true;
   }
 
-  /** Lists a directory in the store, once for all who wait. */
+  /** Lists a directory in the store. Concurrent callers share one request. */
   private load(path: string): NonNullable<Directory['loading']> {
     const directory = this.directoryAt(path);
     if (directory.loading && directory.loading.since > this.validFrom(path)) return directory.loading;
@@ -307,8 +312,8 @@ export class Catalog {
   }
 
   /**
-   * Reads the listings from a directory down, and returns its own.
-   * @param expected directories that count as empty unless they are found
+   * Reads the listings of `root` and of all directories below it, and returns the listing of `root`.
+   * @param expected directories to record as empty if the walk does not find them
    */
   private async walk(root: string, expected: readonly string[]): Promise<Listing> {
     const startedAt = performance.now();
@@ -340,7 +345,7 @@ export class Catalog {
     if (directory.listing && isSameListing(directory.listing, listing)) return;
     if (directory.listing) directory.changedAt = performance.now();
     directory.listing = listing;
-    this.directories.delete(path); // so that its size is computed again
+    this.directories.delete(path); // makes the LRU cache compute the entry's size again
     this.directories.set(path, directory);
 
     const layout = this.layouts.find((each) => isInLayout(each, path));

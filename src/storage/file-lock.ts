@@ -4,17 +4,17 @@ import { LarderError } from '../errors.ts';
 import type { FileInfo, Files } from './files.ts';
 
 const LOCKS = 'state/locks';
-/** An older lock file was left by a process that died. */
+/** A lock file older than this was left by a process that died. */
 const EXPIRES_MS = 20_000;
-/** A write begins within this time after the lock file was written, or not at all, so that it ends before the lock expires. */
+/** A write must begin within this time after the lock was taken or renewed, so that it ends before the lock expires. */
 const WRITE_WITHIN_MS = 10_000;
 const RENEW_EVERY_MS = 3_000;
 const LONGEST_WAIT_MS = 25_000;
 
 /**
- * Reads a file, changes it and writes it, while no other caller in any process does. Returns the new text.
- * @param change is called once, with undefined when there is no such file
- * @throws STORAGE, and what `change` throws
+ * Reads, changes and writes a file under a lock that all processes respect. Returns the new text.
+ * @param change called once with the current text, or with undefined if the file does not exist
+ * @throws STORAGE, and any error of `change`
  */
 export function updateText(files: Files, path: string, change: (text: string | undefined) => string): Promise<string> {
   return withLock(files, path, async (confirm) => {
@@ -27,12 +27,13 @@ export function updateText(files: Files, path: string, change: (text: string | u
 }
 
 /**
- * Calls a function while no other caller in any process has the lock of a path.
+ * Runs a function while holding the lock for a path. The lock works across processes.
  *
- * Each caller writes a lock file of its own and then lists them all. It goes on if its file is the only one. Of two
- * callers, at least the later one sees the other, so this needs neither Redis nor conditional writes.
- * @param work calls `confirm` before it writes, which throws if the lock may have expired
- * @throws STORAGE, and what `work` throws
+ * Each caller writes its own lock file and then lists all lock files for the path. It continues only if its file is the
+ * only one. When two callers compete, at least the later one sees the other's file, so this needs neither Redis nor
+ * conditional writes.
+ * @param work must call `confirm` before it writes. `confirm` throws if the lock may have expired
+ * @throws STORAGE, and any error of `work`
  */
 export async function withLock<T>(
   files: Files,
@@ -56,7 +57,7 @@ export async function withLock<T>(
   throw busy(path);
 }
 
-/** Writes a lock file again and again while a function works, so that it does not expire. */
+/** Renews a lock file while a function runs, so that the lock does not expire. */
 async function hold<T>(
   files: Files,
   path: string,
@@ -93,8 +94,8 @@ function busy(path: string): LarderError {
 }
 
 /**
- * Returns whether no other caller has a lock file, and removes expired ones. Compares the store's times only, because
- * the clocks of replicas may differ.
+ * Returns whether no other caller has a lock file, and removes expired lock files. It compares only the store's
+ * timestamps, because the clocks of replicas may differ.
  */
 async function isOnlyLock(files: Files, path: string, prefix: string): Promise<boolean> {
   const locks: FileInfo[] = [];

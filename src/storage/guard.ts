@@ -3,12 +3,12 @@ import { explain } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 
-/** Errors are logged this often at most: a store that fails does so at every request. */
+/** Errors are logged at most this often, because a store that is down fails on every request. */
 const LOG_EVERY_MS = 5_000;
 
-/** Calls a store that may fail. Limits the time of each operation, and skips the store for a while after a timeout. */
+/** Wraps the calls to a store that may fail. Each call has a timeout, after which the store is skipped for a while. */
 export class Guard {
-  /** Why the last operation has failed; undefined when it has not. */
+  /** Why the last operation failed, or undefined if it succeeded. */
   failure: string | undefined;
   private readonly late: Error;
   private pausedUntil = 0;

@@ -1,4 +1,4 @@
-/** Returns the line and column at which a text stops being JSON. The parser names them for some errors only. */
+/** Returns the line and column of the first JSON syntax error. `JSON.parse` reports a position only for some errors. */
 export function locateSyntaxError(text: string): string {
   let [good, bad] = [0, text.length + 1];
   while (bad - good > 1) {

@@ -8,26 +8,31 @@ export interface Content extends Subject {
   readonly version: Version;
 }
 
-/** What the path of a stored file tells about it. */
+/** The information that can be read from the path of a stored file. */
 export interface ParsedPath extends Content {
-  /** An artifact is a file that clients download. A record holds what the origin has said about a version. */
+  /** An artifact is a file that clients download. A record holds the origin's metadata for a version. */
   readonly role: 'artifact' | 'record';
-  /** Of an artifact that is built for one platform. */
+  /** Set if the artifact is built for one platform. */
   readonly platform?: Platform | undefined;
 }
 
-/** The only code that spells the paths of a kind in the store. It reads nothing, so commands load it without a server. */
+/**
+ * Builds and parses the store paths of one kind; no other code may do so. It reads no files, so commands can use it
+ * without a server.
+ */
 export interface Layout {
   readonly kind: KindName;
   /** The top directory, such as `providers`. */
   readonly root: string;
   /** Returns the directory that has the files of an address. */
   directoryOf(address: string): string;
-  /** Tells an artifact by its name alone. The catalog asks this about every file, so it has to be cheap. */
+  /** Whether a file name belongs to an artifact. The catalog calls this for every file, so it must be fast. */
   isArtifact(name: string): boolean;
-  /** Returns undefined for a hash file, and for a file that the mirror has not written. */
+  /** Returns undefined for a hash file, and for a file that Larder did not write. */
   parse(path: string): ParsedPath | undefined;
-  /** Returns the path of the small file that is written after an artifact, and vouches for it. */
+  /**
+   * Returns the path of an artifact's hash file. That file is written last, and shows that the artifact was verified.
+   */
   hashPathOf(artifact: string): string;
 }
 

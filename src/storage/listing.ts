@@ -1,26 +1,26 @@
 import type { Files } from './files.ts';
 
-/** In the directory of an address of any kind: the versions that its publisher has withdrawn. */
+/** This file in an address's directory lists the versions that the publisher has withdrawn. */
 export const WITHDRAWN_FILE = 'withdrawn.json';
 
-/** What the catalog knows of a file. */
+/** The catalog's information about one file. */
 export interface Entry {
   /** In bytes. */
   readonly size: number;
   /** In milliseconds since the epoch. */
   readonly modifiedAt: number;
-  /** Changes with the content. */
+  /** Changes when the content changes. */
   readonly tag: string;
 }
 
-/** The files of a directory, by name. It never changes: a directory that has changed gets a new one. */
+/** The files of a directory, by name. A listing is immutable: when the directory changes, it gets a new listing. */
 export type Listing = ReadonlyMap<string, Entry>;
 
-/** What a directory holds. */
+/** The totals for one directory. */
 export interface Summary {
   readonly bytes: number;
   readonly files: number;
-  /** How many of the files are for clients, such as archives. */
+  /** How many of the files are downloads for clients, such as archives. */
   readonly artifacts: number;
   readonly hasWithdrawn: boolean;
 }
@@ -48,7 +48,7 @@ export function splitPath(path: string): [directory: string, name: string] {
   return [path.slice(0, slash), path.slice(slash + 1)];
 }
 
-/** Yields each directory that has files, from `root` down, as soon as it is complete. @throws STORAGE */
+/** Yields the listing of each directory with files, from `root` down, as soon as it is complete. @throws STORAGE */
 export async function* readListings(files: Files, root: string): AsyncGenerator<[string, Map<string, Entry>], void> {
   const open = new Map<string, Map<string, Entry>>();
   for await (const { path, size, modifiedAt, tag } of files.walk(root)) {
@@ -64,7 +64,7 @@ export async function* readListings(files: Files, root: string): AsyncGenerator<
       listing = new Map();
       open.set(directory, listing);
     }
-    // Copies, because a slice keeps its whole source in memory, which may be a page of a bucket's list.
+    // Copy the strings, because a substring keeps its whole source in memory, such as a page of a bucket listing.
     listing.set(copyOf(name), { size, modifiedAt, tag: copyOf(tag ?? `${size} ${modifiedAt}`) });
   }
   yield* open;

@@ -2,8 +2,9 @@ import { LarderError } from '../errors.ts';
 import type { FileInfo, Files, OpenFile } from './files.ts';
 
 /**
- * Keeps what stands in place of the store, such as the empty directory below a vanished mount, from being used as the
- * store. Nothing is written there, and what is missing there does not count as absent. It fails as a store that is down.
+ * Checks the store's ID before each write, and before reporting that a file is missing. If the data volume is
+ * unmounted, Larder therefore does not write to the empty mount point, and does not treat your files as deleted. It
+ * reports that the store is unreachable instead.
  */
 export class ProvenFiles implements Files {
   readonly openLocal?: NonNullable<Files['openLocal']>;
@@ -11,7 +12,7 @@ export class ProvenFiles implements Files {
   readonly readTagged?: NonNullable<Files['readTagged']>;
   readonly listTags?: NonNullable<Files['listTags']>;
 
-  /** @param prove throws unless the files are those of the store */
+  /** @param prove throws if `files` is not the expected store */
   constructor(
     private readonly files: Files,
     private readonly prove: () => unknown,
@@ -75,7 +76,7 @@ export class ProvenFiles implements Files {
     await this.files.remove(path);
   }
 
-  /** @throws STORAGE, without the advice for operators, because clients get it */
+  /** @throws STORAGE, without the hint for operators, because clients see this error */
   async requireStore(): Promise<void> {
     try {
       await this.prove();

@@ -7,18 +7,18 @@ import { atStep, describeConnectionError } from '../connection-errors.ts';
 import type { Config } from '../settings/schema.ts';
 
 export type RedisSettings = Config['redis'] & {
-  /** The TLS settings of all outgoing connections. `ca` replaces their authorities. */
+  /** The TLS settings for all outgoing connections. `redis.ca` replaces the CAs in them. */
   readonly tlsOptions?: () => SecureContextOptions;
 };
 type Login = Config['redis']['sentinel'];
 
-/** A master that is cut off from its Sentinels does not learn that it was replaced. */
+/** Larder polls the Sentinels, because a master that is cut off from them does not know that it was replaced. */
 const ASK_SENTINELS_EVERY_MS = 5_000;
 
 /**
- * Connects to a server, to the master that Sentinels name, or to a cluster. Does not reconnect: the caller makes a new
- * connection, which reads the files and finds the servers again.
- * @param life is aborted with the reason when the connection fails. Aborting it closes the connection.
+ * Connects to a single server, to the master that the Sentinels report, or to a cluster. It does not reconnect. The
+ * caller connects again instead, which rereads the password and CA files and finds the current servers.
+ * @param life aborted with the reason when the connection fails. Abort it yourself to close the connection
  */
 export async function connect(settings: RedisSettings, life: AbortController): Promise<RedisClientType> {
   const url = parseRedisUrl(settings.url ?? '');
@@ -58,7 +58,7 @@ async function connectToCluster(
   });
   let reason: unknown;
   cluster.on('error', (error) => {
-    reason = error; // the next node may still answer
+    reason = error; // the next node may still respond
   });
   cluster.on('node-error', (error) => life.abort(error));
   try {
@@ -68,14 +68,14 @@ async function connectToCluster(
   } finally {
     atEnd(life, () => cluster.close().catch(() => {}));
   }
-  // The client would never look for the missing ones again.
+  // Fail now, because the client would never look for the missing slots again.
   if (cluster.slots.findIndex((slot) => !slot) >= 0) throw new Error('the cluster does not cover all slots');
-  return cluster as unknown as RedisClientType; // commands with one key are the same
+  return cluster as unknown as RedisClientType; // commands with a single key work the same on a cluster
 }
 
 /**
- * Returns the master, and aborts `life` when the Sentinels name another one. The library's Sentinel client is not used:
- * it queues commands without limit during a failover, and prints errors past the log.
+ * Returns the current master, and aborts `life` when the Sentinels report a different master. This avoids the library's
+ * Sentinel client, which queues commands without limit during a failover and prints errors outside Larder's log.
  */
 async function followMaster(url: RedisUrl, settings: RedisSettings, life: AbortController): Promise<RedisNode> {
   const master = await getMaster(url, settings);
@@ -87,7 +87,7 @@ async function followMaster(url: RedisUrl, settings: RedisSettings, life: AbortC
   return master;
 }
 
-/** Returns the master that most Sentinels name. */
+/** Returns the master that most Sentinels report. */
 async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisNode> {
   const options = await readOptions(url, settings.sentinel, settings);
   const problems: string[] = [];
@@ -116,7 +116,7 @@ async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisN
   return master;
 }
 
-/** Says why a connection has failed, and to which of the servers if Node.js tells. */
+/** Describes why a connection failed, with the server's address if Node.js provides it. */
 export function reasonOf(error: unknown): string {
   const { message, address, port } = error as Error & { address?: string; port?: number };
   const description = describeConnectionError(error);
@@ -137,7 +137,7 @@ async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSe
   };
 }
 
-/** Node.js sends no server name by itself, and hosted servers choose the database by it. */
+/** Adds the TLS server name (SNI). Node.js does not send it by default, and hosted Redis services route by it. */
 function withServerName({ host, port }: RedisNode): RedisNode & { servername?: string } {
   return isIP(host) ? { host, port } : { host, port, servername: host };
 }
@@ -147,7 +147,7 @@ function isSameNode(a: RedisNode, b: RedisNode): boolean {
 }
 
 function atEnd({ signal }: AbortController, release: () => unknown): void {
-  // Later, because a client that reports an error is still handling it.
+  // Release on the next tick of the event loop, because a client that reports an error is still handling it.
   if (signal.aborted) release();
   else signal.addEventListener('abort', () => setImmediate(release));
 }

@@ -12,23 +12,23 @@ import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
 
 const CONNECT_MS = 10_000;
 const RECONNECT_AFTER_MS = 500;
-/** How long the others wait when a process with a lease is killed. */
+/** If a process is killed while it holds a lease, the other processes wait this long. */
 const LEASE_MS = 10_000;
 const LEASE_POLL_MS = 200;
 
-/** Extends a lease if this process still has it; 0 ms ends it. */
+/** Extends a lease if this process still holds it. Extending it by 0 ms releases it. */
 const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end`;
 
-/** The Redis of all replicas. Nothing depends on it except speed. */
+/** The Redis that all replicas share. It only makes Larder faster: everything also works while it is down. */
 export class Redis {
   readonly guard: Guard;
   /** Resolves when the first attempt to connect has succeeded or failed. */
   readonly ready: Promise<void>;
-  /** The client, or why there is none. */
+  /** The client, or the error that explains why there is no connection. */
   private connection: RedisClientType | LarderError = new LarderError('STORAGE', 'Redis has not answered yet');
   private life = new AbortController();
   private isClosed = false;
-  /** Of the current connection, by namespace. */
+  /** The Keyv stores of the current connection, by namespace. */
   private readonly stores = new Map<string, KeyvRedis<string>>();
 
   constructor(
@@ -46,12 +46,15 @@ export class Redis {
     return this.connection;
   }
 
-  /** Returns a store for Keyv, which works as long as the current connection. @throws STORAGE */
+  /** Returns a Keyv store, which works until the current connection closes. @throws STORAGE */
   openStore(namespace: string): KeyvRedis<string> {
     return remember(this.stores, namespace, () => new KeyvRedis(this.client, { namespace, throwOnErrors: true }));
   }
 
-  /** Takes a lease, which everybody gets when Redis fails. Returns what ends it; undefined while another process has it. */
+  /**
+   * Takes a lease, and returns the function that releases it. Returns undefined if another process holds the lease.
+   * While Redis is down, every caller gets the lease.
+   */
   async lease(name: string): Promise<(() => Promise<unknown>) | undefined> {
     const key = `larder1:lease:${name}`;
     const id = randomUUID();
@@ -69,8 +72,9 @@ export class Redis {
   }
 
   /**
-   * Waits for a lease. Returns what ends it; undefined when another process still has it after so many milliseconds.
-   * @param isDone ends the wait early, when the other process has done the work
+   * Waits for a lease, and returns the function that releases it. Returns undefined if another process still holds the
+   * lease after `longestMs`.
+   * @param isDone ends the wait early if it reports that the other process has done the work
    */
   async waitForLease(
     name: string,

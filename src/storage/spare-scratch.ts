@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { storing } from './files.ts';
 
-/** A temporary directory for downloads that pass through while the data directory is not the store. */
+/** A temporary directory for downloads while the data volume is missing. They are passed to clients but not cached. */
 export class SpareScratch {
   private directory: Promise<string> | undefined;
 
-  /** @param requireData rejects while nothing may be written to the data directory */
+  /** @param requireData rejects while Larder must not write to the data directory */
   constructor(private readonly requireData: () => Promise<void>) {}
 
-  /** Returns undefined while the usual scratch directory may be used. @throws STORAGE */
+  /** Returns the temporary directory, or undefined if the usual scratch directory can be used. @throws STORAGE */
   readonly find = async (): Promise<string | undefined> => {
     try {
       await this.requireData();

@@ -10,16 +10,18 @@ import { type FileInfo, type Files, readChanged, type TaggedText } from './files
 import { State, type StateFile } from './state.ts';
 import type { Witness } from './witness.ts';
 
-/** Holds a random text that never changes. An empty directory, another store or a gateway cannot show it. */
+/**
+ * Holds the store's random ID, which never changes. An empty directory, another store or a gateway cannot return it.
+ */
 const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
-/** Holds the time at which a start has found the store empty. Stores that an earlier release has begun have none. */
+/** Holds the time when Larder started and found the store empty. Stores created by older releases lack this file. */
 const CREATED_FILE = 'state/store-created';
-/** What a start writes to an empty store before it gives it an ID. */
+/** The files that Larder writes to an empty store before it writes the ID. */
 const FIRST_FILES = ['format.json', posix.basename(CREATED_FILE)];
-/** For this long, a store counts as new. */
+/** How long a store is reported as new. */
 const NEW_FOR_MS = 24 * 3_600_000;
-/** A disk may be this slow while large archives are written. */
+/** A healthy disk can be this slow while large archives are written. */
 const LONGEST_POLL_MS = 30_000;
 
 const CONDITIONS = ['unreachable', 'unreadable', 'damaged'] as const;
@@ -31,27 +33,27 @@ export interface StateProblem {
 }
 
 /**
- * Follows the files that hold state, all with one listing, and knows what is wrong with them. It also tells the store
- * from what may stand in its place, such as the empty directory below a mount that has vanished. All state is read and
- * written through its methods, which make that proof.
+ * Polls all state files with a single listing, and tracks their problems. It also "proves" the store: it compares the
+ * store's ID with the expected ID, so that the empty mount point of an unmounted volume is not mistaken for the store.
+ * Read and write all state through these methods, because they make that check.
  */
 export class StateStore {
-  /** Why the store is unreachable; undefined while it is not. */
+  /** Why the store is unreachable, or undefined while it is reachable. */
   failure: string | undefined;
   private readonly states = new Map<string, State<unknown>>();
-  /** Of single files, by path. */
+  /** The problems of individual files, by path. */
   private readonly problems = new Map<string, StateProblem>();
   private id: string | undefined;
   private createdAt: number | undefined;
   private idFile: TaggedText | undefined;
-  /** Why the last answer about the ID was not that of the store. */
+  /** Set if the last check did not find the expected ID. */
   private mismatch: LarderError | undefined;
   private recalling: Promise<void> | undefined;
-  /** Whether an empty store in its place would allow what this one forbids. */
+  /** Whether the store has state, such as a seal or blocks, that would be lost if an empty store replaced it. */
   private hasContent = false;
   private mayLeaveWitness = false;
 
-  /** @param configuredId the setting `storeId`. With it, no other store is used, whatever the witness says */
+  /** @param configuredId the setting `storeId`. If it is set, Larder accepts only this ID and ignores the witness */
   constructor(
     readonly files: Files,
     readonly witness: Witness | undefined,
@@ -63,17 +65,17 @@ export class StateStore {
     this.count();
   }
 
-  /** Returns the state in a file, the same one for each call. It is not known before its first `read`. */
+  /** Returns the `State` for a file, the same object on every call. It has no value until its first `read`. */
   follow<T>(file: StateFile<T>): State<T> {
     return remember(this.states, file.path, () => new State<unknown>(this, file)) as State<T>;
   }
 
-  /** Undefined before `start`, and for a new store that is full. */
+  /** Undefined before `start`, and if a new store is too full to write the ID. */
   get storeId(): string | undefined {
     return this.id;
   }
 
-  /** Says that the store has been begun empty, for a day or until the configuration names its ID. */
+  /** Returns a notice that the store was empty at startup. The notice ends after a day, or when `storeId` is set. */
   announceIfNew(): string | undefined {
     const { createdAt, id = 'ID' } = this;
     if (this.configuredId || createdAt === undefined || Date.now() - createdAt > NEW_FOR_MS) return undefined;
@@ -81,7 +83,9 @@ export class StateStore {
     return `${fact}. If you expected an earlier store, bring back its mount or bucket. If not, set storeId: ${id}`;
   }
 
-  /** Gives a new store its ID, and begins to follow the files. Call `prove` before anything is written to the store. */
+  /**
+   * Gives a new store its ID, and starts to poll the state files. Call `prove` before you write anything to the store.
+   */
   async start(background: Background): Promise<void> {
     try {
       this.id ??= await this.createId();
@@ -98,15 +102,15 @@ export class StateStore {
   }
 
   /**
-   * Checks that the store is the one that this process, or the last one on this machine, has used.
-   * @returns false when there is nothing to compare, because the store has never had an ID
+   * Checks that this is the store that this process, or the previous process on this machine, has used.
+   * @returns false if there is nothing to compare, because the store has never had an ID
    * @throws STORAGE
    */
   async prove(): Promise<boolean> {
     this.recalling ??= this.recall();
     await this.recalling;
     try {
-      const expected = this.id; // one that is created during the read proves nothing about it
+      const expected = this.id; // take it before the read, which could miss an ID that is created meanwhile
       this.idFile = await readChanged(this.files, ID_FILE, this.idFile);
       const found = this.idFile?.text.trim();
       this.mismatch = this.findMismatch(expected, found);
@@ -120,13 +124,13 @@ export class StateStore {
     }
   }
 
-  /** Like `prove`, but from memory. A store that only fails passes. @throws STORAGE */
+  /** Throws if the last `prove` found the wrong store. It does not throw if the store is only down. @throws STORAGE */
   requireLastProof(): void {
     if (this.mismatch) throw this.mismatch;
   }
 
   /**
-   * Reads a file of state that is kept for each address. A file counts as absent only if the store proves itself.
+   * Reads a state file that belongs to one address. Before it reports the file as missing, it checks the store's ID.
    * @throws STORAGE
    */
   async readText(path: string, from: Pick<Files, 'readText'> = this.files): Promise<string | undefined> {
@@ -136,7 +140,7 @@ export class StateStore {
     return text;
   }
 
-  /** Lists a directory of state. It counts as empty only if the store proves itself. @throws STORAGE */
+  /** Lists a state directory. Before it reports the directory as empty, it checks the store's ID. @throws STORAGE */
   async list(directory: string): Promise<FileInfo[]> {
     const found: FileInfo[] = [];
     for await (const file of this.files.walk(directory)) found.push(file);
@@ -146,9 +150,9 @@ export class StateStore {
   }
 
   /**
-   * Reads a followed file again. Believes a change, and above all that the file is gone, only if the store proves itself.
-   * @param seen the last result, which is returned if the file is unchanged
-   * @param good the last good text, if there is one
+   * Reads a polled file again. If the file has changed or is gone, this checks the store's ID before accepting that.
+   * @param seen the previous result, which is returned if the file is unchanged
+   * @param good the last valid text, if there is one
    * @throws STORAGE
    */
   async reload(
@@ -167,9 +171,9 @@ export class StateStore {
   }
 
   /**
-   * Runs a function that writes state. The store is proven before and also afterwards, because a mount may vanish during
-   * the write. From then on the next start expects this store, unless only a key was written.
-   * @throws STORAGE, and what `work` throws
+   * Runs a function that writes state. The store's ID is checked both before and after, because a volume can be
+   * unmounted during the write. Unless only a key was written, the next start then expects this store.
+   * @throws STORAGE, and any error of `work`
    */
   async write<T>(work: (files: Files) => Promise<T>, { isKey }: Pick<StateFile<T>, 'isKey'> = {}): Promise<T> {
     await this.prove();
@@ -180,7 +184,10 @@ export class StateStore {
     return result;
   }
 
-  /** Finds out whether a read has failed because of the store or of the file, and reports it. Returns what to throw. */
+  /**
+   * Finds out whether a failed read is a problem of the whole store or of one file, and reports it. Returns the error
+   * to throw.
+   */
   async explainFailure(path: string, cause: unknown): Promise<unknown> {
     const isReachable = await this.prove().then(
       () => true,
@@ -194,7 +201,7 @@ export class StateStore {
     return error;
   }
 
-  /** Notes what is wrong with a file, or that nothing is. Logs each change once. */
+  /** Records a file's problem, or clears it if `problem` is undefined. Each change is logged once. */
   report(path: string, problem: StateProblem | undefined): void {
     if (this.problems.get(path)?.message === problem?.message) return;
     if (problem) {
@@ -207,13 +214,13 @@ export class StateStore {
     this.count();
   }
 
-  /** Returns one sentence for each problem, from memory. */
+  /** Returns one sentence for each known problem, without reading the store. */
   warnings(): string[] {
     const ofStore = `the store is unreachable, so seal, blocks, tokens and pins stay as they were last read: ${this.failure}`;
     return [...(this.failure ? [ofStore] : []), ...Array.from(this.problems.values(), ({ message }) => message)];
   }
 
-  /** Reads every file now. @throws STORAGE, which names all that are not good */
+  /** Reads every state file now. @throws STORAGE, naming each file that is unreadable or damaged */
   async check(): Promise<void> {
     await this.prove();
     const reads = await Promise.allSettled(Array.from(this.states.values(), (state) => state.read()));
@@ -221,18 +228,25 @@ export class StateStore {
     if (failures.length > 0) throw new LarderError('STORAGE', [...new Set(failures)].join('. '));
   }
 
-  /** Lets this process leave a witness. Commands do not, because they may run as any user on any copy of a store. */
+  /**
+   * Lets this process write the witness file. Commands never do, because any user may run them on any copy of a store.
+   */
   async allowWitness(): Promise<void> {
     this.mayLeaveWitness = true;
     await this.leaveWitness();
   }
 
-  /** Makes sure that the next start expects this store, once it has something to lose. */
+  /**
+   * Once the store has state that could be lost, records its ID outside the store, so that the next start expects it.
+   */
   private async leaveWitness(): Promise<void> {
     if (this.mayLeaveWitness && this.hasContent && this.id !== undefined) await this.witness?.write(this.id);
   }
 
-  /** Looks again for a file that a read has not found. Returns it if it is there after all. @throws STORAGE */
+  /**
+   * Checks the listing for a file that a read did not find. Returns the file if it exists after all.
+   * @throws STORAGE
+   */
   private async confirmAbsence(path: string): Promise<TaggedText | undefined> {
     if (!(await this.files.list(posix.dirname(path))).includes(posix.basename(path))) return undefined;
     const found = await readChanged(this.files, path, undefined);
@@ -240,7 +254,9 @@ export class StateStore {
     throw new LarderError('STORAGE', 'the store lists it, but answers that it does not exist');
   }
 
-  /** Notes the time first if the store is empty, so that every replica that finds the ID also finds the time. */
+  /**
+   * For an empty store, this writes the creation time before the ID, so that a replica that finds the ID finds both.
+   */
   private async createId(): Promise<string> {
     if ((await this.files.list('state')).every((name) => FIRST_FILES.includes(name))) {
       this.createdAt = Date.now();
@@ -254,7 +270,7 @@ export class StateStore {
     this.id ??= remembered;
   }
 
-  /** Goes on waiting for a poll that hangs, because each further one would block another thread. */
+  /** Reports a poll that hangs, but keeps waiting for it, because each new poll would block another thread. */
   private async pollInTime(): Promise<void> {
     const polling = this.poll().then(() => true);
     if (await unlessLate(LONGEST_POLL_MS, polling)) return;
@@ -263,7 +279,7 @@ export class StateStore {
   }
 
   private async poll(): Promise<void> {
-    this.count(); // a store ceases to be new without any event
+    this.count(); // a store stops being new as time passes, so update the metric
     let tags: ReadonlyMap<string, string> | undefined;
     try {
       tags = await this.files.listTags?.('state');

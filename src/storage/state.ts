@@ -6,26 +6,26 @@ import { updateText } from './file-lock.ts';
 import type { Files, TaggedText } from './files.ts';
 import { locateSyntaxError } from './json-syntax.ts';
 
-/** How often a file that looks unchanged is asked for anyway, to learn whether the next start could read it. */
+/** How often a file that looks unchanged is read anyway, to find out whether the next start could still read it. */
 const CONFIRM_EVERY_MS = 300_000;
 const DAMAGED_HINT =
   'correct or restore the file. If you remove it instead, what it held is gone at once: without its seal or blocks, the mirror is open until you set them again';
 
 /** Describes a file that replicas share. */
 export interface StateFile<T> {
-  /** Directly in `state/`, if the changes of other replicas have to arrive within two seconds. */
+  /** Put the file directly in `state/` if other replicas must see changes within two seconds. */
   readonly path: string;
-  /** Has to refuse all that could be misread, such as a misspelled key that limits rights. */
+  /** Must reject anything that could be misread, such as a misspelled key that was meant to limit access. */
   readonly schema: z.ZodType<T>;
-  /** What holds while there is no such file. */
+  /** The value while the file does not exist. */
   readonly initial: T;
-  /** Marks a key that the first start creates. It is plain text, not JSON. */
+  /** True for a secret key that the first start creates. The file is plain text, not JSON. */
   readonly isKey?: boolean;
-  /** Sums a value up for the log, without secrets. By default, the entries of a list are counted. */
+  /** Summarizes a value for the log, without secrets. The default counts the entries of a list. */
   summarize?(value: T): string;
 }
 
-/** What a `State` needs of the `StateStore`, which documents these methods. */
+/** The methods of `StateStore` that a `State` uses. They are documented there. */
 interface StateHome {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   reload(
@@ -40,16 +40,16 @@ interface StateHome {
 
 /**
  * A value in the store that replicas share and that survives restarts. While its file is unreachable, unreadable or
- * damaged, the last good value stays. `StateStore.follow` creates it.
+ * damaged, the last valid value stays in use. Create it with `StateStore.follow`.
  */
 export class State<T> {
-  /** The value stays the same object while the text does not change. Undefined text means that there is no file. */
+  /** The last valid value. It stays the same object until the text changes. `text` is undefined if there is no file. */
   private good: { readonly value: T; readonly text: string | undefined } | undefined;
-  /** What was read last, also if it is damaged. */
+  /** The text that was read last, even if it is damaged. */
   private seen: TaggedText | undefined;
   private readAt = Number.NEGATIVE_INFINITY;
   private failure: unknown;
-  /** Numbers reads and writes, so that a slow read does not bring an older value back. */
+  /** Reads and writes get sequence numbers, so that a slow read cannot restore an older value. */
   private begun = 0;
   private accepted = 0;
   private readonly writes = new Turns();
@@ -59,13 +59,13 @@ export class State<T> {
     readonly file: StateFile<T>,
   ) {}
 
-  /** The last good value; at most two seconds old while the store works. @throws STORAGE unless `isKnown` */
+  /** The last valid value. While the store works, it is at most two seconds old. @throws STORAGE unless `isKnown` */
   get value(): T {
     if (this.good) return this.good.value;
     throw this.failure ?? new LarderError('STORAGE', `${this.file.path} has not been read yet`);
   }
 
-  /** Whether this process has ever read a good value. */
+  /** Whether this process has ever read a valid value. */
   get isKnown(): boolean {
     return this.good !== undefined;
   }
@@ -100,23 +100,24 @@ export class State<T> {
   }
 
   /**
-   * Reads the file unless a listing shows that it is unchanged. Never rejects.
-   * @param tags by path, of the files that are directly in `state/`; undefined when the store has no tags
+   * Reads the file, unless the listing shows that it is unchanged. Never rejects.
+   * @param tags the ETags of the files directly in `state/`, by path, or undefined if the store has no ETags
    */
   async refresh(tags: ReadonlyMap<string, string> | undefined): Promise<void> {
     const { path } = this.file;
     const isInListing = path.lastIndexOf('/') === 'state'.length;
-    // A text that this process has just written has no tag, so the tags alone would not show that its file is gone.
+    // A text that this process has just written has no ETag, so comparing ETags would not reveal that the file is gone.
     const isAsListed = tags?.has(path) ? tags.get(path) === this.seen?.tag : this.seen === undefined;
     const looksUnchanged = tags !== undefined && (!isInListing || isAsListed);
     const isDue = this.seen !== undefined && performance.now() - this.readAt > CONFIRM_EVERY_MS;
-    if (!looksUnchanged || isDue || !this.isGood) await this.read().catch(() => {}); // it is reported
+    if (!looksUnchanged || isDue || !this.isGood) await this.read().catch(() => {}); // `read` has reported the error
   }
 
   /**
-   * Changes the stored value and returns the new one. No update of any replica is lost, and a damaged file stays.
-   * @param change is called once, with the value that is stored now
-   * @throws STORAGE, and what `change` throws
+   * Changes the stored value under a lock, so that no replica's update is lost, and returns the new value. A damaged
+   * file is not overwritten.
+   * @param change called once with the currently stored value
+   * @throws STORAGE, and any error of `change`
    */
   update(change: (value: T) => T): Promise<T> {
     return this.write(async (files) => {
@@ -128,7 +129,7 @@ export class State<T> {
     });
   }
 
-  /** Stores a value in place of whatever is there, also of a damaged file. @throws STORAGE */
+  /** Overwrites the stored value, even if the file is damaged. @throws STORAGE */
   replace(value: T): Promise<T> {
     return this.write(async (files) => {
       const text = this.format(value);
@@ -137,7 +138,10 @@ export class State<T> {
     });
   }
 
-  /** Returns the stored value. If there is no file, the first replica that asks creates it. @throws STORAGE */
+  /**
+   * Returns the stored value. If the file does not exist, the first replica that calls this creates it.
+   * @throws STORAGE
+   */
   async readOrCreate(create: () => NonNullable<T> | Promise<NonNullable<T>>): Promise<NonNullable<T>> {
     const value = await this.read();
     if (this.good?.text !== undefined) return value as NonNullable<T>;
@@ -146,7 +150,7 @@ export class State<T> {
     )) as NonNullable<T>;
   }
 
-  /** Runs one write after the other. @param write returns the text that is stored afterwards */
+  /** Runs writes one at a time. @param write returns the text that the file has afterwards */
   private write(write: (files: Files) => Promise<string>): Promise<T> {
     return this.writes.run(this.file.path, async () => {
       const numbered = async (files: Files) => ({ text: await write(files), number: ++this.begun });
@@ -178,14 +182,14 @@ export class State<T> {
     return this.good.value;
   }
 
-  /** Logs what another process or a hand has changed. */
+  /** Logs a change that another process or a person has made. */
   private logChange(before: T, after: T): void {
     const { path, summarize = countEntries } = this.file;
     const [from, to] = [summarize(before), summarize(after)];
     this.store.logger.info(`${path} has changed${from === to ? '' : ` from ${from} to ${to}`}`);
   }
 
-  /** Refuses a value that could not be read again. */
+  /** Serializes a value, and throws if the schema would reject it when it is read back. */
   private format(value: T): string {
     const text = this.file.isKey ? `${value}` : JSON.stringify(value);
     const checked = this.file.schema.safeParse(this.file.isKey ? text : JSON.parse(text));
@@ -200,20 +204,20 @@ export class State<T> {
   }
 }
 
-/** Reads JSON that cannot be made again. @throws STORAGE, which says where it is damaged */
+/** Parses stored JSON that Larder cannot recreate. @throws STORAGE, which says where the file is damaged */
 export function parseStored<T>(path: string, schema: z.ZodType<T>, text: string, hint = DAMAGED_HINT): T {
   const source = text.replace(/^\uFEFF/, '');
   let json: unknown;
   try {
     json = JSON.parse(source);
   } catch {
-    // Without the parser's message, which quotes the text and so perhaps a key.
+    // Leave out the parser's message, because it quotes the text, which may contain a secret.
     throw damaged(path, text.trim() === '' ? 'it is empty' : `it is not JSON at ${locateSyntaxError(source)}`, hint);
   }
   return check(path, schema, json, hint);
 }
 
-/** Returns the schema of a text that a function accepts without throwing. */
+/** Returns a schema that accepts a string if `parse` does not throw for it. */
 export function textAcceptedBy(parse: (text: string) => unknown): z.ZodType<string> {
   return z.string().superRefine((text, context) => {
     try {

@@ -11,19 +11,21 @@ export interface StoredFile {
   readonly hashPath: string;
   /** In bytes. */
   readonly size: number;
-  /** When a client last had it, or else when it was stored, in milliseconds since the epoch. */
+  /** When a client last downloaded the file, or else when it was stored, in milliseconds since the epoch. */
   readonly usedAt: number;
   readonly platform?: Platform | undefined;
-  /** What it belongs to. Modules may share a package, and a package whose records are gone belongs to nothing. */
+  /**
+   * The versions that use this file. Modules can share a package. The list is empty if a package's records are gone.
+   */
   readonly contents: readonly Content[];
 }
 
 /**
- * Lists what is stored of one kind, by its layout. A kind needs a subclass only if the path of a file does not tell what
- * the file belongs to. Every asynchronous method throws STORAGE.
+ * Lists the stored files of one kind, using its layout. A kind needs a subclass only if a file's path does not show
+ * which versions the file belongs to. Every asynchronous method throws STORAGE.
  */
 export class StoredFiles {
-  /** Whether `listIn` gives the same result for the same listing, so that callers may keep it. */
+  /** Whether the result of `listIn` depends only on the listing, so that callers may cache it. */
   readonly isSelfContained: boolean = true;
 
   constructor(
@@ -55,7 +57,7 @@ export class StoredFiles {
     return Math.min(artifacts, 1);
   }
 
-  /** Lists the files that hold what an origin has said about a version. */
+  /** Lists the records, which hold an origin's metadata for each version. */
   async listRecords(): Promise<(Content & { path: string })[]> {
     const records: (Content & { path: string })[] = [];
     for (const [directory] of await this.listDirectories()) {
@@ -68,12 +70,15 @@ export class StoredFiles {
     return records;
   }
 
-  /** Lists the versions that are bound to their first content by something else than a record. Only `purge --rebind` ends that. */
+  /**
+   * Lists the versions that are bound to their first content by something other than a record. Only `purge --rebind`
+   * removes such a binding.
+   */
   async listBound(): Promise<Content[]> {
     return [];
   }
 
-  /** @param _versions some of those from `listBound` */
+  /** @param _versions some of the versions that `listBound` returned */
   async unbind(_versions: readonly Content[]): Promise<void> {}
 
   /** Returns undefined unless the listing has an artifact with this name. */
@@ -100,8 +105,8 @@ export async function listStoredFiles(kinds: readonly StoredFiles[]): Promise<St
 }
 
 /**
- * Removes artifacts. Each hash file goes first, so that none is left to vouch for other bytes. Downloads under way can
- * finish.
+ * Removes artifacts. Each hash file is removed first, so that a leftover hash file cannot mark a later file as
+ * verified. Downloads in progress can finish.
  * @throws STORAGE
  */
 export function removeStored(catalog: Catalog, files: readonly StoredFile[]): Promise<void> {

@@ -5,14 +5,14 @@ import type { Logger } from '../logger.ts';
 import { updateText } from './file-lock.ts';
 import type { Files } from './files.ts';
 
-/** How long a reader, or a process that stops, waits for its counts to be written. */
+/** How long `read`, or a process that is stopping, waits for the counts to be written. */
 const FLUSH_WAIT_MS = 2_000;
 
 /** Times are in milliseconds since the epoch. */
 export interface Counts<Key> {
-  /** No row that was counted after this time has been dropped. */
+  /** The counts are complete from this time on. Older rows may have been dropped. */
   readonly since: number;
-  /** The latest first. */
+  /** The most recently counted row comes first. */
   readonly rows: readonly Row<Key>[];
 }
 type Row<Key> = readonly [key: Key, count: number, lastAt: number];
@@ -23,22 +23,22 @@ const isRow = (row: unknown): boolean =>
 const fileSchema = z.object({ since: z.number(), rows: z.array(z.custom(isRow)) });
 
 interface TallyOptions {
-  /** Beyond this, the rows that were counted longest ago are dropped. */
+  /** If there are more rows, the least recently counted rows are dropped. */
   readonly maxRows: number;
   readonly maxAgeMs?: number;
-  /** Adds what is counted elsewhere, before each write. */
+  /** Called before each write, to add counts that are kept elsewhere. */
   readonly collect?: () => void;
 }
 
 /** Counts in memory, and adds the counts in batches to one file that replicas share. A crash loses the last batch. */
 export class Tally<Key extends readonly (string | number)[]> {
   private readonly pending = new Map<string, Row<Key>>();
-  /** Takes `pending` when it is full, so that memory stays bounded between writes. */
+  /** When `pending` is full, its rows are merged into this, so that memory stays bounded between writes. */
   private overflow: Counts<Key> = NONE;
-  /** What is being written, or could not be. */
+  /** The counts that are being written, or that the last write failed to store. */
   private batch: Counts<Key> = NONE;
   private readonly writeAgain = nextRunOf(() => this.write());
-  /** Where the counts begin if the file is missing or damaged. */
+  /** The start time to report if the file is missing or damaged. */
   private emptySince = Date.now();
 
   constructor(
@@ -58,14 +58,14 @@ export class Tally<Key extends readonly (string | number)[]> {
     if (this.pending.size > this.options.maxRows) this.overflow = this.takePending();
   }
 
-  /** Returns the counts of all replicas; those of the others are up to 30 s old. @throws STORAGE */
+  /** Returns the counts of all replicas. The counts of other replicas are up to 30 s old. @throws STORAGE */
   async read(): Promise<Counts<Key>> {
     await this.flush();
     const unwritten = [this.batch, this.overflow, { since: 0, rows: [...this.pending.values()] }];
     return this.merge(this.parse(await this.files.readText(this.path)), ...unwritten);
   }
 
-  /** Writes what was counted. What cannot be written is kept for the next time. */
+  /** Writes the pending counts. If the write fails, they are kept for the next attempt. */
   async flush(): Promise<void> {
     await unlessLate(FLUSH_WAIT_MS, this.writeInTurn()).catch((error) => {
       this.logger.warn('counts could not be written', { path: this.path, error });

@@ -6,14 +6,14 @@ import type { Config } from '../settings/schema.ts';
 import { DiskFiles } from './files.ts';
 
 /**
- * A file outside the store with the store's ID. Without it, a start could not tell the empty directory below a missing
- * mount from a new store.
+ * A file outside the store that records the store's ID. Without it, Larder could not tell at startup whether an empty
+ * directory is a new store or a volume that failed to mount.
  */
 export class Witness {
   private readonly files: DiskFiles;
   private writing: Promise<void> | undefined;
 
-  /** @param name how messages name the file; clients may see them, so it has no local path */
+  /** @param name the file's name in messages. Clients may see them, so it must not contain a local path */
   constructor(
     directory: string,
     private readonly file: string,
@@ -23,12 +23,15 @@ export class Witness {
     this.files = new DiskFiles(directory, directory);
   }
 
-  /** Returns undefined when there is none, or no place for one, as in a service without a home directory. */
+  /**
+   * Returns the recorded ID, or undefined if the file is missing or unreadable, as for a service without a home
+   * directory.
+   */
   async read(): Promise<string | undefined> {
     return (await this.files.readText(this.file).catch(() => undefined))?.trim();
   }
 
-  /** Writes once for each process. Never rejects. */
+  /** Records the ID, at most once per process. Never rejects. */
   write(id: string): Promise<void> {
     const write = async (): Promise<void> => {
       if ((await this.read()) !== id) await this.files.writeText(this.file, id);
@@ -41,7 +44,9 @@ export class Witness {
   }
 }
 
-/** Returns the witness of a bucket, which is in the data directory, or that of a data directory, which is in the home. */
+/**
+ * Returns the store's witness. For a bucket it is in the data directory; for a data directory it is in the user's home.
+ */
 export function witnessOf(
   { data, s3 }: Pick<Config, 'data' | 's3'>,
   variables: NodeJS.ProcessEnv,
