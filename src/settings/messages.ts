@@ -44,6 +44,8 @@ function explainType(expected: string, input: unknown, path: readonly PropertyKe
   if (input === null) return 'has no value; give it one, or remove the line';
   if (expected === 'array')
     return isTree(input) ? 'must be a list; begin each entry with "- "' : 'must be a list, such as [a, b]';
+  if (expected === 'string' && isTree(input) && Object.keys(input)[0]?.startsWith('{'))
+    return `this is a template that nothing has filled in; write the value, or \${NAME} for an environment variable`;
   if (expected === 'string')
     return Array.isArray(input) ? 'must be a single value, not a list' : 'must be text; put the value in quotes';
   if (expected !== 'object' && expected !== 'record') return `must be ${TYPES[expected] ?? expected}`;
@@ -58,7 +60,8 @@ function explainType(expected: string, input: unknown, path: readonly PropertyKe
     return 'must be a map; write each setting under it as "NAME: VALUE", with a space after the colon';
   const names = listNames(path);
   if (names.length === 0) return 'must be a map; write each entry as "NAME: {}" on an indented line';
-  return `must be a map; write {} for the defaults, or put the value under one of ${names.join(', ')}`;
+  if (input === true) return 'must be a map; write {} to use the defaults';
+  return `must be a map; put the value under one of ${names.join(', ')}`;
 }
 
 function explainChoice(input: unknown, values: readonly unknown[]): string {

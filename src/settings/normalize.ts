@@ -84,7 +84,8 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
   if (unset.length > 0) return substituteFor(shapes);
 
   const text = written.replace(VARIABLE, (_, name) => env[name] ?? '');
-  if (text !== '' && isPath) return resolvePath(text, path, context);
+  if (text === '' && isPath) warn(path, 'this path is empty; give it a value, or remove the line');
+  else if (isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
     return Number(text);
   if (allows(shapes, 'boolean') && /^(?:true|false)$/i.test(text)) return text.toLowerCase() === 'true';

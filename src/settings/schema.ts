@@ -22,7 +22,7 @@ const parsed = (parse: (text: string) => string) =>
     try {
       return parse(text);
     } catch (error) {
-      context.addIssue((error as Error).message);
+      context.addIssue(explain(error));
       return z.NEVER;
     }
   });
@@ -30,7 +30,13 @@ const hostname = parsed(parseHostname).meta({ format: 'hostname' });
 const addressRange = parsed((text) => parseAddressRange(text) && text).meta({ format: 'ip-range' });
 const platforms = z.array(parsed(parsePlatform)).min(1, 'name a platform, such as linux_amd64');
 const cron = parsed((text) => {
-  if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
+  try {
+    if (new Cron(text, { mode: '5-part' }).nextRun() === null) throw new Error('this time never comes');
+  } catch (error) {
+    throw new Error(
+      `${explain(error).replace(/^CronPattern: |, exactly five.*/g, '')}; write five fields, such as "30 2 * * 1-5"`,
+    );
+  }
   return text;
 });
 /** The loader makes settings with the formats `path` and `file` absolute. */
@@ -63,7 +69,14 @@ const redis = z
 
 const s3 = z
   .strictObject({
-    bucket: z.string().min(1).nullable(),
+    bucket: z
+      .string()
+      .min(1)
+      .refine(
+        (name) => !name.includes('://'),
+        "write only the bucket's name; a path goes into s3.prefix, and a URL into s3.endpoint",
+      )
+      .nullable(),
     prefix: z.string(),
     endpoint: z.url({ protocol: /^https?$/ }).nullable(),
     region: z.string().nullable(),

@@ -3,21 +3,32 @@
 import { distance } from 'fastest-levenshtein';
 import { ANY_ITEM, ANY_KEY, formatSetting, listNames, listSettings, shapesAt } from './shapes.ts';
 
-/** Names that people know from other programs, matched against the simplified key. */
+/** Settings that people know from other programs, matched against the whole path in lower case, without `_` and `-`. */
 const ADVICE = [
   [
-    /^(?:https?|no|egress)?proxy(?:url)?$/,
+    /(?:^|\.)(?:https?|no|egress)?proxy(?:url)?$/,
     'for an egress proxy, set the variables HTTPS_PROXY and NO_PROXY; for a reverse proxy, set publicUrl and trustedProxies',
   ],
-  [/^admintoken$/, 'set the variable LARDER_ADMIN_TOKEN, or add a token with roles: [read, admin] to access.tokens'],
   [
-    /^(?:insecure|(?:insecure|tls)?skip(?:tls)?verify|verify(?:ssl|tls))$/,
+    /(?:^|\.)admintoken$/,
+    'set the variable LARDER_ADMIN_TOKEN, or add a token with roles: [read, admin] to access.tokens',
+  ],
+  [
+    /(?:^|\.)(?:insecure|(?:insecure|tls)?skip(?:tls)?verify|verify(?:ssl|tls))$/,
     "Larder always verifies certificates; set ca for the host to its CA's PEM file",
   ],
   [
     /^(?:storage|cache|(?:data|cache)(?:dir|directory|path))$/,
     'set data for the directory, limits.disk for its size, or s3 for a bucket',
   ],
+  [/^(?:tls\.)?ca$/, 'set ca on the host that needs it, or the variable NODE_EXTRA_CA_CERTS for all hosts'],
+  [/^token$/, 'put a token for clients into access.tokens, and a token for an upstream under its host'],
+  [
+    /^redis\.(?:host|port|user|username|password|db|database|tls)$/,
+    'put it into redis.url, as in redis://USER:PASSWORD@HOST:PORT/DATABASE',
+  ],
+  [/^(?:upstreams\.hosts|git)\..+\.port$/, "write the port in the host's name, as in host.corp.example:8443"],
+  [/^git\..+\.credentials$/, 'write token or tokenFile directly under the git host'],
 ] as const;
 
 /** Other words for a setting's name. They are suggested where that setting exists. */
@@ -31,6 +42,7 @@ const SYNONYMS: Record<string, readonly string[]> = {
   listen: ['server'],
   login: ['oidc', 'sso'],
   publicUrl: ['url', 'baseurl', 'externalurl'],
+  secretAccessKey: ['secretkey'],
   tls: ['ssl', 'https'],
   token: ['password'],
   upstreams: ['registries'],
@@ -50,20 +62,24 @@ export function explainUnknown(parent: readonly PropertyKey[], key: string): str
   if (/^[\w-]+(?:\.[\w-]+)+(?::\d+)?$/.test(key) && ['', 'upstreams'].includes(parent.join('.')))
     return 'unknown setting here; move a registry under upstreams.hosts, and a git host under git';
 
+  const [, advice] = ADVICE.find(([pattern]) => pattern.test(simplify([...parent, key].join('.')))) ?? [];
+  if (advice) return `unknown setting; ${advice}`;
+
   const simple = simplify(key);
   const isSame = (name: string): boolean => simplify(name) === simple;
   const isSynonym = (name: string): boolean => isSame(name) || (SYNONYMS[name]?.includes(simple) ?? false);
   const sibling = names.find(isSynonym) ?? findSimilar(key, names, 1);
   if (sibling) return `unknown setting; did you mean ${sibling}?`;
-  const advice = ADVICE.find(([pattern]) => pattern.test(simple))?.[1];
-  if (advice && parent.length === 0) return `unknown setting; ${advice}`;
 
-  const places = findNearest(parent, (path) => isSame(path.at(-1) ?? '') || simplify(path.join('')) === simple);
-  if (places) return `unknown setting here; move it to ${places}`;
-  if (advice) return `unknown setting; ${advice}`;
+  const place = findNearest(parent, (path) => isSame(path.at(-1) ?? '') || simplify(path.join('')) === simple);
+  if (place) return `unknown setting here; move it to ${place}`;
   const similar = findSimilar(key, names) ?? names.find((name) => sharesStart(simple, simplify(name)));
   const guess =
-    similar ?? findNearest(parent, (path) => isSynonym(path.at(-1) ?? '') || !!findSimilar(key, path.slice(-1), 1));
+    similar ??
+    findNearest(
+      parent,
+      (path) => isSynonym(path.at(-1) ?? '') || (key.length > 3 && !!findSimilar(key, path.slice(-1), 1)),
+    );
   if (guess) return `unknown setting; did you mean ${guess}?`;
   return `unknown setting; the settings here are ${names.join(', ')} (docs/settings.md)`;
 }
@@ -89,7 +105,10 @@ function sharesStart(a: string, b: string): boolean {
   return Math.min(a.length, b.length) >= 3 && (a.startsWith(b) || b.startsWith(a));
 }
 
-/** Names the matching settings that are nearest to the place where the user wrote the key. */
+/**
+ * Names the matching settings that are nearest to the place where the user wrote the key. A setting inside another section
+ * is left out: `log.file` has nothing to do with `warm.schedules[].file`.
+ */
 function findNearest(parent: readonly PropertyKey[], matches: (path: string[]) => boolean): string | undefined {
   const countSteps = (path: string[]): number => {
     const differs = (key: string, index: number): boolean =>
@@ -97,7 +116,8 @@ function findNearest(parent: readonly PropertyKey[], matches: (path: string[]) =
     const shared = path.findIndex(differs);
     return shared < 0 ? parent.length - path.length + 2 : parent.length + path.length - 2 * shared;
   };
-  const found = listSettings().filter(matches);
+  const isRelated = (path: string[]): boolean => parent.length === 0 || path.length === 1 || path[0] === parent[0];
+  const found = listSettings().filter((path) => isRelated(path) && matches(path));
   const fewest = Math.min(...found.map(countSteps));
   const nearest = found.filter((path) => countSteps(path) === fewest);
   return nearest.slice(0, 4).map(formatSetting).join(' or ') || undefined;

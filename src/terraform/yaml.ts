@@ -35,14 +35,16 @@ export class YamlFile {
     const report = (offset: number, message: string): void => {
       this.problems.push({ file, line: this.lines.linePos(offset).line, message });
     };
-    const options = { lineCounter: this.lines, prettyErrors: false, merge: true, schema };
+    const options = { lineCounter: this.lines, prettyErrors: false, merge: true, schema, logLevel: 'error' as const };
     const source = text.replace(/\r\n?/g, '\n');
     this.document = parseDocument(hasVariables ? hideBraces(source) : source, options);
 
-    const pastedSpace = /^[ -]*(?:[\w.:]+:)?\u00A0/m.exec(source);
+    const pastedSpace = /^[ -]*(?:[\w.:]+:|[\w.]+(?=\u00A0+:))?\u00A0/m.exec(source);
     if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
     const [error] = [...this.document.errors, ...this.document.warnings]; // later errors mostly follow from the first
-    if (error) report(error.pos[0], describeError(error, source));
+    const unclosed = error && findUnclosed(this.document, source);
+    if (unclosed) report(unclosed.offset, `the ${unclosed.opener} in this line is not closed; add ${unclosed.closer}`);
+    else if (error && !pastedSpace) report(error.pos[0], describeError(error, source));
     visit(this.document, {
       Alias: (_, node) => {
         if (!error && !node.resolve(this.document)) report(node.range?.[0] ?? 0, NEEDS_QUOTES);
@@ -102,7 +104,30 @@ const MESSAGES: Record<string, string> = {
   MULTIPLE_DOCS: 'a second document begins here; remove the ---',
 };
 
+const CLOSERS: Record<string, string> = { '"': '"', "'": "'", '[': ']', '{': '}' };
+
+/** Finds the innermost quote or bracket that is never closed. The parser reports it only where it gives up, lines later. */
+function findUnclosed(
+  document: Document,
+  source: string,
+): { offset: number; opener: string; closer: string } | undefined {
+  if (!/^Missing closing|^Flow .* end with/.test(document.errors[0]?.message ?? '')) return undefined;
+  let found: ReturnType<typeof findUnclosed>;
+  visit(document, {
+    Value: (_, node) => {
+      const [offset = 0, end = 0] = node.range ?? [];
+      const text = source.slice(offset, end).trimEnd();
+      const [opener = ''] = text;
+      const closer = CLOSERS[opener];
+      const isDelimited = isScalar(node) || node.flow;
+      if (closer && isDelimited && !text.endsWith(closer)) found = { offset, opener, closer };
+    },
+  });
+  return found;
+}
+
 function describeError({ code, message, pos: [offset] }: YAMLError, source: string): string {
+  if (source.startsWith('```', offset)) return 'this line is the fence of a Markdown code block; remove it';
   // YAML reads the `{name}` of `{name}/v{version}` as a map, and then does not expect the rest.
   if (code === 'UNEXPECTED_TOKEN' && /^\}[\w/.{-]/.test(source.slice(offset - 1, offset + 1))) return NEEDS_QUOTES;
   if (/same column|Implicit map keys|block sequence as an implicit/.test(message)) return BAD_INDENTATION;

@@ -78,9 +78,41 @@ test.for([
   ],
   [`tls:\n  cert: ${cert}`, '1: tls.key: is missing; add it'],
   ['tls:\n  mode: file', '2: tls.mode: must be one of selfsigned, files, off; did you mean files?'],
-  ['tls: off', '1: tls: must be a map; write {} for the defaults, or put the value under one of mode, cert, key'],
+  ['tls: off', '1: tls: must be a map; put the value under one of mode, cert, key'],
   ['log:\n  level: INFO', '2: log.level: must be one of debug, info, warn, error; did you mean info?'],
   ['access:\n  anonymous: false', '2: access.anonymous: must be one of read, none'],
+  [
+    'redis:\n  host: a.example',
+    '2: redis.host: unknown setting; put it into redis.url, as in redis://USER:PASSWORD@HOST:PORT/DATABASE',
+  ],
+  [
+    'log:\n  file: a.log',
+    '2: log.file: unknown setting; the settings here are level, format, audit (docs/settings.md)',
+  ],
+  [
+    `${HOST}      port: 8443`,
+    "4: upstreams.hosts.a.example.port: unknown setting; write the port in the host's name, as in host.corp.example:8443",
+  ],
+  [
+    's3:\n  bucket: s3://b/p',
+    "2: s3.bucket: write only the bucket's name; a path goes into s3.prefix, and a URL into s3.endpoint",
+  ],
+  [
+    'warm:\n  platforms: [linux/amd64]',
+    '2: warm.platforms.0: "linux/amd64" is not a valid platform; write it like linux_amd64',
+  ],
+  [
+    `warm:\n  schedules: [{ file: ${cert}, cron: daily }]`,
+    `2: warm.schedules.0.cron: invalid configuration format ('daily'); write five fields, such as "30 2 * * 1-5"`,
+  ],
+  [
+    'github:\n  token: {{ .Values.token }}',
+    `2: github.token: this is a template that nothing has filled in; write the value, or \${NAME} for an environment variable`,
+  ],
+  ['github:\n  token: "hunter2\nsealed: true\n', '2: the " in this line is not closed; add "'],
+  ['trustedProxies: [10.0.0.7\nsealed: true\n', '1: the [ in this line is not closed; add ]'],
+  ['```yaml\nsealed: true\n```', '1: this line is the fence of a Markdown code block; remove it'],
+  ['sealed:\u00A0true\ndata: a', '1: this line has a no-break space; replace it with a plain one'],
   ['sealed: yes', '1: sealed: must be true or false'],
   [
     'publicUrl: larder.corp.example',
