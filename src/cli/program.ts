@@ -1,4 +1,4 @@
-import { type Command, CommanderError } from 'commander';
+import { type Command, CommanderError, Option } from 'commander';
 import type { Environment } from '../environment.ts';
 import { explain, ProblemList } from '../errors.ts';
 import { allowCommand } from './allow.ts';
@@ -8,6 +8,7 @@ import { completionCommand } from './completion.ts';
 import { doctorCommand } from './doctor.ts';
 import { upgradeCommands } from './earlier-flags.ts';
 import { exportCommand } from './export.ts';
+import { describeFileError } from './file-errors.ts';
 import { gapsCommand } from './gaps.ts';
 import { hashCommand } from './hash.ts';
 import { HELP_LAYOUT, section } from './help.ts';
@@ -72,6 +73,8 @@ export function createProgram(environment: Environment): Command {
     for (const command of commands) program.addCommand(command.copyInheritedSettings(program));
   }
   program.helpCommand('help [command]', 'Show the help of a command.');
+  // These commands list by default, and take --list because block, allow and pin do.
+  for (const command of [jobsCommand, tokensCommand]) command.addOption(new Option('--list').hideHelp());
   upgradeCommands(program);
   return program;
 }
@@ -93,6 +96,7 @@ export async function runProgram(program: Command, argv: readonly string[]): Pro
 
 function describe(error: NodeJS.ErrnoException): string[] {
   if (error instanceof ProblemList) return [`larder: ${error.title}`, ...error.problems.map((line) => `  ${line}`)];
+  if (error.path && error.syscall) return [`larder: ${error.path}: ${describeFileError(error.code)}`];
   // An error without a code is a fault of the program, whose report needs the stack.
   const frames = error.code
     ? []

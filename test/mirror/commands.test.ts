@@ -1,12 +1,12 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, inject, test } from 'vitest';
 import { runCommand, startInProcess } from '../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';
 import { startProxy } from '../support/proxy.ts';
 import { over, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';
+import { atTerminal } from '../support/terminal.ts';
 
 const registry = await startRegistry();
 const larder = await startInProcess({ registry });
@@ -106,20 +106,6 @@ describe('a new store', () => {
   const warm = (data: string) =>
     runCommand(['warm', temporaryDirectory()], { LARDER_DATA: data, LARDER_SEALED: 'true' });
 
-  /** Makes the process look as if a person answered at a terminal. Returns what they are shown. */
-  function answer(line: string) {
-    const input = Object.assign(Readable.from([line]), { isTTY: true });
-    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-    const stdin = vi.spyOn(process, 'stdin', 'get').mockReturnValue(input);
-    const { isTTY } = process.stderr;
-    process.stderr.isTTY = true;
-    onTestFinished(() => {
-      process.stderr.isTTY = isTTY;
-      for (const spy of [write, stdin]) spy.mockRestore();
-    });
-    return write;
-  }
-
   test('is created for a script with a warning, and the next verdict names it first', async () => {
     const data = join(temporaryDirectory(), 'data');
     expect((await warm(data)).output).toContain(
@@ -134,11 +120,9 @@ describe('a new store', () => {
     { line: 'y\n', isCreated: true },
   ])('is created at a terminal only after a yes: $isCreated', async ({ line, isCreated }) => {
     const data = join(temporaryDirectory(), 'data');
-    const shown = answer(line);
+    const shown = atTerminal(line);
     await warm(data);
-    expect(shown).toHaveBeenCalledWith(
-      expect.stringContaining(`there is no store in ${data}, and you have not named a mirror`),
-    );
+    expect(shown()).toEqual(expect.stringContaining(`there is no store in ${data}, and you have not named a mirror`));
     expect(existsSync(data)).toBe(isCreated);
   });
 });

@@ -12,6 +12,7 @@ export const PROGRAMS = {
   'dbus-daemon': apt('dbus'),
   'docker-compose': conda('docker-compose'),
   etcd: conda('etcd'),
+  fish: apt('fish'),
   'git-lfs': apt('git-lfs'),
   gpg: apt('gnupg'),
   helm: conda('kubernetes-helm'),
@@ -34,5 +35,6 @@ export const PROGRAMS = {
   tflint: conda('tflint'),
   tofu: conda('opentofu'),
   xz: apt('xz-utils'),
+  zsh: apt('zsh'),
 };
 export type Program = keyof typeof PROGRAMS;
