@@ -30,7 +30,7 @@ const PATH_NAME = /\b(?:files?|paths?|directory|manifest)\b/;
 const WRITERS = { bash: writeBash, zsh: writeZsh, fish: writeFish };
 
 export const completionCommand = new Subcommand('completion <shell>', {
-  summary: 'Print a script that completes commands and options in your shell.',
+  summary: 'Print a completion script for bash, zsh or fish.',
   details: 'Put the line for your shell into ~/.bashrc, ~/.zshrc (after compinit) or ~/.config/fish/config.fish.',
   arguments: { shell: 'your shell' },
   examples: ['eval "$(larder completion bash)"', 'eval "$(larder completion zsh)"', 'larder completion fish | source'],
@@ -95,7 +95,8 @@ function writeZsh(entries: readonly Entry[]): string[] {
       (name) => `*${name}[${description.replace(/[[\]:\\]/g, '\\$&')}]${values ? `:value:${offer(values)}` : ''}`,
     );
   const writeEntry = ({ names, flags, values }: Entry): string => {
-    const specs = [...flags.flatMap(writeFlag), `*:argument:${offer(values)}`];
+    // An argument with nothing to offer would keep zsh from offering the options.
+    const specs = [...flags.flatMap(writeFlag), ...(values.length > 0 ? [`*:argument:${offer(values)}`] : [])];
     return `    ${names.join('|')}) _arguments ${specs.map(quoteForSh).join(' ')} ;;`;
   };
   return [

@@ -19,8 +19,8 @@ const STALLED_AFTER_MINUTES = 5;
 export const jobsCommand: Command = serverCommand<{ wait?: true; cancel?: true }>(
   'jobs [id]',
   {
-    summary: 'List the jobs of warm and verify, or show, wait for or cancel a job.',
-    details: 'With the role warm, you see only your own jobs.',
+    summary: 'List jobs, or show, wait for or cancel a job.',
+    details: 'Each run of warm or verify is a job. With the role warm, you see only your own jobs.',
     arguments: { id: 'as larder warm --detach or POST /admin/warm returned it' },
     examples: ['larder jobs', 'larder jobs 20260301093000000-5f3a9c1e --wait'],
     exitsWith1: 'the job has failed, was cancelled or is still running; with --cancel, it had already ended',

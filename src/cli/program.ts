@@ -48,14 +48,14 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
 };
 
 const FIRST_STEPS = [
-  'larder serve         start a mirror; it prints how to connect OpenTofu and Terraform',
-  'larder login URL     or sign in to a mirror that is already running,',
-  'larder warm .        and cache what the project in this directory needs',
+  'larder serve      Start a mirror. It prints how to connect your machine.',
+  'larder login URL  Sign in to a running mirror, for all other commands.',
+  'larder warm .     Cache what the project in this directory needs.',
 ];
 
 const LEARN_MORE = [
   'Run larder COMMAND --help for the options and examples of a command.',
-  'Every mirror serves the manual: open its address in a browser and choose Manual.',
+  "For the manual, open your mirror's address in a browser and choose Manual.",
 ];
 
 export function createProgram(environment: Environment): Command {

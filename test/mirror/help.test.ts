@@ -86,7 +86,7 @@ test('every example in the help works, with a token that has only the role which
         .replace('registry.corp.example', 'registry.example.test')
         .replace(/\d{17}-\w+/, id);
       const args = Array.from(line.matchAll(/'([^']*)'|\S+/g), ([word, quoted]) => quoted ?? word);
-      if (command.name() === 'serve') args.push('--check'); // or it would not return
+      if (command.name() === 'serve' && !args.includes('--check')) args.push('--check'); // or it would not return
       const LARDER_TOKEN = tokens[command.about.role ?? 'admin'];
       const { exitCode, output } = await larder.command(args, larder.url, { LARDER_TOKEN });
       // Nothing has been unused for 90 days, so that purge finds nothing.
