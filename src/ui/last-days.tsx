@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import type { Day } from '../activity/days.ts';
 import type { MostUsed, Outdated, Overview } from '../inventory/overview.ts';
 import { useData } from './api.ts';
-import { Address, bytes, Loading, Time } from './components.tsx';
+import { bytes, Loading, Time } from './components.tsx';
 import { Figure, HitRate } from './figure.tsx';
 import { linkTo } from './page.ts';
 import { type Column, FilteredTable, Table } from './table.tsx';
@@ -81,7 +81,11 @@ function MostUsedTable({ noun, items }: { noun: string; items: readonly MostUsed
 }
 
 const OUTDATED_COLUMNS: Column<Outdated>[] = [
-  { name: 'Name', cell: (row) => <Address {...row} /> },
+  {
+    name: 'Name',
+    cell: ({ kind, address, version }) =>
+      kind === 'repository' ? address : <a href={linkTo(address, version)}>{shorten(address)}</a>,
+  },
   {
     name: 'Version',
     type: 'short',

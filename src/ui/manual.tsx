@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { withQuery } from './api.ts';
 import { Failure, Loading } from './components.tsx';
 import { fileOf, followLink, isPage, readMenu } from './manual-menu.ts';
@@ -13,8 +13,9 @@ const IMAGE = /^!\[.*\)$/gm;
 /** From this width the menu is beside the page, as in operate.css. */
 const WIDE = '(min-width: 70rem)';
 
-/** Each link mounts the page anew. With the files kept here, the menu does not disappear meanwhile. */
+/** Each link mounts the page anew. With its files and its position kept here, the menu stays as it is. */
 const loaded = new Map<string, string>();
+let menuScrollTop = 0;
 
 /** Shows the documents of this release, which the build copies, so that they can be read without the internet. */
 export function Manual({ id }: PageProps): VNode {
@@ -44,13 +45,18 @@ function Menu({ current }: { current: string }): VNode {
       query.onchange = null;
     };
   }, []);
+  const menu = useRef<HTMLDetailsElement>(null);
+  useLayoutEffect(() => menu.current?.scrollTo(0, menuScrollTop), []);
+  const keepPosition = (): void => {
+    menuScrollTop = menu.current?.scrollTop ?? 0;
+  };
   const link = ({ title, page }: { title: string; page: string }): VNode => (
     <a key={page} href={`#/manual/${page}`} aria-current={page === current ? 'page' : undefined}>
       {title}
     </a>
   );
   return (
-    <details open={isWide}>
+    <details ref={menu} open={isWide} onScroll={keepPosition}>
       <summary>Contents</summary>
       <nav aria-label="Manual">
         {link({ title: 'About Larder', page: 'README' })}

@@ -15,6 +15,7 @@ type Host = Status['registries'][number];
 const TROUBLE_MS = 600_000;
 
 const troubleAt = ({ lastTrouble }: Host): number => Date.parse(lastTrouble?.at ?? '') || 0;
+const isInTrouble = (host: Host): boolean => troubleAt(host) >= Date.now() - TROUBLE_MS;
 
 const HOST_COLUMNS: Column<Host>[] = [
   { name: 'Host', type: 'short', cell: ({ hostname }) => hostname },
@@ -22,7 +23,7 @@ const HOST_COLUMNS: Column<Host>[] = [
     name: 'State',
     type: 'short',
     cell: (host) => {
-      if (troubleAt(host) >= Date.now() - TROUBLE_MS) return <span class="tag bad">in trouble</span>;
+      if (isInTrouble(host)) return <span class="tag bad">in trouble</span>;
       if (host.isAsked === false) return <span class="tag">not asked yet</span>;
       return <span class="tag good">no trouble</span>;
     },
@@ -38,6 +39,8 @@ export function Overview(): VNode {
   if (!value) return <Loading error={error} />;
   const { registries, otherHosts = [], sealed, store, stored, traffic, unknown = [], warnings } = value;
   const others = otherHosts.map((host) => ({ ...host, hostname: `${host.hostname} (${host.serves})` }));
+  const hosts = [...registries, ...others].sort((a, b) => troubleAt(b) - troubleAt(a));
+  const failing = hosts.filter(isInTrouble).map(({ hostname }) => hostname);
   const sum = (key: Exclude<keyof Minute, 'time'>) => traffic.reduce((total, minute) => total + minute[key], 0);
   return (
     <>
@@ -46,6 +49,11 @@ export function Overview(): VNode {
       {[...warnings, ...(store?.announcement ? [store.announcement] : [])].map((warning) => (
         <Failure key={warning} message={warning} />
       ))}
+      {failing.length > 0 && (
+        <p class="notice warning">
+          Requests to {failing.join(', ')} have been slow or have failed in the last ten minutes. See Hosts below.
+        </p>
+      )}
       {sealed && (
         <p class="notice">
           The mirror is <a href="#/seal">sealed</a>: no registry is asked.
@@ -67,7 +75,9 @@ export function Overview(): VNode {
         <>
           <dl>
             <HitRate hits={sum('hits')} misses={sum('misses')} />
-            <Figure name="Sent to clients" value={bytes(sum('servedBytes'))} />
+            <Figure name="Sent to clients" value={bytes(sum('servedBytes'))}>
+              including git and metadata
+            </Figure>
             <Figure name="Fetched from upstreams" value={bytes(sum('fetchedBytes'))} />
             <Figure name="Failed requests" value={sum('failures').toLocaleString()}>
               <a href="#/failures">See why</a>
@@ -81,11 +91,7 @@ export function Overview(): VNode {
       )}
 
       <h2>Hosts</h2>
-      <Table
-        columns={HOST_COLUMNS}
-        items={[...registries, ...others].sort((a, b) => troubleAt(b) - troubleAt(a))}
-        keyOf={({ hostname }) => hostname}
-      />
+      <Table columns={HOST_COLUMNS} items={hosts} keyOf={({ hostname }) => hostname} />
 
       <h2>Store</h2>
       {unknown.includes('stored') ? (
@@ -105,9 +111,7 @@ export function Overview(): VNode {
 
 /** Takes the count from the search, so that it equals the number of rows in the catalogue. */
 function CatalogueCount({ name, kind }: { name: string; kind: 'provider' | 'module' }): VNode {
-  const { value, error } = useData<SearchResult>(
-    withQuery('search', { kind, catalog: 'true', merge: 'true', limit: 1 }),
-  );
+  const { value, error } = useData<SearchResult>(withQuery('search', { kind, catalog: 'true', limit: 1 }));
   return (
     <Figure name={name} value={value && !error ? value.total.toLocaleString() : '–'}>
       {error ?? <a href={`#/browse?kind=${kind}`}>See all</a>}

@@ -16,22 +16,17 @@ export function Tokens(): VNode {
   const columns: Column<IssuedToken>[] = [
     {
       name: 'Name',
-      cell: ({ name, id }) => (
+      cell: ({ name, id, by, label, createdAt }) => (
         <span class="address">
-          <b>{name}</b> <span class="note">{id}</span>
+          <b>{name}</b> <span class="note">{id}</span>{' '}
+          <span class="note">
+            {by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`},{' '}
+            <Time iso={createdAt} />
+          </span>
         </span>
       ),
     },
     { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
-    {
-      name: 'Created',
-      cell: ({ by, label, createdAt }) => (
-        <span class="address">
-          <Time iso={createdAt} />{' '}
-          <span class="note">{by === undefined ? 'by signing in' : `by ${by}${label ? `, for ${label}` : ''}`}</span>
-        </span>
-      ),
-    },
     ...tokenColumns(value?.usesSince),
     {
       name: 'Actions',
@@ -43,8 +38,9 @@ export function Tokens(): VNode {
     <>
       <h1>Tokens</h1>
       <p class="lead">
-        For programs that have no <a href="#/manual/docs/access?section=single-sign-on">identity of their own</a>.
-        Tokens of the settings are not listed here.
+        Create tokens for programs that have no{' '}
+        <a href="#/manual/docs/access?section=single-sign-on">identity of their own</a>. Tokens from the configuration
+        file are not listed here.
       </p>
       <NewToken onCreated={reload} />
       <h2>Issued</h2>
