@@ -138,3 +138,9 @@ export function newestOf(versions: Iterable<Version>, constraints: readonly stri
   const allowed = Array.from(versions).filter((version) => meetsAll(version, all));
   return allowed.reduce<Version | undefined>((a, b) => (a && compareVersions(a, b) > 0 ? a : b), undefined);
 }
+
+/** Returns the newest version that is no prerelease, or the newest prerelease if there are only prereleases. */
+export function newestRelease(versions: Iterable<Version>): Version | undefined {
+  const sorted = [...versions].sort(compareVersions);
+  return sorted.findLast((version) => !isPrerelease(version)) ?? sorted.at(-1);
+}

@@ -81,7 +81,7 @@ export class OwnNamespaces {
   }
 
   /** Whether a module from `resolve` is in an own namespace. */
-  includes({ hostname, namespace }: Module): boolean {
+  includes({ hostname, namespace }: NamespaceName): boolean {
     return this.namespaces.get(namespace)?.hostname === hostname;
   }
 

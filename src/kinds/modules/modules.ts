@@ -63,7 +63,7 @@ export class Modules implements Kind {
   confirmPackage = async (_path: string): Promise<void> => {};
   private readonly parts: SharedParts & ModuleParts;
   /** Undefined unless the settings have a namespace with a repository. */
-  private readonly own: OwnModules | undefined;
+  readonly own: OwnModules | undefined;
   private readonly records: RecordChecks;
 
   /** @param repositories has the clones that own modules are made from */

@@ -158,6 +158,12 @@ export class MirroredRepository {
     return findDirectories(this.directory, wanted);
   }
 
+  /** Lists the paths of all files in a commit that the clone has. */
+  async listPaths(commit: string): Promise<string[]> {
+    const output = await buffer(streamGit(this.directory, ['ls-tree', '-r', '-z', '--name-only', commit]));
+    return output.toString().split('\0').slice(0, -1);
+  }
+
   /** Returns the names of refs and objects that the clone lacks. */
   private async listMissing(names: readonly string[]): Promise<string[]> {
     const found = await findObjects(this.directory, names);

@@ -1,5 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import { Module } from '../../../address/address.ts';
+import { newestRelease, type Version } from '../../../address/version.ts';
 import type { Background } from '../../../background.ts';
 import { explain, LarderError } from '../../../errors.ts';
 import { remember, upTo } from '../../../remember.ts';
@@ -11,15 +12,25 @@ import { type Bindings, type Bound, describeConflicts } from './bindings.ts';
 import { type GitOriginParts, ModuleInGit } from './origin.ts';
 import { Refreshes } from './refreshes.ts';
 import { TagLists } from './tag-lists.ts';
+import { findTaggedModules, MonorepoModules } from './tagged-modules.ts';
 import { readTemplates, type Templates } from './templates.ts';
 
 /** The check reads only memory, so it can be frequent. */
 const NOTICE_EVERY_MS = 200;
 
+/** The newest version of an own module, and the date of its tag in milliseconds since the epoch. */
+interface NewestTag {
+  readonly address: string;
+  readonly version: Version;
+  readonly date: number;
+}
+
 /** The modules that this mirror makes from the tags of git repositories. Their addresses are those from `OwnNamespaces.resolve`. */
 export class OwnModules {
   private readonly templates: ReadonlyMap<string, Templates>;
   private readonly originParts: GitOriginParts;
+  /** By namespace. */
+  private readonly monorepos = new Map<string, MonorepoModules>();
 
   /** @param hostname in the addresses of the modules */
   constructor(
@@ -111,6 +122,56 @@ export class OwnModules {
   async listKnown(): Promise<{ module: Module; repository: MirroredRepository }[]> {
     const { known } = await this.readKnown();
     return known.map(({ module }) => ({ module, repository: this.originOf(module).repository }));
+  }
+
+  /**
+   * Lists the modules of the wanted namespaces for the search: those in the tags of each monorepo, and those with a bound
+   * version. A git host does not list its repositories, so a module with a repository of its own is found only once a
+   * webhook or a request has named it.
+   * @param withReasons whether a warning may quote the error, which can name the repository
+   * @throws STORAGE
+   */
+  async listTagged(
+    isWanted: (namespace: string) => boolean,
+    { withReasons }: { withReasons: boolean },
+  ): Promise<{ modules: NewestTag[]; warnings: string[] }> {
+    const wanted = [...this.templates].filter(([namespace]) => isWanted(namespace));
+    if (wanted.length === 0) return { modules: [], warnings: [] };
+    const modules = new Map<string, NewestTag>();
+    const { known, failures } = await this.readKnown();
+    const warnings = withReasons ? failures.map(explain) : [];
+    for (const { module, bound } of known.filter(({ module }) => isWanted(module.namespace))) {
+      const [address, version = ''] = [`${module}`, newestRelease(Object.keys(bound))];
+      modules.set(address, { address, version, date: bound[version]?.date ?? 0 });
+    }
+    const addMonorepo = async ([namespace, templates]: [string, Templates]): Promise<void> => {
+      const { monorepo } = templates;
+      if (!monorepo) return;
+      const { tagLists, timing } = this.originParts;
+      const create = () => new MonorepoModules(templates, () => this.open(monorepo), tagLists, timing.incompleteMs);
+      const { modules: tagged, problem } = await remember(this.monorepos, namespace, create).read();
+      for (const { name, system, version, date } of tagged) {
+        const address = [this.hostname, namespace, name, system].join('/');
+        modules.set(address, { address, version, date });
+      }
+      const reason = withReasons ? problem : 'the tags of its repository could not be read yet';
+      if (problem) warnings.push(`New modules of the namespace ${namespace} may be missing: ${reason}`);
+    };
+    await Promise.all(wanted.map(addMonorepo));
+    return { modules: [...modules.values()], warnings };
+  }
+
+  /** Lists the modules of a repository that a webhook names, unless it is a monorepo. @throws what git throws */
+  async findPushed(url: URL, isWanted: (namespace: string) => boolean): Promise<Module[]> {
+    const modules: Module[] = [];
+    for (const [namespace, templates] of this.templates) {
+      const found = isWanted(namespace) && !templates.monorepo && templates.findRepository(url);
+      if (!found) continue;
+      const repository = this.open(found);
+      const tagged = await findTaggedModules(templates, repository, await this.originParts.tagLists.read(repository));
+      modules.push(...tagged.map(({ name, system }) => Module.parse(this.hostname, namespace, name, system)));
+    }
+    return modules;
   }
 
   /** Lists all bound versions. @throws STORAGE */

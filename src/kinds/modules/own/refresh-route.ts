@@ -121,6 +121,8 @@ interface Selection {
   readonly repositories: readonly MirroredRepository[];
   /** Whether it is for all repositories, also for those of which no module is known yet. */
   readonly isAll: boolean;
+  /** Finds the modules of a webhook's repository, which may be new. */
+  readonly findPushed?: () => Promise<Module[]>;
 }
 
 /** Chooses the repositories of the named modules, else of the webhook, else all; within the client's addresses. */
@@ -142,6 +144,7 @@ async function select(own: OwnModules, client: Client, modules: readonly Module[
     known: allowed.filter(({ repository }) => repositories.has(repository.address)).map(({ module }) => module),
     repositories: [...repositories.values()],
     isAll: modules.length === 0 && !url && mayRefresh(client, `${own.hostname}/*/*/*`),
+    ...(url && modules.length === 0 && { findPushed: () => own.findPushed(url, hasNamespace) }),
   };
 }
 
@@ -168,9 +171,15 @@ async function refresh(
     const fetches = repositories.map((repository) =>
       limit.execute(async () => warnings.push(...(await own.fetch(repository)))),
     );
-    await Promise.allSettled(fetches);
+    const hasFetched = (await Promise.allSettled(fetches)).every(({ status }) => status === 'fulfilled');
+    // Listing a new module binds its versions, and from then on the search finds it.
+    const pushed = (hasFetched && (await selection.findPushed?.())) || [];
+    const others = new Map([...known, ...pushed].map((module) => [`${module}`, module]));
     // A known module may have lost its last tag, which is no failure of this request.
-    const looks = [...modules.map(look), ...known.map((module) => look(module).catch(ignoreNotFound))];
+    const looks = [
+      ...modules.map(look),
+      ...Array.from(others.values(), (module) => look(module).catch(ignoreNotFound)),
+    ];
     await Promise.allSettled([...looks, hasSpread]);
     await Promise.all([...looks, ...fetches]); // only now, so that one failure keeps nothing else from being done
     return true;

@@ -26,9 +26,14 @@ export class TagList {
     readonly refresh: number,
   ) {}
 
-  /** Returns the tags of a module. The first call groups all tags by module, so that later calls need not read them all. */
+  /** Returns the tags of a module. */
   of(templates: Templates, names: Names): readonly VersionTag[] {
-    const index = remember(this.indexes, templates, () => {
+    return this.byModule(templates).get(templates.keyOf(names)) ?? [];
+  }
+
+  /** Groups the tags by `Templates.keyOf`. Only the first call reads them all. */
+  byModule(templates: Templates): ReadonlyMap<string, readonly VersionTag[]> {
+    return remember(this.indexes, templates, () => {
       const byModule = new Map<string, VersionTag[]>();
       for (const tag of this.tags) {
         const parsed = templates.parseTag(tag.name);
@@ -36,7 +41,6 @@ export class TagList {
       }
       return byModule;
     });
-    return index.get(templates.keyOf(names)) ?? [];
   }
 
   /** Returns one of the tags if none of them fits the template, which is then probably wrong. */

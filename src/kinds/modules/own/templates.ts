@@ -26,6 +26,7 @@ const FORMS: Record<Placeholder, string> = {
   system: '[a-z0-9]+',
   version: '(?:(?<!v)v)?\\d+\\.\\d+\\.\\d+(?:-[0-9a-z.-]+)?(?:\\+[0-9a-z.-]+)?',
 };
+const DIRECTORY_ENDS = /^\.(?:\/|$)|\/$/g;
 const NAME = new RegExp(`^${FORMS.name}$`);
 const SYSTEM = new RegExp(`^${FORMS.system}$`);
 
@@ -34,12 +35,14 @@ export class Templates {
   private readonly repository: string;
   private readonly tagExpression: RegExp;
   private readonly repositoryExpression: RegExp;
+  private readonly directoryExpression: RegExp;
 
   /** @param settings with a repository, and without a problem that `checkTemplates` finds */
   constructor(readonly settings: NamespaceSettings) {
     this.repository = withoutScheme(settings.repository ?? '');
     this.tagExpression = compile(settings.tag);
     this.repositoryExpression = compile(pathOf(this.repository));
+    this.directoryExpression = compile(settings.directory.replace(DIRECTORY_ENDS, ''));
   }
 
   /** Of the git host, with its port. */
@@ -75,8 +78,33 @@ export class Templates {
 
   /** Returns the repository of the namespace that has this path at any host; undefined when there is none. */
   findRepository(url: URL): URL | undefined {
+    const names = this.parseRepository(url);
+    return names && this.repositoryOf({ name: '', system: '', ...names });
+  }
+
+  /** Returns the names in the path of a repository; undefined when the path does not match the template. */
+  parseRepository(url: URL): Partial<Names> | undefined {
     const found = this.repositoryExpression.exec(pathOf(url.host + url.pathname).toLowerCase());
-    return found ? this.repositoryOf({ name: '', system: '', ...found.groups }) : undefined;
+    return found ? { ...found.groups } : undefined;
+  }
+
+  /** Returns the names in the path of a directory; none when the path does not match the template. */
+  parseDirectory(path: string): Partial<Names> {
+    return { ...this.directoryExpression.exec(path)?.groups };
+  }
+
+  /**
+   * Joins the names from a repository, a tag and a directory, in lower case. Returns undefined when a name is missing, or
+   * when they disagree with each other or with the setting `system`.
+   */
+  joinNames(sources: readonly Partial<Names>[]): Names | undefined {
+    const only = (values: (string | undefined)[]): string | undefined => {
+      const [first, second] = new Set(values.flatMap((value) => value?.toLowerCase() ?? []));
+      return second === undefined ? first : undefined;
+    };
+    const name = only(sources.map((each) => each.name));
+    const system = only([this.settings.system, ...sources.map((each) => each.system)]);
+    return name && system ? { name, system } : undefined;
   }
 
   /** Returns undefined for a tag that names no version. The case of letters does not matter. */
@@ -99,7 +127,7 @@ export class Templates {
 
   /** Returns the directory of a module; empty for the whole repository. */
   directoryOf(names: Names): string {
-    return fill(this.settings.directory, names).replace(/^\.(?:\/|$)|\/$/g, '');
+    return fill(this.settings.directory, names).replace(DIRECTORY_ENDS, '');
   }
 }
 
