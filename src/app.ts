@@ -30,7 +30,8 @@ import { health } from './http/health.ts';
 import { login } from './http/login.ts';
 import { createServer } from './http/server.ts';
 import { Browse } from './inventory/browse.ts';
-import { listInventory, type Store } from './inventory/inventory.ts';
+import { CatalogRows } from './inventory/catalog-rows.ts';
+import { listDatedInventory, type Store } from './inventory/inventory.ts';
 import { PINS_FILE, Retention, removeOld } from './inventory/retention.ts';
 import { verify } from './inventory/verify.ts';
 import { Jobs } from './jobs/jobs.ts';
@@ -316,7 +317,8 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     parse: (file, options) => workers.run('readDeclarations', file, { ...options, background: true }),
     summarize: (readme) => workers.run('summarize', readme, { background: true }),
   });
-  const browse = new Browse(mirrors, policy, (only) => listInventory(inventory, pins.value, only), pages);
+  const rows = new CatalogRows({ config, rules, policy, mirrors, own: kinds.module.own, usage, isSealed, timing });
+  const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
   catalog.onPurge = () => {
     metadata.forgetAbsent();
     unstored.forgetAbsent();

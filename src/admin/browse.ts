@@ -41,7 +41,7 @@ export function browseRoutes(browse: Browse): Route[] {
     route({
       method: 'get',
       path: '/search',
-      summary: 'Search the addresses of what is stored, and the descriptions of modules',
+      summary: 'Search cached providers, modules and tools, and with catalog=true also tagged own modules',
       role: 'read',
       query: searchQuerySchema,
       answer: searchResultSchema,

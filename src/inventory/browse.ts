@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { Subject } from '../address/pattern.ts';
-import { compareVersions, parseVersion, type Version } from '../address/version.ts';
+import { parseVersion, type Version } from '../address/version.ts';
+import { within } from '../async.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import type { Details } from '../kinds/index.ts';
 import type { AnyMirrored, Mirrors } from '../kinds/mirrors.ts';
@@ -8,26 +9,29 @@ import { MirroredModule } from '../kinds/modules/mirrored-module.ts';
 import type { Contents, ContentsQuery } from '../kinds/modules/page/contents.ts';
 import type { Described } from '../kinds/modules/page/description-index.ts';
 import type { ModulePages } from '../kinds/modules/page/module-pages.ts';
-import type { Offer } from '../mirror/offer.ts';
 import { describeWithheld } from '../mirror/withheld.ts';
 import { pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 import type { Policy } from '../policy/policy.ts';
 import { type Infer, kind, time } from '../schemas.ts';
-import { type InventoryEntry, inventoryEntrySchema } from './inventory.ts';
-import { type Found, type SearchQuery, type SearchResult, search, sumUp } from './search.ts';
+import { DEFAULT_HOSTS, isPublicRegistry } from '../terraform/sources.ts';
+import type { CatalogRows } from './catalog-rows.ts';
+import type { DatedEntry, InventoryEntry } from './inventory.ts';
+import { type Found, type SearchQuery, type SearchResult, search, sumUp, wantsCatalog } from './search.ts';
+import { chooseDefault, matchesFilter, mergeRows, toRows, type VersionRow, versionRowSchema } from './version-rows.ts';
+
+/** How long a page waits for the public registry that its address does not name. Some networks allow only one of them. */
+const OTHER_REGISTRY_WAIT_MS = 2_000;
+/** The errors which mean that a registry does not have a name for this client. */
+const NOT_THERE: readonly LarderError['code'][] = [
+  'NOT_FOUND',
+  'SEALED',
+  'NOT_ALLOWED',
+  'FORBIDDEN',
+  'UNAUTHENTICATED',
+];
 
 const address = z.string().describe('Of a provider or a module, with the hostname');
-
-const versionRowSchema = z.object({
-  version: z.string(),
-  stored: inventoryEntrySchema.pick({ platforms: true, bytes: true, pinned: true, withdrawn: true }).optional(),
-  withheld: z
-    .object({ isBlocked: z.boolean(), reason: z.string() })
-    .optional()
-    .describe('Why clients do not get this version'),
-});
-export type VersionRow = Infer<typeof versionRowSchema>;
 
 /** The versions of an address, the newest first. */
 export const versionsSchema = pagedSchema(versionRowSchema).extend({
@@ -35,8 +39,15 @@ export const versionsSchema = pagedSchema(versionRowSchema).extend({
   address,
   selected: versionRowSchema
     .optional()
-    .describe('The version that was asked for, on whichever page it is; by default the newest stored release'),
+    .describe(
+      'The requested version, on whichever page it is. By default the newest cached release, or with catalog=true the newest release that is offered',
+    ),
   warnings: z.array(z.string()).describe('Why the list may be incomplete'),
+  addresses: z
+    .array(z.string())
+    .optional()
+    .describe('With catalog=true: the address at each registry that has versions'),
+  newestCached: z.string().optional().describe('With catalog=true: the newest version that is cached and offered'),
 });
 export type Versions = Infer<typeof versionsSchema>;
 
@@ -49,6 +60,7 @@ export const versionsQuerySchema = pagingSchema.extend({
     .max(100)
     .optional()
     .describe('Lists only the versions that begin with this, or have it in their suffix'),
+  catalog: z.stringbool().optional().describe('Whether to join the versions of the name at both public registries'),
 });
 type VersionsQuery = Infer<typeof versionsQuerySchema>;
 
@@ -60,18 +72,36 @@ export type Dates = Infer<typeof datesSchema>;
 
 export const releaseQuerySchema = z.object({ address, version: z.string() });
 
+interface VersionList extends Pick<Versions, 'warnings' | 'addresses'> {
+  readonly rows: readonly VersionRow[];
+  /** Whether no registry has confirmed the list. */
+  readonly isStale: boolean;
+}
+
 /** Describes what is mirrored for the web UI. A client sees only the addresses that it may use. Only `fetch` fetches an artifact. */
 export class Browse {
   constructor(
     private readonly mirrors: Mirrors,
     private readonly policy: Policy,
-    private readonly listStored: (only?: Subject) => Promise<readonly InventoryEntry[]>,
+    private readonly listStored: (only?: Subject) => Promise<readonly DatedEntry[]>,
     private readonly pages: ModulePages,
+    private readonly catalogRows: CatalogRows,
   ) {}
 
   async search(client: Client, query: SearchQuery): Promise<SearchResult> {
     const stored = await this.listStored();
-    const visible = sumUp(stored).filter((found) => this.isVisible(client, found));
+    const isVisible = (subject: Subject): boolean => this.isVisible(client, subject);
+    if (!wantsCatalog(query)) return this.searchIn(sumUp(stored).filter(isVisible), client, query, stored);
+    const { rows, warnings } = await this.catalogRows.list(client, stored, isVisible);
+    return { ...(await this.catalogRows.updateOwn(await this.searchIn(rows, client, query, stored))), warnings };
+  }
+
+  private async searchIn(
+    visible: readonly Found[],
+    client: Client,
+    query: SearchQuery,
+    stored: readonly InventoryEntry[],
+  ): Promise<SearchResult> {
     if (!query.descriptions || (query.kind ?? 'module') !== 'module') return search(visible, query);
     const descriptions = await this.pages.descriptions.read(this.listDescribed(stored));
     let undescribed = 0;
@@ -92,21 +122,17 @@ export class Browse {
   /** @throws INVALID_ADDRESS, NOT_FOUND, a refusal of the policy */
   async versions(client: Client, query: VersionsQuery): Promise<Versions> {
     const subject = this.mirrors.identify(query.address);
-    const stored = await this.listStored(subject);
-    const offer = await this.readOffer(client, subject).catch((error): Offer => {
-      // The search lists every stored address, so its page must open even when it is blocked or its registry has removed it.
-      if (stored.length === 0 || !this.isVisible(client, subject) || !(error instanceof LarderError)) throw error;
-      const withheld = stored.flatMap(({ version }) => {
-        const refusal = this.policy.refusal(OPERATOR, { ...subject, version });
-        return refusal ? { version, refusal } : [];
-      });
-      return { versions: [], withheld, warnings: [explain(error)] };
-    });
-
-    const rows = toRows(offer, stored);
-    const selected = query.version ? rows.find(({ version }) => version === query.version) : chooseDefault(rows);
-    const shown = rows.filter((row) => (row.stored || !query.stored) && fitsFilter(row.version, query.filter));
-    return { ...subject, ...pageOf(shown, query), selected, warnings: offer.warnings };
+    const { rows, isStale, ...list } = query.catalog
+      ? await this.listAtAllRegistries(client, subject)
+      : await this.listAt(client, subject);
+    // During an outage, only the page of a cached version has anything to show.
+    const prefersStored = !query.catalog || isStale;
+    const selected = query.version
+      ? rows.find(({ version }) => version === query.version)
+      : chooseDefault(rows, prefersStored);
+    const shown = rows.filter((row) => (row.stored || !query.stored) && matchesFilter(row.version, query.filter));
+    const cached = query.catalog ? rows.find(({ stored, withheld }) => stored && !withheld) : undefined;
+    return { ...subject, ...list, ...pageOf(shown, query), selected, newestCached: cached?.version };
   }
 
   /** @throws INVALID_ADDRESS, NOT_FOUND, a refusal of the policy */
@@ -162,7 +188,12 @@ export class Browse {
   /** A description is a part of a package, so the client has to be allowed to download that. */
   private mayReadDescription(client: Client, { kind, address, newest: version }: Found): boolean {
     const subject = { kind, address, version };
-    return kind === 'module' && !this.policy.forwardsToken(subject) && !this.policy.refusal(client, subject);
+    return (
+      kind === 'module' &&
+      version !== undefined &&
+      !this.policy.forwardsToken(subject) &&
+      !this.policy.refusal(client, subject)
+    );
   }
 
   /**
@@ -190,38 +221,75 @@ export class Browse {
     });
   }
 
-  private async readOffer(client: Client, subject: Subject): Promise<Offer> {
-    const { value, stale } = await (await this.open(client, subject)).versions();
-    const shownByRows = describeWithheld(value.withheld);
-    const warnings = value.warnings.filter((warning) => !shownByRows.includes(warning));
-    if (stale && stale.code !== 'SEALED') warnings.push(`This list may be out of date: ${stale.message}`);
-    return { ...value, warnings };
+  /** Lists the versions of one address. @throws NOT_FOUND, a refusal of the policy */
+  private async listAt(client: Client, subject: Subject): Promise<VersionList> {
+    const stored = await this.listStored(subject);
+    try {
+      const { value, stale } = await (await this.open(client, subject)).versions();
+      const shownByRows = describeWithheld(value.withheld);
+      const warnings = value.warnings.filter((warning) => !shownByRows.includes(warning));
+      if (stale && stale.code !== 'SEALED') warnings.push(`This list may be out of date: ${stale.message}`);
+      return { rows: toRows(value, stored), warnings, isStale: stale !== undefined };
+    } catch (error) {
+      // The search lists every stored address, so its page must open even when it is blocked or its registry has removed it.
+      if (stored.length === 0 || !this.isVisible(client, subject) || !(error instanceof LarderError)) throw error;
+      return this.listCached(subject, stored, explain(error));
+    }
   }
-}
 
-function toRows({ versions, withheld }: Offer, stored: readonly InventoryEntry[]): VersionRow[] {
-  const rows = new Map<Version, VersionRow>(versions.map(({ version }) => [version, { version }]));
-  for (const { version, platforms, bytes, pinned, withdrawn } of stored) {
-    rows.set(version, { version, stored: { platforms, bytes, pinned, withdrawn } });
+  private listCached(subject: Subject, stored: readonly InventoryEntry[], warning: string): VersionList {
+    const withheld = stored.flatMap(({ version }) => {
+      const refusal = this.policy.refusal(OPERATOR, { ...subject, version });
+      return refusal ? { version, refusal } : [];
+    });
+    return { rows: toRows({ versions: [], warnings: [], withheld }, stored), warnings: [warning], isStale: true };
   }
-  for (const { version, refusal } of withheld) {
-    const isBlocked = refusal.code === 'BLOCKED';
-    rows.set(version, { version, ...rows.get(version), withheld: { isBlocked, reason: refusal.message } });
+
+  /**
+   * Joins the versions of a name at both public registries, as far as the client may read them.
+   * @throws as `listAt`, unless the other registry has the name
+   */
+  private async listAtAllRegistries(client: Client, subject: Subject): Promise<VersionList> {
+    const [hostname, ...path] = subject.address.split('/');
+    const others = (isPublicRegistry(hostname) ? Object.values(DEFAULT_HOSTS) : [])
+      .filter((other) => other !== hostname)
+      .map((other) => ({ kind: subject.kind, address: [other, ...path].join('/') }));
+    const [own, ...atOthers] = await Promise.allSettled([
+      this.listAt(client, subject),
+      ...others.map((other) => this.listAtOther(client, other)),
+    ]);
+    const lists = [own, ...atOthers].flatMap((result, index) => {
+      const { address } = others[index - 1] ?? subject;
+      return result.status === 'fulfilled' && result.value ? { ...result.value, address } : [];
+    });
+    const warnings = lists.flatMap((list) => list.warnings);
+    const listing = lists.filter(({ rows }) => rows.length > 0);
+    for (const result of atOthers) if (result.status === 'rejected') throw result.reason;
+    if (own.status === 'rejected') {
+      const isAtFault = !(own.reason instanceof LarderError) || hasCode(own.reason, 'UNAUTHENTICATED', 'FORBIDDEN');
+      if (listing.length === 0 || isAtFault) throw own.reason;
+      if (!hasCode(own.reason, 'NOT_FOUND', 'SEALED')) warnings.unshift(explain(own.reason));
+    }
+    return {
+      rows: mergeRows(listing),
+      warnings: [...new Set(warnings)],
+      isStale: listing.every(({ isStale }) => isStale),
+      addresses: listing.map(({ address }) => address),
+    };
   }
-  return [...rows.values()].sort((a, b) => compareVersions(b.version, a.version));
-}
 
-/** `5.1` finds 5.1.0 and 5.10.0, but not 3.5.1. `rc` finds 6.0.0-rc1. */
-function fitsFilter(version: Version, filter = ''): boolean {
-  const text = filter
-    .trim()
-    .toLowerCase()
-    .replace(/^v(?=\d)/, '');
-  return /^\d/.test(text) ? version.toLowerCase().startsWith(text) : version.toLowerCase().includes(text);
-}
-
-function chooseDefault(rows: readonly VersionRow[]): VersionRow | undefined {
-  const offered = rows.filter(({ withheld, stored }) => !withheld && !stored?.withdrawn);
-  const releases = offered.filter(({ version }) => !/^[^+]*-/.test(version));
-  return releases.find(({ stored }) => stored) ?? releases[0] ?? offered[0] ?? rows[0];
+  /** Like `listAt`, but waits only briefly. Returns undefined when the registry does not have the name for this client. */
+  private async listAtOther(client: Client, subject: Subject): Promise<VersionList | undefined> {
+    if (!this.isVisible(client, subject)) return undefined;
+    const [hostname] = subject.address.split('/');
+    const tooLate = () => new LarderError('UPSTREAM_UNREACHABLE', 'it takes too long to respond');
+    try {
+      return await within(OTHER_REGISTRY_WAIT_MS, this.listAt(client, subject), tooLate);
+    } catch (error) {
+      if (!(error instanceof LarderError)) throw error;
+      if (NOT_THERE.includes(error.code)) return undefined;
+      const warning = `The versions at ${hostname} could not be listed: ${error.message}`;
+      return this.listCached(subject, await this.listStored(subject), warning);
+    }
+  }
 }

@@ -23,13 +23,16 @@ export const inventoryEntrySchema = z.object({
 });
 export type InventoryEntry = Infer<typeof inventoryEntrySchema>;
 
+/** An entry with the time at which its first file was cached, in milliseconds since the epoch. */
+export type DatedEntry = InventoryEntry & { readonly cachedAt: number };
+
 /** The catalog, and what it holds of each kind. */
 export interface Store {
   readonly catalog: Catalog;
   readonly kinds: readonly StoredFiles[];
 }
 
-const computed = new WeakMap<Listing, InventoryEntry[]>();
+const computed = new WeakMap<Listing, DatedEntry[]>();
 
 /**
  * Lists what is stored, sorted by kind, address and version, the oldest version first.
@@ -37,12 +40,21 @@ const computed = new WeakMap<Listing, InventoryEntry[]>();
  * @throws STORAGE
  */
 export async function listInventory(
-  { catalog, kinds }: Store,
+  store: Store,
   pins: readonly string[],
   only?: Pick<Subject, 'kind' | 'address'>,
 ): Promise<InventoryEntry[]> {
+  return (await listDatedInventory(store, pins, only)).map(({ cachedAt: _cachedAt, ...entry }) => entry);
+}
+
+/** Like `listInventory`, with the time at which each version was cached. */
+export async function listDatedInventory(
+  { catalog, kinds }: Store,
+  pins: readonly string[],
+  only?: Pick<Subject, 'kind' | 'address'>,
+): Promise<DatedEntry[]> {
   const isPinned = parsePatterns(pins);
-  const read = async (kind: StoredFiles, directory: string): Promise<InventoryEntry[]> => {
+  const read = async (kind: StoredFiles, directory: string): Promise<DatedEntry[]> => {
     const listing = await (only ? catalog.list(directory) : catalog.recall(directory));
     const entries = computed.get(listing) ?? toEntries(await kind.listIn(directory, listing));
     if (kind.isSelfContained) computed.set(listing, entries);
@@ -52,7 +64,7 @@ export async function listInventory(
       return entries; // `status` names the damaged note
     });
   };
-  const readKind = async (kind: StoredFiles): Promise<InventoryEntry[]> => {
+  const readKind = async (kind: StoredFiles): Promise<DatedEntry[]> => {
     if (only) return kind.layout.kind === only.kind ? read(kind, kind.layout.directoryOf(only.address)) : [];
     const directories = (await kind.listDirectories()).map(([directory]) => directory).sort();
     return (await Promise.all(directories.map((directory) => read(kind, directory)))).flat();
@@ -99,8 +111,8 @@ export async function describeWithdrawn(
 async function markWithdrawn(
   catalog: Catalog,
   directory: string,
-  entries: readonly InventoryEntry[],
-): Promise<InventoryEntry[]> {
+  entries: readonly DatedEntry[],
+): Promise<DatedEntry[]> {
   const withdrawn = await readWithdrawn(catalog, directory);
   return entries.map((entry) => (withdrawn.includes(entry.version) ? { ...entry, withdrawn: true } : entry));
 }
@@ -132,9 +144,9 @@ export async function countStored({ catalog, kinds }: Store): Promise<StoredCoun
 }
 
 /** Adds up the files of each version in one directory. */
-function toEntries(files: readonly StoredFile[]): InventoryEntry[] {
-  const entries = new Map<string, InventoryEntry>();
-  for (const { contents, platform, size, usedAt } of files.filter(({ size }) => size > 0)) {
+function toEntries(files: readonly StoredFile[]): DatedEntry[] {
+  const entries = new Map<string, DatedEntry>();
+  for (const { contents, platform, size, usedAt, cachedAt } of files.filter(({ size }) => size > 0)) {
     const used = new Date(usedAt).toISOString();
     for (const { kind, address, version } of contents) {
       const known = entries.get(version || address);
@@ -145,6 +157,7 @@ function toEntries(files: readonly StoredFile[]): InventoryEntry[] {
         platforms: [...new Set((known?.platforms ?? []).concat(platform ?? []))].sort(),
         bytes: (known?.bytes ?? 0) + size,
         usedAt: known && known.usedAt > used ? known.usedAt : used,
+        cachedAt: Math.min(known?.cachedAt ?? cachedAt, cachedAt),
         pinned: false,
       });
     }

@@ -13,6 +13,8 @@ export interface StoredFile {
   readonly size: number;
   /** When a client last downloaded the file, or else when it was stored, in milliseconds since the epoch. */
   readonly usedAt: number;
+  /** When it was written to the store, in milliseconds since the epoch. */
+  readonly cachedAt: number;
   readonly platform?: Platform | undefined;
   /**
    * The versions that use this file. Modules can share a package. The list is empty if a package's records are gone.
@@ -91,7 +93,8 @@ export class StoredFiles {
     const hashPath = this.layout.hashPathOf(path);
     const hash = listing.get(hashPath.slice(directory.length + 1));
     const usedAt = this.catalog.lastUse(path, (hash ?? entry).modifiedAt);
-    return { kind, path, hashPath, size: entry.size, usedAt, platform, contents: [{ kind, address, version }] };
+    const { size, modifiedAt: cachedAt } = entry;
+    return { kind, path, hashPath, size, usedAt, cachedAt, platform, contents: [{ kind, address, version }] };
   }
 
   private describeAll(directory: string, listing: Listing): StoredFile[] {

@@ -1,6 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import type { Problem } from '../terraform/input.ts';
+import { type Link, safeUrl } from './links.ts';
 import { linkTo } from './page.ts';
 
 /** @param count in bytes */
@@ -51,6 +52,23 @@ export function Address({
       {kind === 'repository' ? <b>{path}</b> : <a href={linkTo(address, version)}>{path}</a>}{' '}
       <span class="note">{hostname}</span>
     </span>
+  );
+}
+
+/** Links to other sites, such as the repository of a release. */
+export function Links({ links }: { links: readonly Link[] }): VNode | null {
+  const safe = links.filter(({ url }) => safeUrl(url));
+  if (safe.length === 0) return null;
+  return (
+    <ul class="links">
+      {safe.map(({ name, url }) => (
+        <li key={url}>
+          <a href={url} rel="noreferrer">
+            {name}
+          </a>
+        </li>
+      ))}
+    </ul>
   );
 }
 

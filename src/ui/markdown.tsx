@@ -2,7 +2,9 @@ import DOMPurify from 'dompurify';
 import { marked } from 'marked';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { withoutFrontMatter } from '../kinds/modules/page/front-matter.ts';
 import { highlight } from './highlight.ts';
+import { safeUrl } from './links.ts';
 
 /** Text and its structure. No forms, styles or IDs, with which a publisher could imitate the application. */
 const TAGS = `h1 h2 h3 h4 h5 h6 p br hr blockquote pre ul ol li details summary
@@ -26,14 +28,17 @@ interface MarkdownProps {
 export function Markdown({ text, resolve, section }: MarkdownProps): VNode {
   const article = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
-    const content = DOMPurify.sanitize(marked.parse(text, { async: false }), { ...ALLOWED, RETURN_DOM_FRAGMENT: true });
+    const content = DOMPurify.sanitize(marked.parse(withoutFrontMatter(text), { async: false }), {
+      ...ALLOWED,
+      RETURN_DOM_FRAGMENT: true,
+    });
     if (!content) return;
     highlightCode(content);
     for (const paragraph of content.querySelectorAll('blockquote > p:first-child')) labelAlert(paragraph);
-    for (const image of content.querySelectorAll('img')) image.replaceWith(image.alt);
+    for (const image of content.querySelectorAll('img')) describeImage(image);
     for (const link of content.querySelectorAll('a')) {
       const written = link.getAttribute('href') ?? '';
-      const href = /^https?:\/\//i.test(written) ? written : resolve?.(written);
+      const href = /^https?:\/\//i.test(written) ? safeUrl(written) : resolve?.(written);
       if (href && link.textContent?.trim()) Object.assign(link, { href, rel: 'noreferrer' });
       else link.replaceWith(...link.childNodes);
     }
@@ -53,6 +58,12 @@ function highlightCode(content: DocumentFragment): void {
     if (language && element.matches('pre > code'))
       element.replaceChildren(...highlight(element.textContent ?? '', language));
   }
+}
+
+/** Replaces an image by its description, in a frame, so that a row of badges does not read as one sentence. */
+function describeImage(image: HTMLImageElement): void {
+  const label = Object.assign(document.createElement('span'), { className: 'image', textContent: image.alt.trim() });
+  image.replaceWith(...(label.textContent ? [label, ' '] : []));
 }
 
 /** Turns the `[!WARNING]` at the start of one of GitHub's alerts into a label. */

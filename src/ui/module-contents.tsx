@@ -31,7 +31,7 @@ interface Tab {
   readonly content: VNode;
 }
 
-/** Shows a stored module, or one of its submodules or examples. */
+/** Shows a cached module, or one of its submodules or examples. */
 export function ModuleContents(props: ContentsProps): VNode {
   const { address, version, view, onChange } = props;
   const { directory, client } = view;
@@ -60,14 +60,14 @@ export function ModuleContents(props: ContentsProps): VNode {
       <Failure message={error} />
       {value.client && (
         <Choice
-          name="It has .tofu files. Show it as it is read by"
+          name="This module has .tofu files. Show it for"
           options={['Terraform', 'OpenTofu']}
           value={value.client === 'terraform' ? 'Terraform' : 'OpenTofu'}
           onChange={(name) => onChange({ client: name.toLowerCase() })}
         />
       )}
       {value.problems.length > 0 && (
-        <p class="notice warning">Not everything could be read, so the snippet and the lists may be incomplete.</p>
+        <p class="notice warning">Some files could not be read, so the snippet and the lists may be incomplete.</p>
       )}
       <Problems problems={value.problems} />
       {value.files.length === 0 && (
@@ -129,7 +129,11 @@ function listTabs(contents: Contents, { address, version, downloads }: ContentsP
     examples.includes(directory) && { name: 'Code', content: <Files files={files} /> },
     {
       name: 'README',
-      content: readme ? <Markdown text={readme} resolve={resolve} /> : <p class="empty">{note ?? 'It is empty.'}</p>,
+      content: readme ? (
+        <Markdown text={readme} resolve={resolve} />
+      ) : (
+        <p class="empty">{note ?? 'The README is empty.'}</p>
+      ),
     },
     {
       name: 'Inputs',
@@ -175,7 +179,7 @@ function Files({ files }: Pick<Contents, 'files'>): VNode {
             {text ? (
               <Code text={text} language={name.endsWith('.json') ? 'json' : 'hcl'} />
             ) : (
-              <p class="note">{text === undefined ? 'It is too large to be shown.' : 'It is empty.'}</p>
+              <p class="note">{text === undefined ? 'This file is too large to show.' : 'This file is empty.'}</p>
             )}
           </section>
         ))}

@@ -24,7 +24,9 @@ export function Declarations({ noun, items, isComplete }: DeclarationsProps): VN
   const [{ filter, offset }, setView] = useState({ filter: '', offset: 0 });
   if (items.length === 0)
     return (
-      <p class="empty">{isComplete ? `It has no ${noun}s.` : `Its ${noun}s are not known. See the errors above.`}</p>
+      <p class="empty">
+        {isComplete ? `This module has no ${noun}s.` : `The ${noun}s are not known. See the errors above.`}
+      </p>
     );
   const words = filter.toLowerCase().split(/\s+/);
   const hasWords = (text: string): boolean => words.every((word) => text.toLowerCase().includes(word));
@@ -135,9 +137,11 @@ export function Requirements({ providers, cliVersion, isComplete, hostname }: Re
         columns={columns}
         items={providers}
         keyOf={({ name }) => name}
-        empty={isComplete ? 'It requires no provider itself.' : 'Its providers are not known. See the errors above.'}
+        empty={
+          isComplete ? 'This module requires no provider itself.' : 'The providers are not known. See the errors above.'
+        }
       />
-      <p class="note">The modules that it calls may require more.</p>
+      <p class="note">The modules that it calls may require more providers.</p>
     </>
   );
 }

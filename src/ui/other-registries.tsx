@@ -16,7 +16,9 @@ export function OtherRegistries({ path, pattern, onChoose }: OtherRegistriesProp
   if (!proposal) return null;
   return (
     <div class="notice warning title">
-      <span>This does not cover the same release at {new Intl.ListFormat('en').format(proposal.otherRegistries)}.</span>
+      <span>
+        This pattern does not cover the same release at {new Intl.ListFormat('en').format(proposal.otherRegistries)}.
+      </span>
       <button type="button" onClick={() => onChoose(proposal.proposed)}>
         Use all registries
       </button>

@@ -1,26 +1,41 @@
 import type { VNode } from 'preact';
-import type { VersionRow } from '../inventory/browse.ts';
+import { useState } from 'preact/hooks';
+import type { VersionRow } from '../inventory/version-rows.ts';
 import type { ProviderDetails } from '../kinds/providers/details.ts';
 import { useData, withQuery } from './api.ts';
-import { Loading } from './components.tsx';
+import { Choice, Loading } from './components.tsx';
 import { type Column, Table } from './table.tsx';
 
-/** Shows the archives of a version of a provider or a CLI. */
-export function Release({ address, version, stored }: VersionRow & { address: string }): VNode {
-  const path = withQuery('release', { address, version });
-  const { value, error } = useData<ProviderDetails>(path, { isLive: false });
-  if (!value) return <Loading error={error} />;
-  return <Archives {...value} stored={stored?.platforms ?? []} />;
+/** Shows the archives of a version of a provider or a CLI. Each registry may have other archives and another key. */
+export function Release({ version, registries = [] }: Pick<VersionRow, 'version' | 'registries'>): VNode {
+  const offering = registries.filter(({ withheld }) => !withheld);
+  const hostnames = offering.map(({ address }) => address.split('/')[0] ?? '');
+  const [chosen, choose] = useState(hostnames[0] ?? '');
+  const { address = '', stored } = offering[hostnames.indexOf(chosen)] ?? offering[0] ?? {};
+  return (
+    <>
+      <div class="title">
+        <h2>Platforms</h2>
+        {hostnames.length > 1 && (
+          <Choice name="Registry" options={hostnames.toSorted()} value={chosen} onChange={choose} />
+        )}
+      </div>
+      <Archives key={address} address={address} version={version} stored={stored?.platforms ?? []} />
+    </>
+  );
 }
 
-function Archives({ archives, signer, stored }: ProviderDetails & { stored: readonly string[] }): VNode {
+function Archives({ stored, ...release }: { address: string; version: string; stored: readonly string[] }): VNode {
+  const { value, error } = useData<ProviderDetails>(withQuery('release', release), { isLive: false });
+  if (!value) return <Loading error={error} />;
+  const { archives, signer } = value;
   const columns: Column<(typeof archives)[number]>[] = [
     {
       name: 'Platform',
       type: 'short',
       cell: ({ platform }) => (
         <>
-          {platform} {stored.includes(platform) && <span class="tag good">stored</span>}
+          {platform} {stored.includes(platform) && <span class="tag good">cached</span>}
         </>
       ),
     },
@@ -36,13 +51,12 @@ function Archives({ archives, signer, stored }: ProviderDetails & { stored: read
   ];
   return (
     <>
-      <h2>Platforms</h2>
       {signer ? (
         <p class="note">
           Signed with the key <code>{signer.fingerprint}</code>, named “{signer.name}”.
         </p>
       ) : (
-        <p class="notice warning">The mirror has not verified a signature of this release.</p>
+        <p class="notice warning">Larder has not verified a signature for this release.</p>
       )}
       <Table columns={columns} items={archives} keyOf={({ platform }) => platform} />
     </>

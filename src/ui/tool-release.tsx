@@ -2,7 +2,8 @@ import type { VNode } from 'preact';
 import type { Connection } from '../connect/snippets.ts';
 import type { ToolDetails } from '../kinds/tools/details.ts';
 import { useData, withQuery } from './api.ts';
-import { bytes, Loading, Snippet } from './components.tsx';
+import { bytes, Links, Loading, Snippet } from './components.tsx';
+import { toolLinks } from './links.ts';
 import { type Column, Table } from './table.tsx';
 
 type File = ToolDetails['files'][number];
@@ -19,7 +20,7 @@ const COLUMNS: Column<File>[] = [
     name: 'File',
     cell: ({ name, isStored, sha256, refusal }) => (
       <>
-        {name} {isStored && <span class="tag good">stored</span>}
+        {name} {isStored && <span class="tag good">cached</span>}
         {sha256 && <code class="hash">{sha256}</code>}
         {refusal && <p class="bad">Refused: {refusal}</p>}
       </>
@@ -48,6 +49,7 @@ export function ToolRelease({ connection, address, version }: ToolReleaseProps):
   const login = connection.needsToken || isPrivate ? '-u "token:$TOKEN" ' : '';
   return (
     <>
+      <Links links={toolLinks(address, tag)} />
       {example && (
         <Snippet
           name="command"
@@ -60,7 +62,7 @@ export function ToolRelease({ connection, address, version }: ToolReleaseProps):
           The checksums are signed with the key <code>{signer.fingerprint}</code>, named “{signer.name}”.
         </p>
       ) : (
-        <p class="notice warning">The mirror has not verified a signature of this release: it has no key for it.</p>
+        <p class="notice warning">Larder has no signing key for this tool, so it has not verified a signature.</p>
       )}
       <Table columns={COLUMNS} items={files} keyOf={({ name }) => name} />
     </>

@@ -36,7 +36,7 @@ function Git(connection: Connection): VNode {
       <Snippet name="git configuration" text={gitConfig(connection)} />
       <p class="note">
         {connection.hasOwnAuthority && 'Replace /path/to with the directory of the certificate. '}
-        Every clone and fetch from these hosts then asks the mirror. Pushes go to the host itself.
+        Every clone and fetch from these hosts then goes through the mirror. Pushes still go directly to the git host.
       </p>
     </>
   );
@@ -52,7 +52,7 @@ function Terragrunt(connection: Connection): VNode {
       <Snippet name="Terragrunt variables" text={terragrunt(connection)} />
       <p class="note">
         With <code>TG_PROVIDER_CACHE=1</code>, use <code>host</code> blocks alone. Beside a <code>network_mirror</code>,
-        Terragrunt asks the public registry for modules{connection.needsToken && ', and sends it your token'}.
+        Terragrunt requests modules from the public registry{connection.needsToken && ', and sends it your token'}.
       </p>
       {connection.needsToken && (
         <>
@@ -77,7 +77,7 @@ function Renovate(connection: Connection): VNode {
         Put this into <code>renovate.json</code> of a repository that uses OpenTofu:
       </p>
       <Snippet name="Renovate configuration for OpenTofu" text={renovate(connection, 'tofu')} />
-      <p>Or of one that uses Terraform:</p>
+      <p>For a repository that uses Terraform, use this instead:</p>
       <Snippet name="Renovate configuration for Terraform" text={renovate(connection, 'terraform')} />
       <p>
         Add this to the configuration of the bot itself
@@ -121,7 +121,10 @@ function Tenv(connection: Connection): VNode {
 function Tfenv(connection: Connection): VNode {
   return (
     <>
-      <p>With this, tfenv installs Terraform itself from here. Never put a token into the URL: tfenv prints it.</p>
+      <p>
+        With these variables, tfenv installs Terraform itself from here. Never put a token into the URL: tfenv prints
+        it.
+      </p>
       <Snippet name="tfenv variables" text={tfenv(connection)} />
     </>
   );

@@ -31,10 +31,13 @@ export function Usage({ pattern, address }: UsageProps): VNode {
         columns={columns}
         items={value.items}
         keyOf={(row) => `${row.address} ${row.version} ${row.client}`}
-        empty="No download was counted."
+        empty="Larder has counted no downloads."
       />
       <Pager page={value} onChange={setOffset} />
-      <p class="note">Counted since {moment(value.since)}. Clients that install from their own cache are not seen.</p>
+      <p class="note">
+        Counted since {moment(value.since)}. Installs from a client's own cache do not reach Larder, and are not
+        counted.
+      </p>
     </>
   );
 }

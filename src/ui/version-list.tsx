@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
-import type { Dates, VersionRow, Versions } from '../inventory/browse.ts';
+import type { Dates, Versions } from '../inventory/browse.ts';
+import type { VersionRow } from '../inventory/version-rows.ts';
 import { Choice, Field, Time } from './components.tsx';
 import { Pager } from './table.tsx';
 
@@ -28,9 +29,9 @@ export function VersionList({ versions, dates, view, onChange }: VersionListProp
         <h2>Versions</h2>
         <Choice
           name="Show"
-          options={['All', 'Stored']}
-          value={view.stored ? 'Stored' : 'All'}
-          onChange={(name) => onChange({ stored: name === 'Stored' ? 'true' : '', offset: '' })}
+          options={['All', 'Cached']}
+          value={view.stored ? 'Cached' : 'All'}
+          onChange={(name) => onChange({ stored: name === 'Cached' ? 'true' : '', offset: '' })}
         />
       </div>
       <Field
@@ -56,23 +57,35 @@ export function VersionList({ versions, dates, view, onChange }: VersionListProp
           );
         })}
       </ul>
-      {versions.total === 0 && <p class="empty">{view.filter ? 'No version matches.' : 'None.'}</p>}
+      {versions.total === 0 && (
+        <p class="empty">
+          {view.filter ? 'No version matches.' : view.stored ? 'No version is cached.' : 'No version is listed.'}
+        </p>
+      )}
       <Pager page={versions} onChange={(offset) => onChange({ offset: `${offset}` })} />
-      {lacksDates && <p class="note">Dates are missing: {dates.problem}</p>}
+      {lacksDates && <p class="note">Some dates are missing: {dates.problem}</p>}
     </aside>
   );
 }
 
-function Tags({ stored, withheld }: VersionRow): VNode {
+function Tags({ stored, withheld, registries = [] }: VersionRow): VNode {
+  const atOne = withheld ? undefined : registries.find((at) => at.withheld)?.withheld;
   return (
     <>
-      {withheld && (
-        <span class={withheld.isBlocked ? 'tag bad' : 'tag warning'}>
-          {withheld.isBlocked ? 'blocked' : 'held back'}
-        </span>
-      )}{' '}
+      <WithheldTag withheld={withheld ?? atOne} isPartial={atOne !== undefined} />{' '}
       {stored?.withdrawn && <span class="tag warning">withdrawn</span>}{' '}
-      {stored && <span class="tag good">{stored.pinned ? 'pinned' : 'stored'}</span>}
+      {stored && <span class="tag good">{stored.pinned ? 'pinned' : 'cached'}</span>}
     </>
+  );
+}
+
+/** Marks a version that is blocked or held back. @param isPartial whether another registry still offers it */
+export function WithheldTag({ withheld, isPartial }: { withheld: VersionRow['withheld']; isPartial?: boolean }) {
+  if (!withheld) return null;
+  return (
+    <span class={withheld.isBlocked ? 'tag bad' : 'tag warning'} title={withheld.reason}>
+      {isPartial && 'partly '}
+      {withheld.isBlocked ? 'blocked' : 'held back'}
+    </span>
   );
 }

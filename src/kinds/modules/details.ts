@@ -6,7 +6,9 @@ import { type Readme, readmeSchema, readReadme } from './page/readme.ts';
 export const moduleDetailsSchema = z.object({
   kind: z.literal('module'),
   sha256: z.string().optional().describe('Of the package, once it is stored'),
-  commit: z.string().optional().describe('The commit that the version of an own module is bound to'),
+  commit: z.string().optional().describe('The commit that the version is made from, if its source names one'),
+  ref: z.string().optional().describe('The tag or branch that the version is made from, if its source names no commit'),
+  repository: z.string().optional().describe('The web page of its git repository: an HTTPS URL without credentials'),
   warnings: z
     .array(z.string())
     .optional()

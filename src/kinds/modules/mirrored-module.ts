@@ -31,6 +31,7 @@ import type { CarriedBindings } from './own/carried-bindings.ts';
 import { readOmissions } from './own/omissions.ts';
 import { type BoundLocation, type ExportedVersion, type ModuleRelease, moduleReleaseSchema } from './record.ts';
 import { requireAgreement } from './record-checks.ts';
+import { describeSource } from './repository-link.ts';
 import { StoredModule, type StoredModuleParts, type StoredRelease } from './stored-module.ts';
 
 export interface ModuleParts extends VersionParts, StoredModuleParts {
@@ -77,7 +78,11 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if ('elsewhere' in location)
       return { kind: 'module', isElsewhere: true, note: 'Clients fetch this version from its source themselves.' };
     const { sha256, subdir, binding } = location;
-    const facts = { commit: binding?.commit, ...(await this.origin.describe?.(version)) };
+    const facts = {
+      ...describeSource((await this.findStoredIfKnown(version)) ?? (await this.release(version))),
+      ...(binding && { commit: binding.commit }),
+      ...(await this.origin.describe?.(version)),
+    };
     if (!sha256) return { kind: 'module', ...facts, note: 'The README is shown once this version is stored.' };
     const open = async (): Promise<OpenFile> => (await this.findVersion(version)).open();
     const omissions = subdir && this.parts.ownNamespaces.includes(this.address) ? await readOmissions(open) : [];

@@ -129,7 +129,11 @@ test('a developer finds a module, and its README runs nothing, even without the 
   expect(await page.locator('.snippet').textContent()).toContain(`source  = "${address}"`);
   const html = await page.getByRole('article').innerHTML();
   expect(html).not.toMatch(/<(?:script|img|svg|iframe|style|form|input)|hasRun/);
-  expect(html.match(/\w+="[^"]*"/g)).toEqual(['href="https://docs.example.test/"', 'rel="noreferrer"']);
+  expect(html.match(/\w+="[^"]*"/g)).toEqual([
+    'href="https://docs.example.test/"',
+    'rel="noreferrer"',
+    'class="image"',
+  ]);
   expect(await page.evaluate('window.hasRun')).toBeUndefined();
   expect(await page.getByText('Downloads').count()).toBe(0);
   await page.goBack();
@@ -213,7 +217,7 @@ test.for([
       [`/browse/${provider}`]: 'Signed with the key',
       [`/browse/${await storeModule('wide', WIDE_README)}`]: 'cidr',
       '/gaps': 'Drop files here',
-      '/manual/docs/browsing': 'Who downloaded what',
+      '/manual/docs/operating': 'Health and metrics',
       '/overview': 'Last hour',
       '/stored': 'acme/demo',
       '/jobs': 'done',
@@ -236,7 +240,8 @@ test.for([
       expect.soft(serious.map(({ id, nodes }) => [path, id, nodes.map(({ html }) => html)])).toEqual([]);
       expect.soft(await page.evaluate('document.documentElement.scrollWidth'), path).toBeLessThanOrEqual(width);
       const covered = `[...document.querySelectorAll('.snippet')].filter(({ children: [text, button] }) =>
-        text.getBoundingClientRect().right > button.getBoundingClientRect().left).length`;
+        text.getBoundingClientRect().right > button.getBoundingClientRect().left &&
+        text.getBoundingClientRect().bottom > button.getBoundingClientRect().top).length`;
       expect.soft(await page.evaluate(covered), `snippets below their button on ${path}`).toBe(0);
     }
   },

@@ -66,7 +66,7 @@ test("a developer finds a module by its description and reads it, and the publis
   };
   await expectText(`Creates subnets, ${MARKUP}`);
   expect(await page.getByRole('link', { name: 'acme/net/aws' }).count()).toBe(1);
-  await page.getByRole('link', { name: 'registry.terraform.io' }).click();
+  await page.goto(`${larder.url}/#/browse/${NET}`);
 
   await expectText(`name = "${MARKUP}"`);
   expect(await page.locator('article .token-string').textContent()).toBe(`"${MARKUP}"`);
@@ -95,7 +95,7 @@ test("a developer finds a module by its description and reads it, and the publis
 
 test('a file that cannot be parsed is reported, and is not "no inputs"', async () => {
   const page = await openPage(`${larder.url}/#/browse/${NET}?directory=modules/broken&tab=inputs`);
-  await page.getByText('Its inputs are not known').waitFor();
+  await page.getByText('The inputs are not known').waitFor();
   expect(await page.getByRole('alert').textContent()).toMatch(/^modules\/broken\/main\.tf:1: /);
 });
 
@@ -104,7 +104,7 @@ test('a reader filters the versions, sees their dates, and fetches one that is n
   await page.getByLabel('Filter versions').fill('0.9');
   await expect.poll(() => page.locator('.versions li').allInnerTexts()).toEqual(['0.9.0\nMay 6, 2019']);
   await page.getByRole('button', { name: '0.9.0' }).click();
-  await page.getByText('This version is not stored').waitFor();
+  await page.getByText('This version is not cached').waitFor();
   await page.getByRole('button', { name: 'Fetch this version' }).click();
   await page.getByRole('heading', { name: 'Net', exact: true }).waitFor();
 });
@@ -128,7 +128,9 @@ test('an own module needs a sign-in, and shows its source, its commit and a move
   await page.keyboard.press('Enter');
   await page.getByText('topic = ""').waitFor();
   expect(await page.locator('.snippet pre').textContent()).toContain(`source  = "${address}"`);
-  expect(await page.getByText(`Commit ${commit}`).count()).toBe(1);
+  expect(await page.getByRole('link', { name: `Commit ${commit.slice(0, 7)}` }).getAttribute('href')).toBe(
+    `https://git.example.test/platform/terraform-aws-queue/commit/${commit}`,
+  );
   expect(await page.locator('.notice').allTextContents()).toEqual([expect.stringContaining('v1.0.0')]);
   await page.locator('.versions time').waitFor();
 });
@@ -143,7 +145,7 @@ test.for([
     'tab=outputs': '1 output',
     'tab=requirements': 'hashicorp/aws',
     'tab=submodules': 'modules/peer',
-    'directory=modules/broken': 'Not everything could be read',
+    'directory=modules/broken': 'Some files could not be read',
     [`directory=${encodeURIComponent(`examples/${MARKUP}`)}`]: 'source = "../.."',
   };
   const page = await openPage(larder.url, { colorScheme, viewport: { width, height: 800 } });

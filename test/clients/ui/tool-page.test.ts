@@ -23,7 +23,7 @@ test('a tool is found by its kind, and its page has a command and says what is n
   const page = await openPage(`${larder.url}/#/browse`);
   await page.getByText('Tools', { exact: true }).click();
   await page.getByRole('link', { name: 'acme/deployer' }).click();
-  expect(await page.getByRole('row', { name: 'linux_amd64' }).textContent()).toMatch(/stored.*not verified/);
+  expect(await page.getByRole('row', { name: 'linux_amd64' }).textContent()).toMatch(/cached.*not verified/);
   await page.getByRole('button', { name: 'Copy command' }).click();
   expect(await page.evaluate('navigator.clipboard.readText()')).toBe(`curl -fLO ${larder.url}${path}\n`);
 
@@ -31,6 +31,6 @@ test('a tool is found by its kind, and its page has a command and says what is n
   github.remove('acme/deployer', 'v1.0.0');
   await larder.get('/tools/api.github.com/repos/acme/deployer/releases');
   await page.reload();
-  await page.getByRole('button', { name: /1\.0\.0 withdrawn stored/ }).click();
-  expect(await page.getByText('The publisher has withdrawn').textContent()).toContain('its exact version');
+  await page.getByRole('button', { name: /1\.0\.0 withdrawn cached/ }).click();
+  expect(await page.getByText('The publisher has withdrawn').textContent()).toContain('this exact version');
 });

@@ -1,5 +1,6 @@
 /** Finds the description of a module in its README. Runs in a worker thread, because Markdown can be slow to parse. */
 import { Lexer, type Token } from 'marked';
+import { withoutFrontMatter } from './front-matter.ts';
 
 const MAX_LENGTH = 240;
 /** The start of a README in which a description is looked for, in characters. */
@@ -12,10 +13,10 @@ const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"'
 
 /** Returns the first paragraph of prose as one line of plain text; an empty text when there is none. */
 export function summarize(readme: string): string {
-  const withoutFrontMatter = readme.replace(/^---\r?\n.{0,2000}?\n---\r?\n/s, '');
+  const body = withoutFrontMatter(readme);
   // Badges are often links by reference, whose definitions are at the end.
-  const definitions = withoutFrontMatter.slice(SEARCHED_LENGTH).match(/^\[[^\]\n]{1,100}\]: .*$/gm) ?? [];
-  for (const token of Lexer.lex(`${withoutFrontMatter.slice(0, SEARCHED_LENGTH)}\n\n${definitions.join('\n')}`)) {
+  const definitions = body.slice(SEARCHED_LENGTH).match(/^\[[^\]\n]{1,100}\]: .*$/gm) ?? [];
+  for (const token of Lexer.lex(`${body.slice(0, SEARCHED_LENGTH)}\n\n${definitions.join('\n')}`)) {
     if (token.type === 'heading' && REFERENCE.test(token.text.trim())) break;
     if (token.type !== 'paragraph') continue;
     const letters = textOf(token, false).match(/\p{L}/gu) ?? [];
