@@ -54,7 +54,7 @@ test('a missing page and a missing heading count as broken', () => {
   expect(links.map(isBroken)).toEqual([false, true, true]);
 });
 
-test.for(['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'bench/README.md', ...docs])(
+test.for(['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'bench/README.md', ...docs])(
   'the links of %s resolve',
   (page) => {
     expect(linksOf(page).filter(isBroken)).toEqual([]);
