@@ -1,16 +1,20 @@
-# Behind a firewall, name your own copies with --build-arg NODE_IMAGE=... and --build-arg NPM_CONFIG_REGISTRY=...
+# docs/installing.md says how to build this with your own base image, npm registry, proxy and CA.
 ARG NODE_IMAGE=node:24-bookworm-slim
 
 FROM $NODE_IMAGE AS build
 ARG NPM_CONFIG_REGISTRY
 WORKDIR /larder
-COPY build.js package.json package-lock.json tsconfig.json ./
-RUN npm ci --ignore-scripts
-COPY README.md CHANGELOG.md CONTRIBUTING.md ./
+COPY package.json package-lock.json ./
+RUN --mount=type=secret,id=ca \
+  if [ -s /run/secrets/ca ]; then export NODE_EXTRA_CA_CERTS=/run/secrets/ca; fi \
+  && npm ci --ignore-scripts --no-audit --no-fund
+COPY build.js tsconfig.json LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md ./
+COPY bench/README.md ./bench/
+COPY scripts ./scripts
 COPY docs ./docs
 COPY config ./config
 COPY src ./src
-RUN npm run build && npm prune --omit=dev --ignore-scripts
+RUN npm run build && npm prune --omit=dev --ignore-scripts --offline --no-audit --no-fund
 
 FROM $NODE_IMAGE
 # Packing modules takes git, ssh, bzip2 and xz. When git is killed, tini removes the processes that it leaves.

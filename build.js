@@ -1,11 +1,12 @@
 import { cpSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
+import { writeLicenses } from './scripts/licenses.js';
 
 rmSync('dist', { recursive: true, force: true });
-const common = { bundle: true, format: 'esm', logLevel: 'warning' };
+const common = { bundle: true, format: 'esm', logLevel: 'warning', metafile: true };
 
 // The server includes its packages: finding and reading their files one by one would double the time of a start.
-await build({
+const server = await build({
   ...common,
   entryPoints: ['src/main.ts', 'src/worker.ts'],
   outdir: 'dist',
@@ -31,7 +32,7 @@ const separateRequest = {
     onResolve({ filter: /^\.\.\/terraform\/request\.ts$/ }, () => ({ path: './request.js', external: true })),
 };
 
-await build({
+const ui = await build({
   ...common,
   entryPoints: ['src/ui/application.tsx', 'src/terraform/request.ts', 'src/ui/index.html', 'src/ui/icon.svg'],
   entryNames: '[name]',
@@ -42,6 +43,8 @@ await build({
   loader: { '.html': 'copy', '.svg': 'copy' },
 });
 
+writeLicenses([server.metafile, ui.metafile]);
 for (const language of ['sh', 'ps1']) cpSync(`src/connect/${language}`, `dist/${language}`, { recursive: true });
-for (const path of ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'docs'])
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'bench/README.md'];
+for (const path of [...pages, 'docs', 'config/default.yaml'])
   cpSync(path, `dist/ui/manual/${path}`, { recursive: true });

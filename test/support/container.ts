@@ -44,7 +44,7 @@ export async function buildImage(machine: Machine): Promise<Image> {
       await run(
         `mkdir -p ${target}; for path in ${paths.map((path) => `${from}/${path}`).join(' ')}; do ${copy}; done`,
       );
-    } else if (instruction === 'RUN') await run(rest);
+    } else if (instruction === 'RUN') await run(rest.replace(/^--mount=\S+/, ''));
     else if (instruction === 'ENV') Object.assign(image.env, Object.fromEntries(words.map((word) => word.split('='))));
     else if (instruction === 'USER') image.user = rest;
     else if (instruction === 'ENTRYPOINT') image.entrypoint = JSON.parse(rest);

@@ -1,8 +1,20 @@
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import { startLarder } from './larder.ts';
+import { ROOT } from './manual.ts';
 import { startRegistry } from './registry.ts';
+import { temporaryDirectory } from './resources.ts';
 import { init } from './terraform.ts';
 import { zip } from './zip.ts';
+
+/** Copies what a clone has. Packing builds, which must not happen where other tests run the program. */
+export function copySources(): string {
+  const copy = temporaryDirectory();
+  const others = ['.git', 'node_modules', 'dist', 'data', 'release'].map((name) => join(ROOT, name));
+  cpSync(ROOT, copy, { recursive: true, filter: (path) => !others.includes(path) });
+  return copy;
+}
 
 /** Checks that an installed program serves its application, and a real `init` of a provider and a module. */
 export async function expectToServe(main: string): Promise<void> {

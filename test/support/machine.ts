@@ -56,7 +56,7 @@ export async function startMachine(): Promise<Machine> {
   for (const file of ['/etc/ssl/certs/ca-certificates.crt', '/usr/local/share/ca-certificates/tests.crt'])
     machine.append(file, authority);
   machine.append('/etc/hosts', `\n${MACHINE_ADDRESS} larder.corp.example\n`);
-  const others = ['.git', 'node_modules', 'dist', 'data'].map((name) => join(ROOT, name));
+  const others = ['.git', 'node_modules', 'dist', 'data', 'release'].map((name) => join(ROOT, name));
   cpSync(ROOT, machine.path(CHECKOUT), { recursive: true, filter: (path) => !others.includes(path) });
   await vi.waitFor(() => machine.run('systemctl start systemd-journald'), { timeout: 20_000, interval: 200 });
   return machine;
@@ -75,6 +75,20 @@ function createControlGroup(name: string): string {
   };
   atEnd(() => vi.waitFor(() => remove(group), 20_000)); // when its last process has ended
   return group;
+}
+
+/** Listens on an address in a network namespace, and relays each connection to a port of the tests' 127.0.0.1. */
+export async function relayFromNetwork(namespace: string, address: string, port: number, target: number) {
+  // A socket stays in the network where it was opened, also when another process takes it over.
+  const open = `const server = net.createServer().listen(${port}, '${address}', () => process.send('', server, process.exit))`;
+  const opener = spawn('nsenter', [`--net=${namespace}`, process.execPath, '-e', open], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  });
+  const [, server] = (await once(opener, 'message')) as [string, Server];
+  server.on('connection', (client) => {
+    pipeline(client, connect(target, '127.0.0.1'), client).catch(() => client.destroy());
+  });
+  atEnd(() => server.close());
 }
 
 export class Machine {
@@ -134,16 +148,7 @@ export class Machine {
   async addServer(name: string, address: string, port: number, target: number): Promise<void> {
     this.append('/etc/hosts', `${address} ${name}\n`);
     await this.run(`ip -n office address add ${address}/24 dev eth0`);
-    // A socket stays in the network where it was opened, also when another process takes it over.
-    const open = `const server = net.createServer().listen(${port}, '${address}', () => process.send('', server, process.exit))`;
-    const opener = spawn('nsenter', [`--net=${this.path('/run/netns/office')}`, process.execPath, '-e', open], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-    });
-    const [, server] = (await once(opener, 'message')) as [string, Server];
-    server.on('connection', (client) => {
-      pipeline(client, connect(target, '127.0.0.1'), client).catch(() => client.destroy());
-    });
-    atEnd(() => server.close());
+    await relayFromNetwork(this.path('/run/netns/office'), address, port, target);
   }
 
   private enter(network: NonNullable<RunOptions['network']>): string[] {

@@ -1,0 +1,27 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    # .ci/run installs Debian's packages. Its tests start systemd and containers, which needs root and --privileged.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+      volumes: [/tmp] # the tests mount overlay file systems there
+    timeout-minutes: 90
+    steps:
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/run
