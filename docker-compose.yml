@@ -1,14 +1,33 @@
-# For a first try; deploy/compose.yaml is for production, and mounts a configuration file.
-# Runs Larder on https://localhost:8443 with Redis: `docker compose up`. Operators sign in with LARDER_ADMIN_TOKEN.
-# To trust its certificate, get it with `docker compose cp larder:/data/tls/ca.pem .`
+# For a first try: `docker compose up` runs Larder on https://localhost:8443, with Redis. For production, use deploy/compose.yaml.
+# To trust Larder's certificate, get its CA with `docker compose cp larder:/data/tls/ca.pem .`
+# docs/installing.md explains the variables, all of which are optional.
+x-proxy: &proxy
+  HTTPS_PROXY: ${HTTPS_PROXY:-${https_proxy:-}}
+  HTTP_PROXY: ${HTTP_PROXY:-${http_proxy:-}}
+  NO_PROXY: ${NO_PROXY:-${no_proxy:-}}
+
 services:
   larder:
-    build: .
+    build:
+      context: .
+      args:
+        <<: *proxy
+        http_proxy: ${HTTP_PROXY:-${http_proxy:-}} # apt reads only the lowercase names
+        no_proxy: ${NO_PROXY:-${no_proxy:-}}
+        NODE_IMAGE:
+        NPM_CONFIG_REGISTRY:
+      secrets: [ca]
     ports: ["8443:8443"]
     environment:
-      LARDER_ADMIN_TOKEN: # from the shell or the file .env
+      <<: *proxy
+      LARDER_ADMIN_TOKEN:
+      LARDER_CONFIG: /etc/larder/larder.yaml
+      NODE_EXTRA_CA_CERTS: ${LARDER_PROXY_CA:+/run/secrets/ca}
       REDIS_URL: redis://redis
+    configs: [{ source: settings, target: /etc/larder/larder.yaml }]
+    secrets: [ca]
     volumes: ["data:/data"]
+    depends_on: [redis]
     stop_grace_period: 6m # clients may finish their downloads
     restart: unless-stopped
   redis:
@@ -16,5 +35,13 @@ services:
     # Holds only what can be fetched again.
     command: redis-server --save "" --maxmemory 256mb --maxmemory-policy allkeys-lru
     restart: unless-stopped
+
+# Compose cannot mount a file only when a variable is set, so an empty file is the default.
+configs:
+  settings:
+    file: ${LARDER_CONFIG:-deploy/empty}
+secrets:
+  ca:
+    file: ${LARDER_PROXY_CA:-deploy/empty}
 volumes:
   data:
