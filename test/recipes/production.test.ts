@@ -33,7 +33,8 @@ test.runIf(canRun)(
     // 1 and 2. A call that the unit's filter lacks must not pass unnoticed, so here it ends the process.
     await configure(machine);
     machine.write('/etc/systemd/system/larder.service.d/strict.conf', '[Service]\nSystemCallErrorNumber=\n');
-    const [install, enable] = readBlocks(PAGE, 'systemd');
+    const [install] = readBlocks('docs/installing.md', 'From a checkout');
+    const [enable] = readBlocks(PAGE, 'systemd');
     await machine.run(install.text, { network: 'outside' });
     await machine.run(enable.text);
     await waitForService(machine);
