@@ -1,29 +1,61 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { cpus } from 'node:os';
+import { cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach } from 'vitest';
 
 const QUICK_ROUNDS = Number(process.env['BENCH_ROUNDS']);
+/** Whether to use small files and stores, which only shows that the benchmark runs. */
+export const IS_SMALL = Boolean(process.env['BENCH_SMALL']);
 const README = join(import.meta.dirname, 'README.md');
+const HEADER = ['| Measurement | Ratio | Result | Compared with | Rounds |', '|---|---|---|---|---|'];
+/** The files that the built program is made from. */
+const PRODUCT = ['src', 'config', 'build.js', 'scripts/compile.js', 'package-lock.json'];
 const rows: string[] = [];
 
 /**
- * Runs a round several times, after one that does not count. A round measures all sides in turn, so that a slow minute
- * of the machine meets them all. Returns the values of each side.
+ * Runs a round several times. A round measures all sides in turn, so that a slow minute of the machine affects them all.
+ * Returns the values of each side.
+ * @param warmsUp whether to begin with a round that does not count
  */
-export async function repeat<Side extends string>(rounds: number, round: () => Promise<Record<Side, number>>) {
-  const sides = Object.keys(await round()) as Side[];
-  const results: Record<Side, number>[] = [];
-  while (results.length < (QUICK_ROUNDS || rounds)) results.push(await round());
-  const values = sides.map((side) => [side, results.map((result) => result[side])]);
-  return Object.fromEntries(values) as Record<Side, number[]>;
+export async function repeat<Side extends string>(
+  rounds: number,
+  round: () => Promise<Record<Side, number>>,
+  { warmsUp = false } = {},
+): Promise<Record<Side, number[]>> {
+  if (warmsUp && !QUICK_ROUNDS) await round();
+  const values = {} as Record<Side, number[]>;
+  for (let count = 0; count < (QUICK_ROUNDS || rounds); count += 1) {
+    for (const [side, value] of Object.entries(await round()) as [Side, number][]) {
+      values[side] = [...(values[side] ?? []), value];
+    }
+  }
+  return values;
 }
 
-/** Returns how long a function takes, in milliseconds. */
-export async function time(work: () => unknown): Promise<number> {
+/** Returns how long a function takes, in seconds. */
+export async function seconds(work: () => unknown): Promise<number> {
   const startedAt = performance.now();
   await work();
-  return performance.now() - startedAt;
+  return (performance.now() - startedAt) / 1_000;
+}
+
+/** Returns the CPU time of a running process so far, in seconds: user and system time of all its threads. */
+export function cpuSecondsOf(pid: number | undefined): number {
+  return readTicks(`${pid}`, 14);
+}
+
+/** Returns the CPU time of the programs that end during a function, with that of their children, in seconds. */
+export async function cpuSecondsOfPrograms(work: () => unknown): Promise<number> {
+  const before = readTicks('self', 16);
+  await work();
+  return readTicks('self', 16) - before;
+}
+
+/** Adds up a field of /proc/PID/stat and the next one, numbered as in proc(5). */
+function readTicks(pid: string, field: number): number {
+  const fromThird = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /, '').split(' ');
+  return (Number(fromThird[field - 3]) + Number(fromThird[field - 2])) / 100;
 }
 
 /**
@@ -33,16 +65,17 @@ export async function time(work: () => unknown): Promise<number> {
  */
 export function report(work: string, values: number[], others: number[] = []): void {
   const ratios = others.map((other, round) => (values[round] ?? 0) / other);
-  const cells = [work, ...[ratios, values, others].map(show)];
+  const cells = [work, ...[ratios, values, others].map(show), values.length];
   rows.push(`| ${cells.join(' | ')} |`);
   console.log(rows.at(-1));
 }
 
-export function median(values: number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
+function median(values: number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2;
 }
 
-/** Returns the median, with the smallest and the largest where they differ. */
+/** Returns the median, with the smallest and the largest value where they differ. */
 function show(values: number[]): string {
   if (values.length === 0) return '';
   const text = (value: number) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
@@ -50,19 +83,36 @@ function show(values: number[]): string {
   return least === most ? least : `${text(median(values))} (${least}–${most})`;
 }
 
-/** Replaces the table under a heading of the README when all tests of this file have passed, unless it was a quick look. */
+/** Replaces the table under a heading of the README when all tests of this file have passed, except in a quick run. */
 export function recordUnder(heading: string): void {
   let isComplete = false;
   afterEach(({ task }) => {
     isComplete = task.file.tasks.every(({ result }) => result?.state === 'pass');
   });
   afterAll(() => {
-    if (!isComplete || QUICK_ROUNDS) return;
-    const machine = `${cpus().length} cores, ${cpus()[0]?.model}, Node.js ${process.version}`;
-    const table = ['| work | ratio | Larder | other |', '|---|---|---|---|', ...rows].join('\n');
-    const sections = readFileSync(README, 'utf8').split('\n### ');
-    const index = sections.findIndex((section) => section.startsWith(`${heading}\n`));
-    sections[index < 0 ? sections.length : index] = `${heading}\n\n${machine}\n\n${table}\n`;
-    writeFileSync(README, sections.join('\n### '));
+    if (!isComplete || QUICK_ROUNDS || IS_SMALL) return;
+    writeFileSync(README, withTable(readFileSync(README, 'utf8'), describeRun(), heading, [...HEADER, ...rows]));
   });
+}
+
+/** Puts a table at the end of a section. Removes the other tables too, if they are from another machine or commit. */
+function withTable(readme: string, run: string, heading: string, table: string[]): string {
+  const [introduction = '', ...sections] = readme.split('\n### ');
+  if (!sections.some((section) => section.startsWith(`${heading}\n`)))
+    throw new Error(`bench/README.md has no heading "### ${heading}"`);
+  const isSameRun = introduction.includes(run);
+  const updated = sections.map((section) => {
+    const prose = `${section.split('\n|')[0]?.trimEnd()}\n`;
+    if (section.startsWith(`${heading}\n`)) return `${prose}\n${table.join('\n')}\n`;
+    return isSameRun ? section : prose;
+  });
+  return [introduction.replace(/(?<=\n## Results\n\n).*/, () => run), ...updated].join('\n### ');
+}
+
+function describeRun(): string {
+  const git = (...args: string[]): string =>
+    execFileSync('git', [...args, '--', ...PRODUCT], { cwd: join(README, '../..'), encoding: 'utf8' }).trim();
+  const commit = git('log', '-1', '--format=%h') + (git('status', '--porcelain') && ' with uncommitted changes');
+  const machine = `${cpus().length} cores (${cpus()[0]?.model}) and ${Math.round(totalmem() / 2 ** 30)} GiB of memory`;
+  return `Measured at commit ${commit}, on ${machine}, with Node.js ${process.version}.`;
 }

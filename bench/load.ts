@@ -16,12 +16,12 @@ export function pin(pid: number | undefined): void {
   execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`], { stdio: 'ignore' });
 }
 
-/** Sends the requests in turn, again and again. Returns the answers or mebibytes per second. */
+/** Sends the requests in turn, again and again. Returns the responses or mebibytes per second. */
 export async function load(
   url: string,
   requests: readonly Request[],
   connections = 32,
-  unit: 'answers' | 'MiB' = 'answers',
+  unit: 'responses' | 'MiB' = 'responses',
 ): Promise<number> {
   const texts = requests.map(({ path, headers }) => {
     const lines = Object.entries({ host: new URL(url).host, ...headers }).map((header) => header.join(': '));

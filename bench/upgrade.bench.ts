@@ -4,12 +4,11 @@ import { expect, test } from 'vitest';
 import { MAIN } from '../test/support/larder.ts';
 import { start } from '../test/support/resources.ts';
 import { unpack } from '../test/upgrade/fixtures/open.ts';
-import { recordUnder, report } from './figures.ts';
+import { IS_SMALL, recordUnder, report } from './figures.ts';
 
 recordUnder('Upgrading a store of 0.1');
 
-/** `BENCH_ARCHIVES=5000,50000` adds the large store. */
-const SIZES = (process.env['BENCH_ARCHIVES'] ?? '5000').split(',').map(Number);
+const ARCHIVES = IS_SMALL ? 100 : 5_000;
 const PLATFORMS = ['darwin_arm64', 'linux_amd64'];
 const VERSIONS = 50;
 
@@ -38,17 +37,16 @@ function createStore(archives: number): string {
   return data;
 }
 
-test.for(SIZES)('%i archives', async (archives) => {
-  const data = createStore(archives);
+test('the first start', async () => {
+  const data = createStore(ARCHIVES);
   const config = join(data, '../larder.yaml');
   writeFileSync(config, JSON.stringify({ data, listen: { host: '127.0.0.1', port: 0 } }));
   const startedAt = performance.now();
   const { child, output } = start(process.execPath, [MAIN, 'serve', '--config', config]);
   await expect.poll(output, { timeout: 900_000 }).toMatch(/Larder is ready|^larder: /m);
   const seconds = (performance.now() - startedAt) / 1_000;
-  expect(output()).toContain(`"unverified":0,"upgraded":${archives + 6}`);
+  expect(output()).toContain(`"unverified":0,"upgraded":${ARCHIVES + 6}`);
   const [, kilobytes] = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8')) ?? [];
-  const store = `${archives.toLocaleString('en')} archives on disk`;
-  report(`first start with ${store}, s`, [seconds]);
-  report(`peak memory of that start with ${store}, MB`, [(Number(kilobytes) * 1024) / 1e6]);
+  report('The first start, s', [seconds]);
+  report('Its peak memory, MB', [(Number(kilobytes) * 1024) / 1e6]);
 });

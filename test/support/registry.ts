@@ -48,6 +48,8 @@ export interface ProviderOptions {
   platforms?: string[];
   /** Of each archive, in bytes; most of them cannot be compressed. */
   size?: number;
+  /** A real zip, which is published for every version and platform. */
+  archive?: Buffer;
   /** Makes other bytes of the same versions. */
   content?: string;
   /** The dates of some versions. The others are years old, or new when they are added to an earlier list. */
@@ -173,7 +175,8 @@ export class Registry {
       for (const { os, arch } of listed) {
         const filename = `${prefix}_${os}_${arch}.zip`;
         const program = `#!/bin/sh\necho ${filename} ${content}\n`;
-        const bytes = zip({ [`terraform-provider-${type}_v${version}`]: program, padding: noise(size) });
+        const bytes =
+          options.archive ?? zip({ [`terraform-provider-${type}_v${version}`]: program, padding: noise(size) });
         const sha256 = createHash('sha256').update(bytes).digest('hex');
         archives.set(`${version} ${os}_${arch}`, { name: filename, bytes, sha256 });
         sums.push(`${sha256}  ${filename}\n`);
