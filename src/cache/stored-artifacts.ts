@@ -53,6 +53,9 @@ export class StoredArtifacts {
   /** By `keyOf`. */
   private readonly verdicts = new LRUCache<string, Verdict>(upTo(20_000));
   private readonly comparing = new SingleFlight<Verdict | undefined>();
+  /** The file of the client that hashes what it reads, by `comparisonKeyOf`. */
+  private readonly hashingReaders = new Map<string, OpenFile>();
+  private readonly rereading = new SingleFlight<Verdict>();
   private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
   /** When each was last marked as used, by path. */
   private readonly marked = new LRUCache<string, number>(upTo(10_000));
@@ -93,10 +96,14 @@ export class StoredArtifacts {
       return undefined;
     }
     if (this.verdictOn(stored)?.isIntact) return file;
+    const key = comparisonKeyOf(stored);
     return {
       size: file.size,
       read: (range) => (range ? file.read(range) : this.readAndCompare(stored, file)),
-      close: () => file.close(),
+      close: () => {
+        if (this.hashingReaders.get(key) === file) this.hashingReaders.delete(key);
+        return file.close();
+      },
     };
   }
 
@@ -115,14 +122,22 @@ export class StoredArtifacts {
     }
   }
 
-  /** Withholds the last chunk of a damaged file. */
+  /** Withholds the last chunk of a damaged file. When several clients read a file at once, only the first hashes it. */
   private async *readAndCompare(stored: Stored, file: OpenFile): Chunks {
-    const hash = createHash('sha256');
+    const key = comparisonKeyOf(stored);
+    const hash = this.hashingReaders.has(key) ? undefined : createHash('sha256');
+    if (hash) this.hashingReaders.set(key, file);
+    const findVerdict = async (): Promise<Verdict> => {
+      if (hash) return this.judge(stored, hash.digest('hex'));
+      // Clients that overtake the first one do not wait for it. They share one more read, unless its client leaves.
+      const reread = async (): Promise<Verdict> => this.judge(stored, await computeSha256(file));
+      return this.verdictOn(stored) ?? this.rereading.run(key, reread).catch(reread);
+    };
     let bytes = 0;
     for await (const chunk of file.read()) {
-      hash.update(chunk);
+      hash?.update(chunk);
       bytes += chunk.length;
-      const verdict = bytes === stored.size ? await this.judge(stored, hash.digest('hex')) : undefined;
+      const verdict = bytes === stored.size ? await findVerdict() : undefined;
       if (verdict && !verdict.isIntact) {
         const hint = 'try again: it is fetched anew, unless the mirror is sealed';
         throw verdict.dispute ?? new LarderError('INTEGRITY', `${stored.path} is damaged in the store`, { hint });
@@ -132,12 +147,11 @@ export class StoredArtifacts {
   }
 
   private compare(stored: Stored): Promise<Verdict | undefined> {
-    const key = `${keyOf(stored.path, stored)} ${stored.sha256}`;
     const compare = async (): Promise<Verdict | undefined> => {
       const file = await this.files.open(stored.path);
       return file && this.judge(stored, await computeSha256(file).finally(() => file.close()));
     };
-    return this.comparing.run(key, () => this.few.execute(compare));
+    return this.comparing.run(comparisonKeyOf(stored), () => this.few.execute(compare));
   }
 
   private verdictOn(stored: Stored): Verdict | undefined {
@@ -167,4 +181,8 @@ export async function refuseIfDisputed({ findDispute }: Place, actual: string, r
 
 function keyOf(path: string, { tag, modifiedAt }: Entry): string {
   return `${path} ${tag} ${modifiedAt}`;
+}
+
+function comparisonKeyOf(stored: Stored): string {
+  return `${keyOf(stored.path, stored)} ${stored.sha256}`;
 }
