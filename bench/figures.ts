@@ -10,7 +10,7 @@ export const IS_SMALL = Boolean(process.env['BENCH_SMALL']);
 const README = join(import.meta.dirname, 'README.md');
 const HEADER = ['| Measurement | Ratio | Result | Compared with | Rounds |', '|---|---|---|---|---|'];
 /** The files that the built program is made from. */
-const PRODUCT = ['src', 'config', 'build.js', 'scripts/compile.js', 'package-lock.json'];
+const PRODUCT = ['src', 'config', 'build.js', 'package-lock.json'];
 const rows: string[] = [];
 
 /**

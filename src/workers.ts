@@ -47,8 +47,6 @@ export class Workers {
     private readonly createThreads = startThreads,
     private readonly memoryMiB = 512,
   ) {
-    // `resourceLimits` does not cover WebAssembly, in which the HCL parser runs.
-    setFlagsFromString(`--wasm-max-mem-pages=${memoryMiB * WASM_PAGES_PER_MIB}`);
     this.foreground = this.createPool(4, 600_000, 'UPSTREAM_INVALID');
     this.background = this.createPool(2, 20_000, 'INVALID_REQUEST');
   }
@@ -63,6 +61,9 @@ export class Workers {
     input: Parameters<Tasks[Name]>[0],
     { signal, background = false, timeoutMs }: TaskOptions = {},
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
+    // `resourceLimits` does not cover WebAssembly, in which the HCL parser runs. This is not set at the start, because
+    // V8 rejects the cached bytecode of Node.js's own modules once a flag has changed.
+    setFlagsFromString(`--wasm-max-mem-pages=${this.memoryMiB * WASM_PAGES_PER_MIB}`);
     const pool = background ? this.background : this.foreground;
     const limitMs = timeoutMs ?? pool.timeoutMs;
     this.metrics.waitingTasks[name]?.inc();

@@ -48,7 +48,11 @@ export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Co
         addresses: tokenAddresses
           .refine(
             (list = []) => list.join().length <= MAX_ADDRESSES_LENGTH,
-            `the patterns are over the limit of ${MAX_ADDRESSES_LENGTH.toLocaleString('en')} characters; name fewer or shorter ones`,
+            // A function, because the first `toLocaleString` loads locale data, which would slow every start.
+            {
+              error: () =>
+                `the patterns are over the limit of ${MAX_ADDRESSES_LENGTH.toLocaleString('en')} characters; name fewer or shorter ones`,
+            },
           )
           .describe('By default all that the person may read'),
         lifetime: duration.optional().describe('By default and at most access.login.lifetime'),

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { Server } from 'node:https';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Background } from '../background.ts';
 import { LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
@@ -77,8 +77,13 @@ export async function readCertificate(files: Certificate): Promise<Certificate> 
   if (!leaf.checkPrivateKey(privateKey))
     throw unusable('key', `is not the key of the first certificate in ${files.cert}`);
   if (Date.parse(leaf.validTo) < Date.now()) throw unusable('cert', `expired on ${leaf.validTo}; renew it`);
-  attempt('cert', 'has a damaged or too weak certificate', () => createSecureContext({ cert, key }));
+  attempt('cert', 'has a damaged or too weak certificate', () => createSecureContext(serverTls({ cert, key })));
   return { cert, key };
+}
+
+/** Returns the TLS settings of the server. It verifies no client certificates, so it need not load Node.js's CAs. */
+export function serverTls(certificate: Certificate): SecureContextOptions {
+  return { ...certificate, ca: [] };
 }
 
 /** Uses renewed certificate files for new connections. Keeps the old ones while key and certificate do not match. */
@@ -87,7 +92,7 @@ export function followCertificate(server: Server, files: Certificate, background
   const look = async () => {
     const pair = await readCertificate(files);
     if (pair.cert + pair.key === current) return;
-    server.setSecureContext(pair);
+    server.setSecureContext(serverTls(pair));
     current = pair.cert + pair.key;
   };
   background.every('looking for a renewed certificate', LOOK_AGAIN_MS, look);

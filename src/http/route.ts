@@ -1,6 +1,7 @@
 import type { Request, Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
+import { toDotPath } from 'zod/v4/core'; // `z.core` would put all of zod's translations into the bundle
 import { LarderError } from '../errors.ts';
 import type { DeepReadonly } from '../schemas.ts';
 
@@ -100,7 +101,7 @@ export function parse<Schema extends Payload>(
   const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
   if (!error) return data as z.output<Schema>;
   const faults = error.issues.map(
-    ({ path, message }) => `${z.core.toDotPath(path) || `the ${part} of the request`} is not valid: ${message}`,
+    ({ path, message }) => `${toDotPath(path) || `the ${part} of the request`} is not valid: ${message}`,
   );
   throw new LarderError('INVALID_REQUEST', faults.join('; '));
 }

@@ -8,7 +8,7 @@ import type { Metrics } from '../metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { certificateFor, followCertificate } from './certificates.ts';
+import { certificateFor, followCertificate, serverTls } from './certificates.ts';
 import { findDoor } from './door.ts';
 
 /** How long an operator may take to upload an archive. */
@@ -60,7 +60,7 @@ export async function createServer(
   const server =
     tls.mode === 'off'
       ? createHttpServer(classes, listener)
-      : createHttpsServer({ ...classes, ...(await certificateFor(config, store, local)) }, listener);
+      : createHttpsServer({ ...classes, ...serverTls(await certificateFor(config, store, local)) }, listener);
   if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, background);
   server.keepAliveTimeout = config.listen.keepAlive;
   server.requestTimeout = UPLOAD_MS;

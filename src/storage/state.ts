@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { toDotPath } from 'zod/v4/core'; // `z.core` would put all of zod's translations into the bundle
 import { Turns } from '../async.ts';
 import { explain, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
@@ -239,7 +240,7 @@ function check<T>(path: string, schema: z.ZodType<T>, value: unknown, hint: stri
 }
 
 function describeIssue({ issues: [issue] }: z.ZodError): string {
-  const place = z.core.toDotPath(issue?.path ?? []);
+  const place = toDotPath(issue?.path ?? []);
   return `${place && `at ${place}, `}${issue?.message}`.slice(0, 300);
 }
 

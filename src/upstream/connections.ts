@@ -3,6 +3,7 @@ import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, type SecureContext, type TLSSocket } from 'node:tls';
+import { setFlagsFromString } from 'node:v8';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
 import { atStep, type ConnectionStep } from '../connection-errors.ts';
 import { lookUp } from './address-guard.ts';
@@ -102,6 +103,9 @@ export class Connections {
   }
 
   private createPool(url: URL): Dispatcher {
+    // Otherwise the first request makes V8 optimize all of undici's HTTP parser, which takes 0.2 s of CPU time. It is
+    // set this late because V8 rejects the cached bytecode of Node.js's own modules once a flag has changed.
+    setFlagsFromString('--wasm-tiering-budget=1000000000');
     const proxy = this.network.proxyFor(url);
     // Most proxies open tunnels to port 443 only. Go sends them plain HTTP requests as they are.
     if (url.protocol === 'http:' && proxy?.protocol === 'http:')
