@@ -1,6 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { Readable } from 'node:stream';
-import { type Entry, fromRandomAccessReaderPromise, RandomAccessReader } from 'yauzl';
+import { pipeline, Readable } from 'node:stream';
+import { createInflateRaw } from 'node:zlib';
+import { type Entry, fromRandomAccessReaderPromise, RandomAccessReader, type ZipFile } from 'yauzl';
 
 /** The size of a local file header without its name. */
 const HEADER_BYTES = 30;
@@ -8,7 +9,8 @@ const HEADER_BYTES = 30;
 const END = { signature: 'PK\x05\x06', bytes: 22, searchedBytes: 65 * 1024 };
 /** Of the names, extra fields and comments of all entries, which are held in memory. */
 const MAX_DIRECTORY_BYTES = 64 * 2 ** 20;
-const READ_BYTES = 64 * 1024;
+const READ_BYTES = 256 * 1024;
+const DEFLATED = 8;
 
 interface ZipEntry {
   /** Its name is in `fileNameRaw`. */
@@ -43,11 +45,31 @@ export async function* readZip(
       count(entry.uncompressedSize, entry.fileNameRaw.toString('latin1'));
       entries.push(entry);
     }
-    for (const entry of entries) yield { entry, open: () => zip.openReadStreamPromise(entry) };
+    for (const entry of entries) yield { entry, open: () => openEntry(zip, entry) };
   } finally {
     reader.isClosed = true;
     if (typeof file === 'string') closeSync(reader.descriptor);
   }
+}
+
+/** yauzl inflates 16 KiB at a time, each in the thread pool. For a large provider, that takes as long as the inflating. */
+async function openEntry(zip: ZipFile, entry: Entry): Promise<Readable> {
+  const isLarge = entry.compressionMethod === DEFLATED && !entry.isEncrypted() && entry.uncompressedSize > READ_BYTES;
+  if (!isLarge) return zip.openReadStreamPromise(entry);
+  const packed = await zip.openReadStreamPromise(entry, { decodeFileData: false });
+  const chunks = pipeline(packed, createInflateRaw({ chunkSize: READ_BYTES }), () => {}); // its reader gets the error
+  return Readable.from(withSize(chunks, entry.uncompressedSize), { objectMode: false });
+}
+
+/** Throws unless an entry has the size that the zip declares. The limits were checked against that size. */
+async function* withSize(chunks: AsyncIterable<Buffer>, size: number): AsyncGenerator<Buffer, void> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    if (bytes > size) throw new Error(`too many bytes in the stream: the zip declares ${size}`);
+    yield chunk;
+  }
+  if (bytes < size) throw new Error(`not enough bytes in the stream: the zip declares ${size}, but has ${bytes}`);
 }
 
 /** Lets yauzl read a file whose size it is told, so that it does not see what follows the zip. */

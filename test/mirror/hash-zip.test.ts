@@ -64,3 +64,12 @@ test('hashes what is compressed by its content', async () => {
     ]),
   );
 });
+
+test.for([0, -1, 1])('hashes a large entry only if it has the declared size: %i bytes off', async (difference) => {
+  const content = 'the same again\n'.repeat(50_000);
+  const bytes = zip({ large: content }, { deflate: true });
+  bytes.writeUInt32LE(content.length + difference, bytes.lastIndexOf('PK\x01\x02') + 24);
+  const file = join(temporaryDirectory(), 'a.zip');
+  writeFileSync(file, bytes);
+  expect(await hashZip(file)).toBe(difference === 0 ? hashOf([['large', content]]) : '');
+});
