@@ -7,6 +7,7 @@ import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
+import { zipHashFirst } from './release.ts';
 
 /**
  * The provider network mirror protocol.
@@ -44,12 +45,4 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   });
 
   return router;
-}
-
-/**
- * Orders the hashes of an archive for `VERSION.json`. Terraform stops at the first hash that matches, and checking an
- * `h1:` inflates the whole archive, which takes seconds for a large provider.
- */
-export function zipHashFirst(hashes: readonly string[]): string[] {
-  return hashes.toSorted((a, b) => Number(b.startsWith('zh:')) - Number(a.startsWith('zh:')));
 }

@@ -38,3 +38,11 @@ export const releaseSchema = z.object({
   registryHashes: z.unknown().optional(),
 });
 export type Release = z.infer<typeof releaseSchema>;
+
+/**
+ * Orders the hashes of an archive for `VERSION.json`. Terraform stops at the first hash that matches, and checking an
+ * `h1:` inflates the whole archive, which takes seconds for a large provider.
+ */
+export function zipHashFirst(hashes: readonly string[]): string[] {
+  return hashes.toSorted((a, b) => Number(b.startsWith('zh:')) - Number(a.startsWith('zh:')));
+}

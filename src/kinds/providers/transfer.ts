@@ -18,9 +18,8 @@ import { moduleLayout } from '../modules/layout.ts';
 import { repositoryLayout } from '../repositories/layout.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
-import { zipHashFirst } from './mirror-protocol.ts';
 import type { Release } from './release.ts';
-import { releaseSchema } from './release.ts';
+import { releaseSchema, zipHashFirst } from './release.ts';
 
 /** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
 const UNPACKED = /^(?:[^/]+\/){3}\d+\.\d[^/]*\/[a-z\d]+_[a-z\d]+$|^(?:[^/]+\/)?terraform-provider-[^/]+_v\d[^/]*$/;
