@@ -2,6 +2,7 @@ import type { Download } from '../mirror/download.ts';
 import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
 import { type ItemSubject, type NamedItem, nameItem } from '../terraform/needs.ts';
+import { SlowLockFiles } from './slow-lock-files.ts';
 
 /** Something that clients download, such as the archive of a provider for one platform. */
 export interface Item {
@@ -33,6 +34,7 @@ const MAX_ITEMS = 50_000;
 export class Findings {
   /** Remarks that do not change the exit status. */
   readonly notes = new Set<string>();
+  readonly slowLockFiles = new SlowLockFiles();
   private readonly reported = new Map<string, Problem>();
   /** The Terragrunt units that a problem in an included file affects, by the problem's key in `reported`. */
   private readonly affected = new Map<string, Set<string>>();

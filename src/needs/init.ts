@@ -128,8 +128,10 @@ export class Init {
     findings.report(problems);
     for (const [address, entry] of this.context.comparesHashes ? this.providers.locked : []) {
       if (!isAllNeeded && !this.providers.byAddress.has(address)) continue;
-      for (const item of await this.context.resolver.mismatches(entry, `${file?.origin ?? file?.path}`))
-        findings.add(item, this.root);
+      const path = `${file?.origin ?? file?.path}`;
+      for (const item of await this.context.resolver.mismatches(entry, path)) findings.add(item, this.root);
+      for (const platform of await this.context.resolver.platformsWithoutH1(entry))
+        findings.slowLockFiles.add(path, platform);
     }
     for (const { provider, version } of unused) {
       await this.addArchives(provider, [version]).catch((error) => {

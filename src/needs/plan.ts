@@ -208,7 +208,12 @@ class Planner {
     if (this.clients.size === 0) for (const cli of installed) this.clients.add(cli);
     if (this.clients.size === 0) this.chooseClients([]);
     const clients = CLI_NAMES.filter((cli) => this.clients.has(cli));
-    return { clients, platforms, problems: findings.problems, notes: [...findings.notes] };
+    return {
+      clients,
+      platforms,
+      problems: findings.problems,
+      notes: [...findings.notes, ...findings.slowLockFiles.notes],
+    };
   }
 
   private async addListed(kind: 'providers' | 'modules', source: string, constraints: string): Promise<void> {

@@ -114,14 +114,7 @@ export class Resolver {
   /** Returns the stored archives that `init` would refuse, because a lock file has none of their hashes. */
   async mismatches({ provider, version, hashes }: LockEntry, file: string): Promise<Item[]> {
     if (hashes.length === 0) return [];
-    const readHashes = async (): Promise<Hashes> => {
-      const mirrored = this.mirror.openProvider(provider);
-      const { packages } = (await mirrored.release(version)).value;
-      const published = Object.values(packages).map(({ sha256 }) => `zh:${sha256}`);
-      return { known: (await mirrored.hashes(version)).value, published };
-    };
-    // After an error, the provider is reported as a gap already.
-    const found = await remember(this.hashes, `${provider} ${version}`, readHashes).catch(() => undefined);
+    const found = await this.findHashes(provider, version);
     if (!found) return [];
     const { known, published } = found;
     const differs = (platform: Platform): boolean => known[platform]?.every((hash) => !hashes.includes(hash)) ?? false;
@@ -131,6 +124,27 @@ export class Resolver {
       const error = conflict ?? new LarderError('INTEGRITY', 'the lock file has none of its hashes', { hint });
       return unavailable({ kind: 'provider', address: `${provider}`, version, platform, lockFile: file }, error);
     });
+  }
+
+  /** Returns the platforms for which `init` accepts the stored archive, although a lock file lacks its `h1:` hash. */
+  async platformsWithoutH1({ provider, version, hashes }: LockEntry): Promise<Platform[]> {
+    const found = await this.findHashes(provider, version);
+    return this.platforms.filter((platform) => {
+      const known = found?.known[platform] ?? [];
+      const isAccepted = hashes.length === 0 || known.some((hash) => hashes.includes(hash));
+      return isAccepted && known.some((hash) => hash.startsWith('h1:') && !hashes.includes(hash));
+    });
+  }
+
+  /** Returns undefined after an error, for which the provider is reported as a gap already. */
+  private findHashes(provider: Program, version: Version): Promise<Hashes | undefined> {
+    const readHashes = async (): Promise<Hashes> => {
+      const mirrored = this.mirror.openProvider(provider);
+      const { packages } = (await mirrored.release(version)).value;
+      const published = Object.values(packages).map(({ sha256 }) => `zh:${sha256}`);
+      return { known: (await mirrored.hashes(version)).value, published };
+    };
+    return remember(this.hashes, `${provider} ${version}`, readHashes).catch(() => undefined);
   }
 
   /** Fetches a module of a registry. @throws INVALID_ADDRESS for constraints that cannot be read */
