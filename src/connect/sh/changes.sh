@@ -162,6 +162,7 @@ undo() {
         ;;
     esac
   done
+  [ ! -d "$provider_cache" ] || say "kept the provider cache $provider_cache, because .terraform directories may link to it"
   [ -z "$is_dry" ] || return 0
   rm "$directory/changes"
   rmdir "$directory" || :

@@ -2,6 +2,7 @@
 #
 #   H1/files/        an unpacked provider, named by its h1: hash in hexadecimal; appears and disappears by a rename
 #   H1/fingerprint   the names, sizes, modes and times of those files when they were last known to be right
+#   H1/links         the paths of the links to those files
 #   H1/used          its time is that of the last use
 #   H1.lock/         exists while a job works on H1; has that job's unfinished files, and its heartbeat
 #   trash.*/         is being removed
@@ -21,11 +22,16 @@ read_cache_limit() {
 }
 
 open_provider_cache() {
-  user=$(id -u)
+  user=$(id -u) advice='Name another directory with --provider-cache.'
   store=${provider_cache%/}/larder-user-$user
-  if ! mkdir -p "$store" || [ ! -w "$store" ]; then fail "cannot write to $store. Name another directory with --provider-cache."; fi
-  [ -n "$(find "$store" -prune -type d -user "$user")" ] ||
-    fail "$store is a link, or belongs to another user. Name another directory with --provider-cache."
+  mkdir -p "$store" || fail "cannot write to $store. $advice"
+  [ -n "$(find "$store" -prune -type d -user "$user")" ] || fail "$store is a link, or belongs to another user. $advice"
+  # A CI cache may have restored the directory with another mode.
+  { chmod 700 "$store" && probe=$(mktemp "$store/trash.XXXXXX") && echo '#!/bin/sh' >"$probe"; } || fail "cannot write to $store. $advice"
+  # init only reads a provider, so without this check the first command to fail would be plan.
+  chmod 700 "$probe"
+  "$probe" 2>/dev/null || { rm -f "$probe"; fail "programs in $store cannot run, as on a file system that is mounted with noexec. $advice"; }
+  rm -f "$probe"
 }
 
 # Removes a directory of the cache in one step, as other jobs see it.
@@ -150,6 +156,15 @@ provide_archive() {
 print_size_kb() { du -sk "$1" 2>/dev/null | cut -f1; }
 is_in_use() { [ -n "$(find "$1/used" -mmin "-$IN_USE_MINUTES" 2>/dev/null)" ]; }
 
+# Removes the links to an entry that has gone, because OpenTofu's init fails at a link that leads nowhere.
+# Arguments: the entry's name, and its list of links.
+remove_links_to() {
+  [ -f "$2" ] || return 0
+  while IFS= read -r link; do
+    case $(readlink "$link") in */larder-user-*/"$1"/files) [ -e "$link" ] || rm -f "$link" ;; esac
+  done <"$2"
+}
+
 # Removes what killed jobs have left, and then the providers that were not used for longest, down to the size limit.
 trim_provider_cache() (
   set +ef
@@ -165,6 +180,7 @@ trim_provider_cache() (
     trash=$(mktemp -d trash.XXXXXX) && mv "$entry" "$trash/" 2>/dev/null
     # A job may have begun to use the provider between the check and the move.
     if is_in_use "$trash/$entry"; then mv "$trash/$entry" .; fi
+    remove_links_to "${entry#./}" "$trash/$entry/links"
     rm -rf "$trash"
     [ "$(print_size_kb .)" -gt "$limit_kb" ] || exit 0
   done

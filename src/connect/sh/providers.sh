@@ -81,16 +81,17 @@ LINE
 # Sets $link to the path for the link to $place. When Terraform installs a provider again, as it does after the lock
 # file was deleted, it unpacks through a link at the usual path, into files that other jobs run. It also finds providers
 # under HOSTNAME:443, where it never writes. OpenTofu reads only the usual path, and leaves correct files there alone.
+# Fails for Terraform and a hostname with a port. Each other spelling of that sorts before the usual one, so Terraform
+# would prefer a changed copy to its own download, and add that copy's hash to the lock file.
 choose_link() {
   link=$data/providers/$place
-  if ! contains "${place%%/*}" : && grep -q 'maintained automatically by "terraform init"' "$lock_file"; then
-    link=$data/providers/${place%%/*}:443/${place#*/}
-  fi
+  grep -q 'maintained automatically by "terraform init"' "$lock_file" || return 0
+  ! contains "${place%%/*}" : && link=$data/providers/${place%%/*}:443/${place#*/}
 }
 
 plan_link() {
   case $h1 in '' | *[!0-9a-f]*) fail "$URL/setup/providers has sent a line that this script cannot read" ;; esac
-  choose_link
+  choose_link || { say "note: $place is left to init, because Terraform cannot safely share a provider of a registry with a port"; return; }
   # What init has installed, or has linked from its plugin cache, stays.
   if [ -e "$data/providers/$place" ] && ! is_own_link "$data/providers/$place"; then
     installed_count=$((installed_count + 1))
@@ -128,6 +129,7 @@ create_links() {
     if [ ! -L "$link" ] || [ "$(readlink "$link")" != "$store/$h1/files" ]; then
       { mkdir -p "${link%/*}" && ln -sfn "$store/$h1/files" "$link"; } || [ -L "$link" ] || continue
     fi
+    grep -qsxF -e "$link" "$store/$h1/links" || printf '%s\n' "$link" >>"$store/$h1/links"
     linked_count=$((linked_count + 1))
   done
   say "providers linked from $provider_cache: $linked_count"
@@ -137,7 +139,7 @@ create_links() {
 name_slow_roots() {
   if [ -n "$unhashed" ]; then
     files=$(for file in $unhashed; do printf ' %s' "$(quote_for_sh "${file#"$PWD"/}")"; done)
-    say "note: some providers have no h1: hash for $platform in their lock file, so init downloads them as usual. To make it fast, run this and commit the result:
+    say "note: some providers have no h1: hash for $platform in their lock file, so they cannot be linked, and init downloads them as usual. To make init fast, run this and commit the result:
     larder lock --server $(quote_for_sh "$URL") --fetch --platform $platform$files"
   fi
   [ -z "$units" ] ||

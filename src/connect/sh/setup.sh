@@ -10,7 +10,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --dry-run         say what would be written, and write nothing
   --check           only check that the clients reach the mirror, and name what overrides the set-up
   --no-check        do not check
-  --undo            remove all that this script has written
+  --undo            remove all that this script has written, except for the providers of --providers
   --direct PREFIX   let git reach these repositories itself, such as github.com/acme; case matters; may be repeated
   --job DIRECTORY   write only into this directory; DIRECTORY/env then has the variables
   --github          the same for a job of GitHub Actions, whose later steps get the variables
@@ -82,7 +82,7 @@ action=setup is_dry='' is_job='' is_github='' skips_check='' install='' download
 rollback='' saved_paths='' saved_count=0 causes=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
-provider_folders='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
+provider_folders='' has_linked='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
 provider_cache=${LARDER_PROVIDER_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/larder/providers}
 while [ $# -gt 0 ]; do
   case $1 in --job | --install | --direct | --providers | --provider-cache | --provider-cache-size) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
@@ -159,7 +159,7 @@ fi
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 install_downloads
-[ -z "$provider_folders" ] || link_providers
+if [ -n "$provider_folders" ]; then link_providers; has_linked=yes; fi
 if [ -n "$is_job" ] && [ -z "$is_dry" ]; then
   hand_over_variables
   rollback= # the job has the variables now, so their files have to stay

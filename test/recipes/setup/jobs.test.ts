@@ -9,6 +9,7 @@ import { GitHub, toolSettings } from '../../support/github.ts';
 import { publishIssuer } from '../../support/oidc.ts';
 import { listen } from '../../support/proxy.ts';
 import { freePort, testWith } from '../../support/resources.ts';
+import { publish, REUSED, rootOf, succeeds } from './providers-world.ts';
 import {
   ca,
   createMachine,
@@ -214,21 +215,42 @@ test('a Docker action is connected, which gets only one directory, under another
   expect(takeLeaks()).toEqual([]);
 });
 
-test("GitLab's template connects the job's script, also after the ID token has expired", async () => {
+/** Returns GitLab's template, and the variables that it gives a job of the pipeline on "Connect" with further inputs. */
+async function includeTemplate(more: Record<string, string>) {
   const [{ spec }, { '.larder': template }] = parseAllDocuments(
     readFileSync(join(DEPLOY, 'gitlab-ci.yml'), 'utf8'),
   ).map((document) => document.toJS());
   const pipeline = parse(gitlabInclude(connection, 'tofu'));
-  const inputs = { ...pipeline.include[0].inputs, install: '. tflint' };
-  expect(Object.keys(spec.inputs)).toEqual(expect.arrayContaining(Object.keys(pipeline.include[0].inputs)));
+  const inputs = { ...pipeline.include[0].inputs, ...more };
+  expect(Object.keys(spec.inputs)).toEqual(expect.arrayContaining(Object.keys(inputs)));
   expect(inputs.url).toMatch(new RegExp(spec.inputs.url.regex));
   const fill = (text: string) =>
     text.replace(/^\$\[\[ inputs\.(\S+) \]\]$/, (_, name) => inputs[name] ?? spec.inputs[name].default);
   const variables = Object.fromEntries(Object.entries(template.variables).map(([name, value]) => [name, fill(value)]));
+  const LARDER_ID_TOKEN = await createIdToken(fill(template.id_tokens.LARDER_ID_TOKEN.aud));
+  return { template, pipeline, variables: { ...variables, LARDER_ID_TOKEN } };
+}
 
+test('the Action and the template link the providers of the directories in their input', async () => {
+  const provider = publish('registry.opentofu.org/acme/linked');
+  const machine = createMachine({}, { LARDER_PROVIDER_CACHE: '../kept' });
+  for (const at of ['a', 'b', 'c', 'd', 'unnamed']) writeFiles(machine.project, await rootOf(provider, { at }));
+
+  const { output, later } = await runAction(machine, { ...INPUTS, providers: 'a b' }, OIDC);
+  expect(output).toMatch(/unpacked terraform-provider-linked.*providers linked from .*kept: 2\n/s);
+  expect(await machine.run('cd b; tofu init', later)).toEqual(succeeds(REUSED));
+
+  const { template, variables } = await includeTemplate({ install: '', providers: 'c d' });
+  const job = await machine.run(`${template.before_script}\ncd d; tofu init`, variables, ['busybox', 'sh', '-e']);
+  expect(job).toEqual(succeeds(/providers linked from .*kept: 2\n.*previously-installed/s));
+  expect(job.output).not.toContain('unpacked');
+  expect(takeLeaks()).toEqual([]);
+});
+
+test("GitLab's template connects the job's script, also after the ID token has expired", async () => {
+  const { template, pipeline, variables } = await includeTemplate({ install: '. tflint' });
   const machine = createMachine();
   writeFiles(machine.project, { 'main.tf': MAIN_TF, 'second/main.tf': MAIN_TF, ...TOOL_FILES });
-  const idToken = await createIdToken(fill(template.id_tokens.LARDER_ID_TOKEN.aud));
   // The runner gives before_script and script to one shell. This one waits for the test before its second init.
   const script = [
     ...template.before_script,
@@ -239,7 +261,7 @@ test("GitLab's template connects the job's script, also after the ID token has e
     'terraform init',
     RUN_TOOLS,
   ];
-  const job = machine.run(script.join('\n'), { ...variables, LARDER_ID_TOKEN: idToken }, ['busybox', 'sh', '-e']);
+  const job = machine.run(script.join('\n'), variables, ['busybox', 'sh', '-e']);
   await waitUntilExpired();
   writeFiles(machine.root, { expired: '' });
   const { exitCode, output } = await job;

@@ -114,9 +114,10 @@ export function createMachine(files: Record<string, string> = {}, variables: Rec
     ...(Object.keys(files).some((name) => name.startsWith('xdg/')) && { XDG_CONFIG_HOME: join(home, 'xdg') }),
     ...variables,
   };
+  let runs = 0;
   /** Runs a script from a file, as if it were typed: no process has it as an argument. */
   const run = async (script: string, more: object = {}, shell = ['bash', '-e']) => {
-    const file = join(root, shell[0] === 'pwsh' ? 'typed.ps1' : 'typed');
+    const file = join(root, `typed-${runs++}${shell[0] === 'pwsh' ? '.ps1' : ''}`); // several may run at once
     writeFileSync(file, script);
     const options = { cwd: project, env: { ...env, ...more }, timeout: 170_000 };
     const { exited, output } = start(shell[0], [...shell.slice(1), file], options);
