@@ -4,7 +4,7 @@ import { explain, hasCode, LarderError } from '../errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
 import type { Server, ServerOptions } from './admin-client.ts';
-import { type Report, serverCommand } from './command.ts';
+import { type Report, serverCommand, table } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { describeProposals, readProposals } from './proposals.ts';
 import { listOption, requirePatterns } from './rule-options.ts';
@@ -57,7 +57,8 @@ async function changeBlocks(server: Server, args: string[], options: Options & S
   const patterns = await readPatterns(server, args, options);
   const isBlocking = patterns.length > 0 && !options.remove;
   const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
-  const downloads = usage ? [...describeUsage(usage), []] : [];
+  // The downloads have other columns than the blocks below them, so they are aligned by themselves.
+  const downloads = usage ? [...table(describeUsage(usage)).map((line) => [line]), []] : [];
   const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
   // The block goes before `noteIfUnknown`, which takes time in a large store.
   const answer = await (options.dryRun ? check : send)(server, patterns, options);

@@ -168,7 +168,7 @@ export function minuteOf(time: string): string {
 const MAX_COLUMN_WIDTH = 120;
 
 /** Aligns the cells of each column. A line with one cell may be longer. */
-function table(written: Report['rows']): string[] {
+export function table(written: Report['rows']): string[] {
   const rows = written.map((row) => row.map(printable));
   const widths: number[] = [];
   for (const row of rows.filter(({ length }) => length > 1)) {

@@ -1,4 +1,4 @@
-/** Shows how far a job has come: in place on a terminal, and as a line for each item in a log. */
+/** Shows how far a job has come: a line for each item that has ended, and below them the status. */
 
 import type { ItemProgress, Job, RunningDownload } from '../jobs/jobs.ts';
 import { bytes, ITEM_WORDS } from './command.ts';
@@ -14,27 +14,33 @@ export class JobProgress {
   private loggedAt = performance.now();
   private samples: { at: number; bytes: number }[] = [];
 
-  /** @param isLogged whether to write lines where there is no terminal */
+  /** @param isLogged whether to write lines that stay, which `--json` turns off */
   constructor(private readonly isLogged: boolean) {}
 
   update(job: Job): void {
-    const lines = describeProgress(job, this.measureRate(job));
-    if (hasLiveProgress()) showProgress(...lines);
-    else if (this.isLogged) this.log(job, lines);
+    const status = describeProgress(job, this.measureRate(job));
+    if (this.isLogged) this.logItems(job);
+    if (hasLiveProgress()) showProgress(...status);
+    else if (this.isLogged && job.state === 'running' && performance.now() - this.loggedAt >= LOG_EVERY_MS)
+      this.log(status);
   }
 
-  private log(job: Job, status: string[]): void {
+  /** A terminal gets these lines too, because only they tell which registry and which version were chosen. */
+  private logItems(job: Job): void {
     // A store has thousands of files, so verify logs only its status.
     const ended = job.operation === 'warm' ? job.items.filter(({ state }) => state !== 'waiting') : [];
     const changed = ended.filter(({ item, state }) => this.logged.get(item) !== state);
     const total = isStillSearching(job) ? '?' : job.items.length;
     for (const { item, state } of changed) {
       this.logged.set(item, state);
-      printError([`[${this.logged.size}/${total}] ${item}: ${ITEM_WORDS.warm[state]}`]);
+      this.log([`[${this.logged.size}/${total}] ${item}: ${ITEM_WORDS.warm[state]}`]);
     }
-    const isDue = job.state === 'running' && performance.now() - this.loggedAt >= LOG_EVERY_MS;
-    if (isDue) printError(status);
-    if (isDue || changed.length > 0) this.loggedAt = performance.now();
+  }
+
+  private log(lines: string[]): void {
+    showProgress();
+    printError(lines);
+    this.loggedAt = performance.now();
   }
 
   /** Returns bytes per second, once there is something to compare with. */
@@ -49,10 +55,10 @@ export class JobProgress {
 /** Returns a line for the whole job, and a line for each of its downloads. @param rate in bytes per second */
 export function describeProgress(job: Job, rate?: number): string[] {
   const { downloadedBytes, downloads = [] } = job;
-  const speed = rate === undefined || downloads.length === 0 ? '' : ` at ${bytes(rate)}/s`;
+  const speed = rate === undefined || downloads.length === 0 ? '' : ` at ${describeBytes(rate)}/s`;
   const others = downloads.length - SHOWN_DOWNLOADS;
   return [
-    describeCounts(job) + (downloadedBytes ? `; ${bytes(downloadedBytes)}${speed}` : ''),
+    describeCounts(job) + (downloadedBytes ? `; ${describeBytes(downloadedBytes)}${speed}` : ''),
     ...downloads.slice(0, SHOWN_DOWNLOADS).map(describeDownload),
     ...(others > 0 ? [`  and ${others} more`] : []),
   ];
@@ -70,8 +76,13 @@ function describeCounts(job: Job): string {
 }
 
 function describeDownload({ item, bytes: received, size }: RunningDownload): string {
-  const amount = size ? `${bytes(received)} of ${bytes(size)}` : received > 0 ? bytes(received) : 'fetching';
-  return `  ${amount}  ${item}`;
+  if (size) return `  ${describeBytes(received)} of ${describeBytes(size)}  ${item}`;
+  return `  ${received > 0 ? describeBytes(received) : 'fetching'}  ${item}`;
+}
+
+/** Most modules, and the rate of a slow link, would read "0.0 MB". */
+function describeBytes(count: number): string {
+  return count < 100_000 ? `${Math.ceil(count / 1_000)} kB` : bytes(count);
 }
 
 /** A module's needs are known only once it has been downloaded. A warm job gets its clients when it knows all items. */

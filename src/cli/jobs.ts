@@ -42,10 +42,11 @@ export const jobsCommand: Command = serverCommand<{ wait?: true; cancel?: true }
 /** Starts a job and waits until it has ended. */
 export async function runJob(server: Server, path: string, request: unknown, options: ServerOptions): Promise<Report> {
   const { job: id } = await server.json<StartedJob>(path, 'POST', request);
-  if (options.server && hasLiveProgress())
+  if (options.server && !options.json && hasLiveProgress())
     printError([`larder: Ctrl-C leaves the job running; to stop it, run larder jobs ${id} --cancel`]);
   const job = await waitForJob(server, id, options);
-  return { ...reportJob(job), isChanged: hasStored(job.items) };
+  const cancelled = job.state === 'cancelled' ? [{ file: `job ${id}`, message: 'it was cancelled' }] : [];
+  return { ...reportJob({ ...job, problems: [...job.problems, ...cancelled] }), isChanged: hasStored(job.items) };
 }
 
 /** @throws NOT_FOUND */
@@ -96,14 +97,18 @@ async function cancelJob(server: Server, id: string): Promise<Report> {
 
 function showJob(job: Job): Report {
   const outcome = outcomeOf(job.state, countFailures(job));
-  const details = outcome === 'running' ? describeProgress(job).map((line) => [line]) : reportJob(job).rows;
-  const rows = [[`job ${job.id}: ${outcome}`], ...details];
+  const rows = [[`job ${job.id}: ${outcome}`], ...describeJob(job)];
   return { value: { ...job, outcome }, rows, isBad: outcome !== 'succeeded' };
 }
 
-function reportJob({ id, operation, state, items, problems, clients, platforms = [], notes = [] }: Job): Report {
-  const cancelled = { file: `job ${id}`, message: 'it was cancelled' };
-  const report = reportItems(items, ITEM_WORDS[operation], state === 'done' ? problems : [...problems, cancelled]);
+function describeJob(job: Job): Report['rows'] {
+  if (job.state === 'running') return describeProgress(job).map((line) => [line]);
+  const isCancelledEarly = job.state === 'cancelled' && job.items.length === 0 && job.problems.length === 0;
+  return isCancelledEarly ? [['nothing done']] : reportJob(job).rows;
+}
+
+function reportJob({ operation, state, items, problems, clients, platforms = [], notes = [] }: Job): Report {
+  const report = reportItems(items, ITEM_WORDS[operation], problems);
   if (state !== 'done' || !clients) return report;
   const rows = [
     [`for ${describeCoverage({ clients, platforms })}`],

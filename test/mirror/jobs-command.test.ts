@@ -47,14 +47,15 @@ describe('the progress of warm', () => {
     const shown = atTerminal();
     const warming = larder.command(['warm', '--provider', provider]);
     await expect.poll(shown).toContain(`  0.5 MB of 1.0 MB  ${item}`);
-    await expect.poll(shown).toMatch(/0 of 1 done; 0\.5 MB at \d+\.\d MB\/s\n/);
+    await expect.poll(shown).toMatch(/0 of 1 done; 0\.5 MB at [\d.]+ [kM]B\/s\n/);
     resume();
     expect((await warming).output).toMatch(/run larder jobs \S+ --cancel\n.*\n1 downloaded\n$/);
     expect(shown().endsWith('\r\x1b[J')).toBe(true);
   });
 
-  test('in a pipe has a line for each item, except with --json', async () => {
-    const provider = registry.provider('acme/piped', { versions: ['1.0.0'] });
+  test.for(['pipe', 'terminal'])('in a %s has a line for each item, except with --json', async (place) => {
+    if (place === 'terminal') atTerminal();
+    const provider = registry.provider(`acme/${place}`, { versions: ['1.0.0'], size: 100 });
     const warm = ['warm', '--provider', `${provider}`, '--provider', 'registry.terraform.io/acme/absent'];
     const env = {
       LARDER_SERVER: larder.url,
@@ -67,6 +68,12 @@ describe('the progress of warm', () => {
       `${provider} 1.0.0 linux_amd64: downloaded`,
     ]);
     expect(JSON.parse((await runCommand([...warm, '--json'], env)).output).items).toHaveLength(2);
+  });
+
+  test('counts small downloads in kB', () => {
+    const downloads = [{ item: 'net', bytes: 2_000, size: 30_000 }];
+    const job = { operation: 'warm', state: 'running', items: [], downloadedBytes: 2_000, downloads };
+    expect(describeProgress(job, 0)).toEqual([expect.stringMatching(/; 2 kB at 0 kB\/s$/), '  2 kB of 30 kB  net']);
   });
 
   test('gives no total while more items may be found', () => {
@@ -121,7 +128,7 @@ describe('larder jobs', () => {
     expect(await larder.command(['jobs', id, '--cancel'])).toEqual({ exitCode: 0, output: `job ${id}: cancelled\n` });
     expect(await larder.command(['jobs', id, '--wait'])).toEqual({
       exitCode: 1,
-      output: expect.stringContaining(`job ${id}: cancelled\n`),
+      output: `job ${id}: cancelled\n1 not finished\n`,
     });
     expect(await readJob(id)).toMatchObject({ outcome: 'cancelled' });
     resume();
