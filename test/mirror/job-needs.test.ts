@@ -36,7 +36,7 @@ test.for(['warm', 'lock'])('%s .env says that the file was not used, and stores 
   const file = join(writeFiles({ '.env': 'TOKEN=hunter2' }), '.env');
   const { exitCode, output } = await larder.command([command, file]);
   expect(exitCode).toBe(1);
-  expect(output).toMatch(/\.env .*it is no (configuration|lock file, so it was not sent)/);
+  expect(output).toMatch(/\.env .*it is (no configuration|not a lock file, so it was not sent)/);
   expect(output + readJobFiles(larder.data)).not.toContain('hunter2');
 });
 
