@@ -125,7 +125,8 @@ describe('larder jobs', () => {
   test('cancels a job', async () => {
     const { provider, resume } = publishHeld('cancelled');
     const id = await detach(provider);
-    await expect.poll(() => readJob(id)).toMatchObject({ downloadedBytes: 500_000 });
+    // A cancelled job stays as it was last saved. Saving it gives it this name.
+    await expect.poll(() => readJob(id)).toMatchObject({ name: 'acme/cancelled 1.0.0' });
     expect(await larder.command(['jobs', id, '--cancel'])).toEqual({ exitCode: 0, output: `job ${id}: cancelled\n` });
     expect(await larder.command(['jobs', id, '--wait'])).toEqual({
       exitCode: 1,
