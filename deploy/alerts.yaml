@@ -1,4 +1,4 @@
-# Prometheus alerts. Each says what to do. `/admin/status` and the log name the details.
+# Alerting rules for Prometheus. Each summary says what has happened and what you can do about it.
 groups:
   - name: larder
     rules:
@@ -6,7 +6,9 @@ groups:
         expr: absent(larder_sealed)
         for: 2m
         annotations:
-          summary: No replica answers Prometheus. Look at why they do not run; until then every init fails.
+          summary: >-
+            Prometheus cannot scrape any replica of Larder. If none is running, every init that uses the mirror fails.
+            Check the service and its log, and then the scrape configuration.
 
       - alert: LarderFails
         expr: >-
@@ -14,7 +16,9 @@ groups:
           > 0.05 * sum(rate(larder_requests_total{door!="other"}[5m]))
         for: 5m
         annotations:
-          summary: More than 5 % of the requests fail. The log says why, at "a request failed".
+          summary: >-
+            More than 5 % of the requests to Larder fail with a server error. The page "Failures" has the reasons, and
+            so do the log lines with the message "a request failed".
 
       - alert: LarderRegistryInTrouble
         expr: >-
@@ -23,58 +27,63 @@ groups:
         for: 10m
         annotations:
           summary: >-
-            {{ $labels.registry }} does not answer as it should. Clients get what is stored, and nothing new. Check the
-            egress proxy and the credentials; `larder status` shows the last error.
+            More than half of the requests to {{ $labels.registry }} fail. Clients still get what is cached, but nothing
+            new. Run `larder status` to see the last error, and check the egress proxy and the credentials.
 
       - alert: LarderCannotStore
         expr: increase(larder_downloads_total{code=~"STORAGE|INTEGRITY|INTERNAL"}[15m]) > 0
         annotations:
           summary: >-
-            A download could not be stored ({{ $labels.code }}). STORAGE: free the disk, raise limits.disk or remove
-            pins. INTEGRITY: the bytes are not those that were signed; ask their publisher. The log names the file.
+            A download failed with the code {{ $labels.code }}, and the log names the file. For STORAGE, free some disk
+            space, raise limits.disk or remove pins. INTEGRITY means that the file does not match its checksum or
+            signature, so ask its publisher. INTERNAL is a bug in Larder, so please report it.
 
       - alert: LarderStoreIsNew
         expr: larder_store_new == 1
         annotations:
           summary: >-
-            Larder has started with an empty store, so without its seal, blocks and tokens. Bring back the mount or the
-            bucket. If the store is meant to be new, put the ID that `larder status` shows into the setting storeId.
+            Larder has started with an empty store, so any earlier seal, blocks and tokens are missing. Restore the
+            mount or the bucket. If the store is meant to be new, set storeId to the ID that `larder status` shows.
 
       - alert: LarderStoreIsDown
         expr: larder_store_up == 0
         for: 2m
         annotations:
           summary: >-
-            {{ $labels.instance }} cannot read its bucket or directory. Do not restart it: it would not start. /readyz and
-            the log have the reason.
+            {{ $labels.instance }} cannot read its bucket or data directory. Do not restart it, because it cannot start
+            without its store. You can find the reason at /readyz and in the log.
 
       - alert: LarderStateIsNotGood
         expr: larder_state_problems > 0
         for: 1m
         annotations:
           summary: >-
-            The seal, blocks, tokens, keys, pins or first-seen dates of {{ $labels.instance }} are {{ $labels.condition }}.
-            It keeps the last good values, so a new block or revocation may not count. Do not restart it before this is
-            mended; `larder status` names the file.
+            A state file (the seal, blocks, tokens, keys, pins or first-seen dates) is {{ $labels.condition }} for
+            {{ $labels.instance }}. The replica keeps the last good values, so it may miss a new block or revocation.
+            Run `larder status` to see which file it is, and repair the file before you restart the replica.
 
       - alert: LarderBucketRefusesWrites
         expr: rate(larder_bucket_requests_total{operation="write", outcome="error"}[5m]) > 0
         for: 10m
         annotations:
-          summary: Writes to the bucket keep failing. Check its policy and its quota.
+          summary: >-
+            Writes to the S3 bucket have been failing for 10 minutes. Check the bucket's policy and quota.
 
       - alert: LarderRedisIsDown
         expr: larder_metadata_store_up{kind="redis"} == 0
         for: 10m
         annotations:
           summary: >-
-            {{ $labels.instance }} works without Redis, so registries get more requests. The log says why, at "Redis failed".
+            {{ $labels.instance }} cannot use Redis. It keeps serving clients, but sends more requests to the
+            registries. The log lines with the message "Redis failed" have the reason.
 
       - alert: LarderDiskIsFilling
         expr: larder_disk_free_bytes < 5e9
         for: 5m
         annotations:
-          summary: Less than 5 GB are free for new archives. Enlarge the disk, or set limits.disk to what it can hold.
+          summary: >-
+            The disk of {{ $labels.instance }} has less than 5 GB free. Enlarge the disk, or set limits.disk to a size
+            that fits on it.
 
       - alert: LarderTokenExpires
         expr: max(larder_tokens_expiring) > 0
@@ -88,5 +97,6 @@ groups:
         expr: increase(larder_changed_releases_total[1d]) > 0
         annotations:
           summary: >-
-            A version was published again with other bytes. Clients still get the first ones. The log names the version:
-            ask its publisher, and purge it to accept the new bytes.
+            An upstream has published an existing version again with different content. Clients still get the original
+            files. The log names the version. Ask its publisher, and purge the version if you want to accept the new
+            content.

@@ -25,6 +25,7 @@ export const PROGRAMS = {
   nginx: apt('nginx-light'),
   openssl: apt('openssl'),
   'original-awk': apt('original-awk'),
+  promtool: apt('prometheus'),
   pwsh: conda('powershell'),
   'redis-server': apt('redis-server'),
   renovate: 'npm install --global renovate',
