@@ -56,7 +56,10 @@ export function Blocks(): VNode {
   return (
     <>
       <h1>Blocks</h1>
-      <p class="lead">No client gets a blocked version, even with a lock file. Its files stay in the store.</p>
+      <p class="lead">
+        The mirror refuses a blocked version, even to a client with a lock file. Its files stay in the store, and copies
+        that clients already have keep working.
+      </p>
       <div class="panel">
         <Form action="Review" isMain={!reviewed} run={async () => review({ pattern })}>
           <Field

@@ -20,25 +20,10 @@ export function LastDays(): VNode {
 }
 
 function Summary(overview: Overview): VNode {
-  const { since, clientsSince, days, savedBytes, providers, modules, outdated, outdatedCount } = overview;
-  const sum = (key: Exclude<keyof Day, 'time'>): number => days.reduce((total, day) => total + day[key], 0);
-  const isComplete = days.length === 30 && since === days[0]?.time;
+  const { clientsSince, providers, modules, outdated, outdatedCount } = overview;
   return (
     <>
-      {!isComplete && <p class="note">Traffic and downloads have been counted only since {dateAndTime(since)}.</p>}
-      <dl>
-        <Figure name="Traffic saved" value={bytes(savedBytes)}>
-          sent minus fetched
-        </Figure>
-        <HitRate hits={sum('hits')} misses={sum('misses')} />
-        <Figure name="Sent to clients" value={bytes(sum('sentBytes'))}>
-          without git and metadata
-        </Figure>
-        <Figure name="Fetched from upstreams" value={bytes(sum('fetchedBytes'))}>
-          including warm jobs
-        </Figure>
-      </dl>
-      <TrafficChart points={days} unit="day" />
+      <Traffic {...overview} />
       <div class="halves">
         <MostUsedTable noun="provider" items={providers} />
         <MostUsedTable noun="module" items={modules} />
@@ -61,10 +46,40 @@ function Summary(overview: Overview): VNode {
   );
 }
 
+function Traffic({ since, days, savedBytes }: Overview): VNode {
+  const sum = (key: Exclude<keyof Day, 'time'>): number => days.reduce((total, day) => total + day[key], 0);
+  if (sum('sentBytes') + sum('fetchedBytes') === 0)
+    return <p class="empty">No traffic has been counted since {dateAndTime(since)}.</p>;
+  const isComplete = days.length === 30 && since === days[0]?.time;
+  return (
+    <>
+      {!isComplete && <p class="note">Traffic and downloads have been counted only since {dateAndTime(since)}.</p>}
+      <dl>
+        <Figure name="Traffic saved" value={bytes(savedBytes)}>
+          sent minus fetched
+        </Figure>
+        <HitRate hits={sum('hits')} misses={sum('misses')} />
+        <Figure name="Sent to clients" value={bytes(sum('sentBytes'))}>
+          without git and metadata
+        </Figure>
+        <Figure name="Fetched from upstreams" value={bytes(sum('fetchedBytes'))}>
+          including warm jobs
+        </Figure>
+      </dl>
+      <TrafficChart points={days} unit="day" />
+    </>
+  );
+}
+
 function MostUsedTable({ noun, items }: { noun: string; items: readonly MostUsed[] }): VNode {
   const columns: Column<MostUsed>[] = [
     { name: 'Name', cell: ({ address }) => <a href={linkTo(address)}>{shorten(address)}</a> },
-    { name: 'Downloads', type: 'number', cell: ({ downloads }) => downloads.toLocaleString() },
+    {
+      name: 'Downloads',
+      type: 'number',
+      // Replicas of 0.4 record the clients, but not the downloads of each day.
+      cell: ({ downloads }) => (downloads > 0 ? downloads.toLocaleString() : <span class="note">not counted</span>),
+    },
     { name: 'Clients', type: 'number', cell: ({ clients }) => clients.toLocaleString() },
   ];
   return (

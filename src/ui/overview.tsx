@@ -47,7 +47,7 @@ export function Overview(): VNode {
       <h1>Overview</h1>
       <Failure message={error} />
       {[...warnings, ...(store?.announcement ? [store.announcement] : [])].map((warning) => (
-        <Failure key={warning} message={warning} />
+        <Failure key={warning} message={`Warning: ${warning}`} />
       ))}
       {failing.length > 0 && (
         <p class="notice warning">

@@ -18,7 +18,9 @@ export function Tokens(): VNode {
       name: 'Name',
       cell: ({ name, id, by, label, createdAt }) => (
         <span class="address">
-          <b>{name}</b> <span class="note">{id}</span>{' '}
+          <span>
+            <b>{name}</b> <span class="note">{id}</span>
+          </span>{' '}
           <span class="note">
             {by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`},{' '}
             <Time iso={createdAt} />
