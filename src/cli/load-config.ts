@@ -1,7 +1,7 @@
 import { Pattern } from '../address/pattern.ts';
 import { checkNamespaces } from '../kinds/modules/own/check-settings.ts';
 import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
-import type { SettingsCheck, Unseen } from '../settings/load.ts';
+import type { SettingsCheck } from '../settings/load.ts';
 import { loadSettings } from '../settings/load.ts';
 import type { Report } from '../settings/normalize.ts';
 import type { Config } from '../settings/schema.ts';
@@ -10,19 +10,17 @@ import { GITHUB_HOST, hasGitHubCredential } from '../upstream/github-credential.
 /**
  * Reads the configuration file and the environment, with all checks.
  * @param onWarning is told what is accepted, but may not do what the user expects
- * @param onUnseen as for `loadSettings`
  * @throws as `loadSettings`
  */
 export function loadConfig(
   file: string | undefined,
   env: NodeJS.ProcessEnv,
   onWarning: (message: string) => void = () => {},
-  onUnseen?: (unseen: Unseen) => void,
 ): Config {
-  return loadSettings(file, env, checkPolicy, onWarning, onUnseen);
+  return loadSettings(file, env, checkPolicy, onWarning);
 }
 
-const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
+export const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
   checkNamespaces(config, { fail, warn });
   checkPrivateGitHosts(config, fail);
   const problems = checkRules(config);

@@ -15,7 +15,7 @@ export const serveCommand = new Subcommand('serve', {
     // Both are loaded late, so that commands with --server start without the mirror's code.
     if (check) {
       const { checkConfig } = await import('./check-config.ts');
-      if (!(await checkConfig(config, environment.variables))) process.exitCode = 1;
+      if (!(await checkConfig(config, environment))) process.exitCode = 1;
     } else {
       const { runServer } = await import('./run-server.ts');
       await runServer(config, environment);

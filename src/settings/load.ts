@@ -12,8 +12,15 @@ import { findPlaceholder } from './placeholders.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
 import { type Config, schema } from './schema.ts';
 
+export interface Reports {
+  readonly fail: Report;
+  readonly warn: Report;
+  /** For a setting that `serve --check` cannot check here. */
+  readonly skip: Report;
+}
+
 /** Checks what the schema cannot: settings that only a later part, such as the policy, can read. */
-export type SettingsCheck = (config: Config, reports: { fail: Report; warn: Report }) => void;
+export type SettingsCheck = (config: Config, reports: Reports) => void;
 
 /** A setting that could not be checked. */
 export interface Unseen {
@@ -53,6 +60,8 @@ export function loadSettings(
     reported.some((start) => start.every((key, index) => key === path[index]));
   const fail: Report = (path, message) => isReported(path) || problems.push(describe(path, message));
   const warn: Report = (path, message) => isReported(path) || onWarning(describe(path, message));
+  const skip: Report = (path, message) =>
+    isReported(path) || onUnseen?.({ setting: path.join('.'), message: describe(path, message) });
 
   if (user && !user.value) warn([], 'it is empty, so Larder uses the defaults');
   const written = user?.value ?? {};
@@ -81,7 +90,7 @@ export function loadSettings(
   if (error && problems.length === 0)
     problems.push(...error.issues.map(({ path }) => describe(path, 'the check needs this value; set its variable')));
   if (config?.publicUrl) config.modules.hostname ??= new URL(config.publicUrl).host;
-  if (config) check(config, { fail, warn });
+  if (config) check(config, { fail, warn, skip });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back; add publicUrl');
   // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.

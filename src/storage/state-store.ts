@@ -13,7 +13,7 @@ import type { Witness } from './witness.ts';
 /**
  * Holds the store's random ID, which never changes. An empty directory, another store or a gateway cannot return it.
  */
-const ID_FILE = 'state/store-id';
+export const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
 /** Holds the time when Larder started and found the store empty. Stores created by older releases lack this file. */
 const CREATED_FILE = 'state/store-created';

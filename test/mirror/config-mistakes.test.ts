@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
@@ -257,4 +257,28 @@ test('--check reads the certificate', async () => {
   const { exitCode, output } = await check(`tls: { cert: ${cert}, key: ${cert} }`);
   expect(exitCode).toBe(1);
   expect(output).toContain('holds no key in PEM format');
+});
+
+const STORE_ID = '11111111-1111-4111-8111-111111111111';
+mkdirSync(join(directory, 'store/state'), { recursive: true });
+writeFileSync(join(directory, 'store/state/store-id'), `${STORE_ID}\n`);
+writeFileSync(join(directory, 'broken.tfrc'), 'credentials "a.example" { token = "hunter2');
+writeFileSync(join(directory, 'good.tfrc'), 'credentials "a.example" { token = "hunter2" }');
+
+test.for([
+  ['data: good.tfrc', 1, 'larder.yaml:1: data: good.tfrc is a file; name a directory'],
+  [`data: ${directory}/good.tfrc/data`, 1, 'larder.yaml:1: data: good.tfrc is a file; name a directory'],
+  [`data: store\nstoreId: ${STORE_ID}`, 0, 'larder.yaml is valid.'],
+  [`data: store\nstoreId: ${STORE_ID.replace('1', '2')}`, 1, 'yaml:2: storeId: the store in store has another ID'],
+  [`data: store/state\nstoreId: ${STORE_ID}`, 1, 'larder.yaml:2: storeId: store/state holds no store'],
+  [`data: ${directory}/a\nstoreId: ${STORE_ID}`, 0, 'not checked: larder.yaml:2: storeId: a does not exist here'],
+  [`s3: { bucket: b }\nstoreId: ${STORE_ID}`, 0, 'not checked: larder.yaml:2: storeId: the check does not contact'],
+  ['upstreams: { cliConfig: broken.tfrc }', 1, 'broken.tfrc:1: this is no valid CLI configuration'],
+  ['upstreams: { cliConfig: good.tfrc }', 0, 'larder.yaml is valid.'],
+  [`log: { audit: ${directory}/a/audit.log }`, 0, 'warning: larder.yaml:1: log.audit: a does not exist here'],
+  ['listen: { host: 192.0.2.77 }', 0, 'warning: larder.yaml:1: listen.host: this machine does not have this address'],
+] as const)('--check looks at what a start would meet: %#', async ([text, exitCode, message]) => {
+  const result = await check(text);
+  expect(result).toEqual({ exitCode, output: expect.stringContaining(message) });
+  expect(result.output).not.toContain('hunter2');
 });
