@@ -4,8 +4,8 @@
 # A line such as `#ca: corp-ca.pem`, with no space after the #, is an example of an optional setting.
 # `npm run docs` builds the reference in docs/settings.md from the comment above each setting.
 
-# A name for this mirror, such as `Staging`, which the web UI shows in its bar and page title. Everyone who can reach the
-# mirror sees it, even without a token.
+# A name for this mirror, such as `Staging`. The web UI shows it in the top bar and the page title, even to visitors who
+# have no token.
 name: null
 
 # Where the server accepts connections.
@@ -22,41 +22,48 @@ listen:
 
 # Terraform and OpenTofu use a mirror only over HTTPS. See docs/production.md.
 tls:
-  # `selfsigned` creates a CA and writes its certificate to `tls/ca.pem` in the data directory. `files` uses your
-  # certificate, and is assumed when you set `cert` and `key`. `off` serves plain HTTP behind a proxy that terminates TLS.
+  # With `selfsigned`, Larder creates a CA and writes its certificate to `tls/ca.pem` in the data directory. With `files`,
+  # it uses your certificate; setting `cert` and `key` selects this mode. With `off`, it serves plain HTTP, for use behind a
+  # proxy that terminates TLS.
   mode: selfsigned
-  # The PEM files with your certificate chain and its private `key`. Larder picks up renewed files without a restart.
+  # `cert` is the PEM file with your certificate chain, and `key` is the one with its private key.
+  # Larder picks up renewed files without a restart.
   #cert: /etc/larder/tls.crt
   #key: /etc/larder/tls.key
 
-# The URL at which clients reach the mirror, such as `https://larder.corp.example`. Set it when a proxy is in front of
-# Larder, and when you use sign-in or your own modules.
+# The URL at which clients reach the mirror, such as `https://larder.corp.example`. Set it if Larder is behind a proxy,
+# if you use single sign-on, or if you publish your own modules.
 publicUrl: null
 
-# The IP addresses or ranges of your reverse proxies and load balancers, such as `[10.0.0.7, 10.8.0.0/16]`. For their
-# requests, the audit log takes the client's address from `X-Forwarded-For`.
+# The IP addresses or ranges of your reverse proxies and load balancers, such as `[10.0.0.7, 10.8.0.0/16]`. When a
+# request comes from one of them, the audit log takes the client's address from `X-Forwarded-For`.
 trustedProxies: []
 
 # The directory for the cache and for Larder's state, such as tokens and blocks. The variable `LARDER_DATA` overrides it.
 data: ./data
 
-# Set this to the ID that `larder status` shows, and Larder refuses to start with an empty or a different store, as after a
-# failed mount. The variable `LARDER_STORE_ID` overrides it.
+# Protects you from a failed mount. If you set it to the store's ID, which `larder status` shows, Larder refuses to start
+# with an empty store or a different one. The variable `LARDER_STORE_ID` overrides it.
 storeId: null
 
-# With `true`, Larder never contacts an upstream and serves only what is cached. No command can unseal it.
+# With `true`, Larder never contacts an upstream and serves only what is cached. `larder unseal` cannot override this
+# setting.
 sealed: false
 
 # Redis lets replicas share cached metadata and coordinate their downloads. A single replica works without it.
 redis:
-  # `redis://HOST:PORT`, `redis+sentinel://HOST:PORT,HOST:PORT/MASTER` or `redis+cluster://HOST:PORT,HOST:PORT`. Write
-  # `rediss` for TLS. The variable `REDIS_URL` overrides it.
+  # The address of Redis: `redis://HOST:PORT`, `redis+sentinel://HOST:PORT,HOST:PORT/MASTER` or
+  # `redis+cluster://HOST:PORT,HOST:PORT`. For TLS, write `rediss` instead of `redis`. The variable `REDIS_URL` overrides
+  # it.
   url: null
-  # A PEM file with the CAs to trust for `rediss://`. Unlike other `ca` settings, it replaces the usual CAs.
+  # A PEM file with the CAs to trust for `rediss://`. If you set it, Larder trusts only these CAs for Redis, whereas every
+  # other `ca` setting adds to the usual CAs.
   ca: null
-  # A file whose password replaces the password in the URL. Larder reads it for each new connection.
+  # A file that holds the Redis password, so that you can leave it out of the URL. Larder reads the file for each new
+  # connection, and prefers it to a password in the URL.
   passwordFile: null
-  # The login for the Sentinels: `username`, and `password` or `passwordFile`. The login in the URL is for the servers.
+  # The login for the Sentinels: `username`, and `password` or `passwordFile`. The login in the URL is used only for the
+  # Redis servers.
   sentinel:
     username: null
     password: null
@@ -72,10 +79,11 @@ s3:
   endpoint: null
   # The bucket's region. By default, Larder reads `AWS_REGION`.
   region: null
-  # `true` requests `ENDPOINT/BUCKET`, and `false` requests `BUCKET.ENDPOINT`. By default it is `true` if you set `endpoint`.
+  # Where the bucket's name goes in a URL: `ENDPOINT/BUCKET` with `true`, and `BUCKET.ENDPOINT` with `false`. The default is
+  # `true` if you set `endpoint`, and `false` otherwise.
   pathStyle: null
-  # An access key, together with `secretAccessKey` or `secretAccessKeyFile`; a changed file needs no restart. By default,
-  # Larder uses `AWS_ACCESS_KEY_ID`, an AWS profile or the machine's role.
+  # The ID of an access key. Put its secret into `secretAccessKey`, or name a `secretAccessKeyFile`, which you can change
+  # without a restart. If you set no key, Larder uses `AWS_ACCESS_KEY_ID`, an AWS profile or the machine's role.
   accessKeyId: null
   secretAccessKey: null
   secretAccessKeyFile: null
@@ -86,38 +94,39 @@ s3:
 
 # The registries that Larder mirrors. See docs/upstreams.md.
 upstreams:
-  # The registry that Larder uses when an address has the mirror's own hostname, or none.
+  # The registry for addresses that name no registry, such as `hashicorp/aws` or `larder.corp.example/hashicorp/aws`.
   default: registry.opentofu.org
-  # A `.terraformrc` or `credentials.tfrc.json`. Larder uses its `credentials` and `credentials_helper` for each registry
-  # that has no credentials here and no `TF_TOKEN_` variable.
+  # The path of a `.terraformrc` or `credentials.tfrc.json`. If a registry has no credentials under `hosts` and no
+  # `TF_TOKEN_` variable, Larder uses the `credentials` and `credentials_helper` blocks of this file.
   cliConfig: null
-  # The registries, by hostname and optional port. Larder mirrors no others. Yours are added to the two public
-  # registries; to remove one of those, write `registry.terraform.io: null`.
+  # The only registries that Larder mirrors, by hostname and optional port. The hosts that you list are added to the two
+  # public registries. To remove a public registry, write `registry.terraform.io: null`.
   hosts:
     registry.opentofu.org: {}
     registry.terraform.io: {}
     #registry.corp.example:8443:
-      # Short for `credentials.token`, as `tokenFile` is for `credentials.tokenFile`.
+      # `token` and `tokenFile` are short forms of `credentials.token` and `credentials.tokenFile`.
       #token: ${CORP_TOKEN}
       #tokenFile: /run/secrets/corp-token
       #credentials:
         # The registry's token, or a `tokenFile` that holds it. Larder sends it only to this registry's API.
         #token: ${CORP_TOKEN}
         #tokenFile: /run/secrets/corp-token
-        # With `true`, Larder sends each client's own token instead, so the registry decides who may read what.
+        # With `true`, Larder forwards each client's own token to the registry, so the registry decides who may read what.
         #forward: true
-        # Hosts whose downloads need a login. A plain hostname gets the registry's token. For a different login, write
-        # a map with `host`, `token` or `tokenFile`, and an optional `username`.
+        # The hosts that serve this registry's archives and need a login. If you write only a hostname, Larder sends the
+        # registry's token there. For a different login, write a map with `host`, `token` or `tokenFile`, and an optional
+        # `username`.
         #archiveHosts: [files.corp.example]
       # A PEM file with additional CAs to trust for this registry and its downloads.
       #ca: corp-ca.pem
       # The PEM files `cert` and `key`, for a registry that requires mutual TLS.
       #clientCertificate: { cert: client.crt, key: client.key }
-      # Set it to `true` if the registry, or a host that it refers to, has a private IP address. Larder refuses such
-      # addresses otherwise.
+      # Set it to `true` if the registry, or a host that serves its downloads, has a private IP address. Otherwise,
+      # Larder refuses to connect to private addresses.
       #privateNetwork: true
-      # `verify` checks the signature of each signed provider release. `require` also refuses unsigned releases, and
-      # `ignore` checks no signatures.
+      # With `verify`, Larder checks the signature of each provider release that has one. With `require`, it also refuses
+      # unsigned releases. With `ignore`, it checks no signatures.
       #signatures: require
       # If you list patterns, such as `"platform/*"`, Larder mirrors only the addresses that match.
       #include: ["platform/*"]
@@ -125,14 +134,15 @@ upstreams:
       #exclude: ["platform/legacy"]
       # The URL of another mirror to use in place of this registry. `credentials` and `ca` then apply to that mirror.
       #url: https://larder.dmz.example
-      # The URLs for `providers.v1` and `modules.v1`, if that other mirror has no service discovery.
+      # If the mirror in `url` has no service discovery, give its URLs for `providers.v1` and `modules.v1` here.
       #services: { providers.v1: https://nexus.corp.example/v1/providers }
-      # With `false`, Larder does not look up publication dates for the cooldown. Only the two public registries have them.
+      # For the cooldown, Larder looks up when each release was published. `false` turns that off. Only the two public
+      # registries provide these dates.
       #dates: false
 
-# The hosts from which Larder mirrors the `terraform` and `tofu` programs; `null` removes a host. Each host also takes these
-# settings of a registry: `token`, `tokenFile`, `credentials`, `ca`, `clientCertificate`, `privateNetwork`, `signatures`,
-# `include` and `exclude`. See docs/tools.md.
+# The hosts from which Larder mirrors the `terraform` and `tofu` programs. To remove a host, set it to `null`. Each host
+# also accepts these settings, which work as they do for a registry: `token`, `tokenFile`, `credentials`, `ca`,
+# `clientCertificate`, `privateNetwork`, `signatures`, `include` and `exclude`. See docs/tools.md.
 clis:
   releases.hashicorp.com:
     # Other HashiCorp products to mirror, such as `[packer, sentinel]`. Each is served at `/NAME/`.
@@ -143,13 +153,14 @@ clis:
     # An OpenPGP public key to verify releases with, in place of the publisher's key that ships with Larder.
     #key: opentofu.asc
 
-# One credential that raises GitHub's rate limits, for modules in git and for tools. By itself it opens no private repository.
+# A credential that raises GitHub's rate limits when Larder fetches modules and tools. Larder uses it for private
+# repositories only where you set `private: true`, under `git` or `tools.releases`.
 github: {}
   # A GitHub token, or a `tokenFile` that holds it.
   #token: ${GITHUB_TOKEN}
   #tokenFile: /run/secrets/github-token
-  # A GitHub App to use in place of a token: its `id`, and its private `key` or a `keyFile`. If the app is installed more
-  # than once, add the ID of the `installation`.
+  # A GitHub App to use in place of a token. Set its `id`, and its private `key` or a `keyFile`. If the app is installed
+  # more than once, also set `installation` to the ID of the installation to use.
   #app: { id: 123456, keyFile: app.pem }
   # A PEM file with additional CAs to trust for GitHub.
   #ca: corp-ca.pem
@@ -157,12 +168,12 @@ github: {}
 # Release files of GitHub repositories, such as Terragrunt and TFLint. See docs/tools.md.
 tools:
   # The tools to mirror: `terragrunt`, `tflint` (with its official rulesets), `terraform-docs`, `trivy`, or
-  # `OWNER/REPOSITORY`, where the repository may contain `*`. Versions may follow, as in `"terragrunt >= 1.0"`.
+  # `OWNER/REPOSITORY`, where the repository may contain `*`. You can add a version constraint, as in `"terragrunt >= 1.0"`.
   releases: []
-    # The tool, when you write its entry as a map in order to add the settings below.
+    # The name of the tool. To use the settings below, write the entry as a map with this key.
     #- repository: acme/deployer
-      # The name of the release's checksum file; Larder then refuses files that it does not list. By default, Larder looks
-      # for the usual names.
+      # The name of the release's checksum file. If you set it, Larder refuses any file that is not listed there. By
+      # default, Larder looks for a checksum file under the usual names.
       #checksums: "*_SHA256SUMS"
       # An OpenPGP public key. Larder then serves only files whose checksums are signed with this key.
       #key: acme.asc
@@ -179,8 +190,8 @@ tools:
     # A PEM file with additional CAs to trust for tool downloads.
     #ca: corp-ca.pem
 
-# Who may use the mirror. If no token and no sign-in rule here has the role `admin`, the first start creates an admin token in
-# `state/admin-token`. See docs/access.md.
+# Who may use the mirror. If you give the role `admin` to no token and no sign-in rule, Larder creates an admin token at
+# its first start, and keeps it in `state/admin-token` in the store. See docs/access.md.
 access:
   # `read` lets clients download without a token. With `none`, every request needs a token, except for `/healthz`,
   # `/readyz` and `/metrics`.
@@ -189,11 +200,12 @@ access:
   tokens: []
     # The name under which the audit log and `larder usage` show this client.
     #- name: ci
-      # The secret. Instead, you can name a `tokenFile`, or give only the secret's `sha256` in hexadecimal.
+      # The secret itself. To keep it out of this file, name a `tokenFile`, or give its `sha256` hash in hexadecimal.
       #token: ${CI_TOKEN}
       #tokenFile: /run/secrets/ci-token
       #sha256: 0000000000000000000000000000000000000000000000000000000000000000
-      # `read` downloads, `warm` also runs `larder warm`, `refresh` announces new tags, and `admin` manages the mirror.
+      # What the client may do: `read` to download, `warm` to run `larder warm` as well, `refresh` to tell Larder about
+      # new git tags, and `admin` to manage the mirror.
       #roles: [read, warm]
       # Patterns that limit what the client may read, such as `registry.corp.example/platform/*`. By default, all addresses.
       #addresses: [registry.corp.example/platform/*]
@@ -203,13 +215,15 @@ access:
     #- issuer: https://token.actions.githubusercontent.com
       # The value that the `aud` claim must have, usually the mirror's URL.
       #audience: https://larder.corp.example
-      # A job gets the `roles` and `addresses` of every rule that it matches. Both work as they do for a static token.
+      # Which jobs get access. A job gets the `roles` and `addresses` of every rule that matches its token. These two
+      # settings work as they do for a static token.
       #rules:
-        # The claims that a token must have. A list allows any of its values, and `*` matches any text.
+        # The claims that a token must have. If you list several values, any one of them matches. `*` matches any text.
         #- claims: { repository_owner: acme }
-          # The client's name in the audit log, where `{CLAIM}` inserts a claim. By default `sub`, or a person's email address.
+          # The client's name in the audit log. `{CLAIM}` is replaced by the value of that claim. The default is the `sub`
+          # claim for a job, and the email address for a person.
           #name: "{repository}"
-      # The URL of the issuer's keys, or a `keysFile` with them, if Larder cannot use the issuer's discovery document.
+      # If Larder cannot use the issuer's discovery document, give the URL of the issuer's keys, or a `keysFile` with them.
       #keysUrl: https://issuer.corp.example/keys
       #keysFile: issuer-keys.json
       # A file with a token that Larder sends when it fetches the keys. Kubernetes requires one.
@@ -236,7 +250,7 @@ access:
     # How long a download link is valid. The CLIs send no token with downloads, so clients with a token get signed links.
     lifetime: 15m
   jobTokens:
-    # How long the read-only token is valid that `setup.sh` gets in exchange for a CI job's OIDC token.
+    # `setup.sh` exchanges a CI job's OIDC token for a read-only token. This sets how long that token is valid.
     lifetime: 6h
 
 # How long Larder serves a cached response before it checks the upstream again. See docs/caching.md.
@@ -261,20 +275,21 @@ cooldown: null
   #patterns: [{ address: registry.corp.example, age: null }]
   # Releases that are offered at any age, such as `"registry.opentofu.org/hashicorp/random 3.7.2"`.
   #allow: ["registry.opentofu.org/hashicorp/random 3.7.2"]
-  # Some upstreams have no publication dates. With `offer`, the versions that Larder finds at its first request for an
-  # address are treated as old. With `hold`, they are treated as new.
+  # If an upstream has no publication dates, Larder counts a version's age from when it first saw that version. This setting
+  # is for the versions that already exist when an address is first requested: `offer` serves them at once, and `hold` makes
+  # them wait too.
   #undated: hold
 
 policy:
-  # Releases that no client gets, even if they are cached. Each entry has a `pattern`, and a `reason` that clients see.
-  # `larder block` adds a block without a restart.
+  # Releases that Larder refuses to serve, even if they are cached. Each entry has a `pattern`, and a `reason` that is shown
+  # to clients. `larder block` adds a block without a restart.
   block: []
 
 limits:
-  # The most downloads that run at the same time from one host.
+  # The maximum number of simultaneous downloads from one upstream host.
   downloads: 16
-  # Larder refreshes version lists that are in use before they expire, with at most this many requests per second to each
-  # registry. `0` turns that off.
+  # Larder refreshes recently used version lists before they expire. This limits those requests per second, for each
+  # registry. `0` turns the refreshing off.
   refreshesPerSecond: 1
   # The size limit of the cache, such as `500GB`. Above it, Larder removes the least recently used files first.
   disk: null
@@ -284,16 +299,17 @@ limits:
 
 # Fills the cache before clients need it. See docs/warming.md.
 warm:
-  # Whether `warm` and `gaps` read files as `terraform` or as `opentofu` would. By default Larder decides from the files, and
-  # uses both if they do not tell.
+  # The CLI that `warm` and `gaps` assume when they read your files: `terraform` or `opentofu`. By default, Larder detects it
+  # from the files. If it cannot, it covers both.
   client: null
   # The platforms to fetch, such as `[linux_amd64, darwin_arm64]`. By default, the platform on which the command runs.
   platforms: null
-  # Patterns of addresses whose new releases Larder fetches by itself, if clients use an earlier release.
+  # Address patterns. If clients use an address that matches, Larder fetches its new releases before anyone requests them.
   follow: []
-  # Hostnames in your `source` addresses that your DNS points at this mirror, other than the hostname in `publicUrl`.
+  # If your `source` addresses reach this mirror under other hostnames than the one in `publicUrl`, list those hostnames.
   mirrorNames: []
-  # The most downloads of all warm jobs together. By default half of `limits.downloads`; one download is left for clients.
+  # The maximum number of simultaneous downloads for all warm jobs together. The default is half of `limits.downloads`.
+  # Larder keeps it below that limit, so that clients can still download.
   concurrency: null
   # Warm jobs that run on a schedule. Each entry has a `file` (a warm list, lock file or configuration file), a `cron`
   # expression such as `"30 2 * * 1-5"`, and optional `platforms`.
@@ -301,8 +317,8 @@ warm:
 
 # Your own modules, and limits for all modules. See docs/modules.md.
 modules:
-  # Publishes modules from git tags as `HOSTNAME/NAMESPACE/NAME/SYSTEM`. If a namespace needs only a `repository`, you can
-  # write that as its value.
+  # Publishes modules from git tags as `HOSTNAME/NAMESPACE/NAME/SYSTEM`. If a namespace needs no setting but `repository`,
+  # you can write `NAMESPACE: REPOSITORY`.
   namespaces: {}
     #platform:
       # The git repository, such as `git.corp.example/platform/terraform-{system}-{name}.git`. Its credentials come from
@@ -314,11 +330,11 @@ modules:
       #directory: "modules/{name}"
       # Other paths of the repository to add to each package, such as files that the module's scripts read.
       #include: [go.mod, pkg]
-      # The last part of each address, such as `aws`. You need it if no template contains `{system}`.
+      # The last part of each address, such as `aws`. Set it unless `repository`, `tag` or `directory` contains `{system}`.
       #system: aws
       # With `read`, clients need no token for these modules, unless `access.anonymous` is `none`.
       #anonymous: read
-      # In place of `repository`: the hostname of another Larder that publishes this namespace.
+      # If another Larder publishes this namespace, set its hostname here, and leave out `repository`.
       #registry: larder.dmz.example
   # The hostname in the addresses of your own modules. By default, the hostname in `publicUrl`.
   hostname: null
@@ -328,14 +344,14 @@ modules:
   limits:
     # The largest archive, or git fetch, for one module version.
     download: 4GiB
-    # The largest total size of a module's files, with links followed.
+    # The largest total size of a module's files. A symbolic link counts as the files that it points to.
     unpacked: 4GiB
-    # The most files, links and directories in one module.
+    # The maximum number of files, links and directories in one module.
     files: 200000
     # The longest time to fetch and pack one module version.
     time: 10m
 
-# The git hosts that need credentials, or whose repositories clients clone through Larder, by hostname.
+# Git hosts, by hostname. List a host if Larder needs credentials for it, or if clients should clone from it through Larder.
 git: {}
   #git.corp.example:
     # A token for HTTPS, or a `tokenFile` that holds it. Add a `username` if the host needs one other than `git`.
@@ -345,13 +361,14 @@ git: {}
     # For ssh: a private key without a passphrase, and a `knownHosts` file with the host's key.
     #sshKey: /etc/larder/id_ed25519
     #knownHosts: /etc/larder/known_hosts
-    # For `github.com` only, in place of `token`: with `true`, the credential in the `github` section opens private
-    # repositories.
+    # Only for `github.com`. With `true`, Larder fetches private repositories with the credential in the `github` section.
+    # You then set no `token` here.
     #private: true
-    # The registries whose modules Larder fetches with these credentials. By default, all but the two public registries.
+    # Larder uses these credentials only for modules from the registries that you list here. The default is every registry
+    # except the two public ones.
     #registries: [registry.corp.example]
-    # The repositories that clients may clone at `/git/HOST/`, such as `["platform/*"]`. By default all of them if the host
-    # has no credentials, and none if it has.
+    # The repositories that clients may clone at `/git/HOST/`, such as `["platform/*"]`. If the host has no credentials,
+    # the default is all repositories. If it has credentials, the default is none.
     #serve: ["platform/*"]
     # Makes git use `HTTP/1.1` or `HTTP/2`. By default, git chooses.
     #httpVersion: HTTP/1.1
@@ -361,7 +378,7 @@ git: {}
     #url: https://larder.dmz.example/git/git.corp.example
 
 log:
-  # The least severe messages to log: `debug`, `info`, `warn` or `error`.
+  # The lowest level that Larder logs: `debug`, `info`, `warn` or `error`.
   level: info
   # `text` or `json`. With `auto`, Larder writes text to a terminal and JSON everywhere else.
   format: auto
