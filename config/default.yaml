@@ -181,6 +181,9 @@ tools:
       #private: true
   # Tools or versions that Larder does not mirror, such as `"trivy 0.69.4"`.
   exclude: []
+  # mise checks the attestations and signatures of some tools at GitHub and Sigstore, which Larder does not mirror. If your
+  # clients cannot reach those, set this to `false`. The set-up script then turns these checks off, for every tool.
+  miseVerifies: true
   github: {}
     # A GitHub token, or a `tokenFile`, for tools only. It replaces the credential in the `github` section.
     #token: ${GITHUB_TOKEN}

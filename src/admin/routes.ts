@@ -81,6 +81,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
   const doctor = doctorRoutes({
     ...base,
     listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
+    describeModule: (module, version) => mirrors.for(OPERATOR).openModule(module).describe(version),
   });
   const groups: Record<string, Route[]> = {
     'Warming and jobs': [

@@ -8,7 +8,7 @@ import { Connections } from '../upstream/connections.ts';
 import { Network } from '../upstream/network.ts';
 import { readAuthorities } from '../upstream/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
-import type { Target } from './target.ts';
+import type { Target, WithoutStore } from './target.ts';
 
 const CONNECT_MS = 10_000;
 
@@ -138,18 +138,17 @@ function explainRefusal({ code, message }: LarderError, url: string, credential:
 /**
  * Calls a function with the server that `--server` names, or else with one that runs in this process for that time. If
  * no token is given, the one that `larder login` has saved for that server is sent.
- * @param mayCreate whether a server in this process may create a new store
  */
 export async function withServer<T>(
   { server: url, ca, config: file }: ServerOptions,
   given: Credential | undefined,
   environment: Environment,
-  mayCreate: boolean,
+  withoutStore: WithoutStore,
   use: (server: Server, target: Target) => Promise<T>,
 ): Promise<T> {
   if (!url) {
     const { withOwnServer } = await import('./alone.ts');
-    return withOwnServer(file, environment, mayCreate, (own, token, store) =>
+    return withOwnServer(file, environment, withoutStore, (own, token, store) =>
       use(new Server(own, { token, source: 'input' }), { store }),
     );
   }

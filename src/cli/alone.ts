@@ -3,8 +3,10 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
-import { resolve } from 'node:path';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { createApp } from '../app.ts';
 import { createBase } from '../base.ts';
 import { diagnose } from '../doctor/doctor.ts';
@@ -16,26 +18,47 @@ import { actForOwnerOf, createForOwner } from '../storage/owner.ts';
 import type { Check } from '../upstream/examination.ts';
 import { loadConfig } from './load-config.ts';
 import { printError } from './print.ts';
-import { announceTarget, confirmNewStore, HOW_TO_NAME_A_TARGET, hasStore, type Target } from './target.ts';
+import {
+  announceTarget,
+  confirmNewStore,
+  HOW_TO_NAME_A_TARGET,
+  hasStore,
+  type Target,
+  type WithoutStore,
+} from './target.ts';
 
-/**
- * Calls a function with the URL and a token of a server that runs in this process meanwhile, and the place of its store.
- * @param mayCreate whether it may begin a new store
- */
+/** Calls a function with the URL and a token of a server that runs in this process meanwhile, and the place of its store. */
 export async function withOwnServer<T>(
   file: string | undefined,
   environment: Environment,
-  mayCreate: boolean,
+  withoutStore: WithoutStore,
   use: (url: string, token: string, store: string) => Promise<T>,
 ): Promise<T> {
   const config = loadWithWarnings(file, environment);
+  const store = placeOfStore(config);
   if (config.s3.bucket === null && !hasStore(config.data)) {
-    if (!mayCreate && !existsSync(config.data))
+    if (withoutStore === 'simulate') {
+      printError([`larder: warning: there is no store in ${store}, so this dry run assumes an empty one`]);
+      const data = await mkdtemp(join(tmpdir(), 'larder-dry-run-'));
+      const simulated = { ...config, data, log: { ...config.log, audit: null } };
+      return withApp(simulated, environment, (url, token) => use(url, token, store)).finally(() =>
+        rm(data, { recursive: true, force: true }),
+      );
+    }
+    if (withoutStore === 'refuse' && !existsSync(config.data))
       throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, {
         hint: HOW_TO_NAME_A_TARGET,
       });
     await confirmNewStore(config.data);
   }
+  return withApp(config, environment, (url, token) => use(url, token, store));
+}
+
+async function withApp<T>(
+  config: Config,
+  environment: Environment,
+  use: (url: string, token: string) => Promise<T>,
+): Promise<T> {
   await actForOwnerOf(config.data);
   if (config.log.audit) await createForOwner(config.log.audit);
   const own = randomBytes(32).toString('base64url');
@@ -49,7 +72,7 @@ export async function withOwnServer<T>(
   );
   await once(app.server.listen(0, '127.0.0.1'), 'listening');
   const { port } = app.server.address() as AddressInfo;
-  return use(`http://127.0.0.1:${port}`, own, placeOfStore(config)).finally(() => app.close());
+  return use(`http://127.0.0.1:${port}`, own).finally(() => app.close());
 }
 
 /** Starts no server, because the fault may keep one from starting. */

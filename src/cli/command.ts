@@ -65,11 +65,12 @@ export function serverCommand<Options>(
     const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
     const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
     const { environment } = command.parent as Program;
-    const mayCreate = ['warm', 'import'].includes(command.name());
+    const isStoring = ['warm', 'import'].includes(command.name());
+    const withoutStore = isStoring ? (command.getOptionValue('dryRun') ? 'simulate' : 'create') : 'refuse';
     const asked: Promise<Report & { target: Target }> =
       workAlone && !options.server
         ? workAlone(command.args, options, environment)
-        : withServer(options, credential, environment, mayCreate, async (server, target) => {
+        : withServer(options, credential, environment, withoutStore, async (server, target) => {
             announceTarget(target, options);
             return { ...(await ask(server, command.args, options)), target };
           });

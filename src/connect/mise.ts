@@ -5,7 +5,7 @@ import { CHECK_NAMESPACE, type Connection } from './snippets.ts';
 /** Where the mirror answers mise's requests to GitHub's API. */
 export const MISE_API = '/tools/mise';
 
-/** With these, mise would ask GitHub and Sigstore about each release of a tool. */
+/** With these, mise asks GitHub and Sigstore about the releases of tools. It cannot turn them off for single tools. */
 const VERIFICATIONS = [
   'MISE_GITHUB_ATTESTATIONS',
   'MISE_SLSA',
@@ -15,7 +15,8 @@ const VERIFICATIONS = [
 ];
 
 /** Returns mise's variables. Only what the mirror has is replaced, so mise gets other programs as before. */
-export function miseVariables({ url, products = [], tools = [] }: Connection): Record<string, string> {
+export function miseVariables(connection: Connection): Record<string, string> {
+  const { url, products = [], tools = [], skipsMiseVerification } = connection;
   if (products.length + tools.length === 0) return {};
   const mirror = url.replaceAll('$', '$$$$');
   const api = 'https://api.github.com/repos/';
@@ -28,7 +29,7 @@ export function miseVariables({ url, products = [], tools = [] }: Connection): R
   return {
     MISE_URL_REPLACEMENTS: JSON.stringify(Object.fromEntries(replacements.flat())),
     MISE_USE_VERSIONS_HOST: 'false', // mise's own lists would offer versions that the mirror withholds
-    ...(tools.length > 0 && Object.fromEntries(VERIFICATIONS.map((name) => [name, 'false']))),
+    ...(skipsMiseVerification && Object.fromEntries(VERIFICATIONS.map((name) => [name, 'false']))),
   };
 }
 

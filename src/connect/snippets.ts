@@ -26,6 +26,8 @@ export interface Connection {
   readonly products?: readonly string[];
   /** The public repositories whose releases it has, as `OWNER/NAME` with `*`. */
   readonly tools?: readonly string[];
+  /** Whether the set-up turns off mise's checks of attestations and signatures. */
+  readonly skipsMiseVerification?: boolean;
   /** Whether every client needs a token. */
   readonly needsToken: boolean;
   /** Whether some of the company's own modules need a token, even if nothing else does. */

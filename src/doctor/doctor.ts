@@ -38,7 +38,7 @@ import { ofRegistry } from './registry.ts';
 const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 
-export interface Dependencies extends Pick<DoctorParts, 'listOffered'> {
+export interface Dependencies extends Pick<DoctorParts, 'listOffered' | 'describeModule'> {
   readonly config: Config;
   readonly files: Files;
   readonly redis: Redis | undefined;

@@ -89,6 +89,7 @@ export function connectionTo(url: string, config: Config): Connection {
     servesTerragrunt: new ToolList(config.tools).includes(`${Tool.parse('terragrunt')}`),
     products: listClis(config.clis).flatMap(({ hostname, name }) => (hostname === HASHICORP ? [name] : [])),
     tools: listPublicTools(config),
+    skipsMiseVerification: !config.tools.miseVerifies,
     needsToken: access.anonymous === 'none',
     ownHostname: new OwnNamespaces(config).hostname,
     hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),

@@ -1,4 +1,6 @@
 import type { Router } from 'express';
+import type { Module } from '../address/address.ts';
+import type { Version } from '../address/version.ts';
 import type { Background } from '../background.ts';
 import type { MetadataCache } from '../cache/metadata-cache.ts';
 import type { Access } from '../http/access.ts';
@@ -22,6 +24,7 @@ import type { Examination } from '../upstream/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Packer } from '../upstream/module-packer.ts';
 import type { SecretPaths } from '../upstream/secret-paths.ts';
+import type { ModuleDetails } from './modules/details.ts';
 
 /** What the server offers to every kind. A kind passes on only what each of its classes names. */
 export interface SharedParts extends VersionParts, RegistryParts {
@@ -56,6 +59,8 @@ export interface DoctorParts {
   readonly store: StateStore;
   /** Lists a module with all rules applied. Undefined when `doctor` runs without a server. */
   readonly listOffered?: (address: string) => Promise<{ value: Offer }>;
+  /** Returns what the page of a module's version shows. Undefined when `doctor` runs without a server. */
+  readonly describeModule?: (module: Module, version: Version) => Promise<ModuleDetails>;
 }
 
 /** An artifact is `damaged` when it has other bytes than it should, and `unverified` when no valid hash file vouches for it. */

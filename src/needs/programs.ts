@@ -24,6 +24,10 @@ const TOFU_AT_GITHUB = 'github:opentofu/opentofu';
 const TOFU_FOR_MISE = 'mise installs OpenTofu from this mirror only if tools.releases lists opentofu/opentofu';
 /** These backends of mise download by themselves, and ignore its `url_replacements`. */
 const PAST_THE_MIRROR = /^(?:ubi|asdf|vfox):/;
+const MISE_VERIFIES =
+  'mise may check attestations and signatures at GitHub and Sigstore, which are not mirrored; if jobs cannot reach those, commit a mise.lock, or set tools.miseVerifies to false';
+const NEEDS_VERIFICATION =
+  'mise refuses a lock file with provenance, because tools.miseVerifies is false here; remove the provenance lines, or change that setting';
 
 /** A version of a mirrored program that a file asks for. */
 interface Wanted extends ToolEntry {
@@ -158,6 +162,8 @@ export class Programs {
   private addEntry(entry: ToolEntry, file: string): void {
     const { name, isRequirement } = entry;
     const kind = kindOf(file);
+    if (entry.hasProvenance && !this.config.tools.miseVerifies)
+      this.context.findings.report([{ file, message: NEEDS_VERIFICATION }]);
     // The CLI of `.terraform-version` or `.opentofu-version` is a gap even where it is not mirrored, as it was in 0.3.
     const ownCli = name === 'terraform' ? Cli.TERRAFORM : Cli.TOFU;
     const program = kind === 'cliVersion' ? ownCli : this.find(name);
@@ -172,7 +178,8 @@ export class Programs {
     }
     this.wanted.push({ ...entry, program, file });
     if (!isRequirement) remember(this.chosenIn, `${program}`, () => new Set<string>()).add(scopeOf(file));
-    if (kind === 'mise') this.checkForMise(entry, program, file);
+    // In `.tool-versions`, only mise reads a name with a backend.
+    if (kind === 'mise' || name.includes(':')) this.checkForMise(entry, program, file);
     if (program !== Cli.TOFU || kind === 'cliVersion') return;
     const atGitHub = this.find(TOFU_AT_GITHUB);
     if (atGitHub instanceof Tool) this.wanted.push({ ...entry, program: atGitHub, file });
@@ -183,13 +190,20 @@ export class Programs {
   /** Reports what mise would not ask the mirror for, although the mirror has it. */
   private checkForMise({ name }: ToolEntry, program: Cli | Tool, file: string): void {
     const { findings } = this.context;
+    const { miseVerifies } = this.config.tools;
     if (PAST_THE_MIRROR.test(name)) {
-      const better = program instanceof Cli ? program.name : `github:${program.path}`;
+      const backend = miseVerifies ? 'aqua' : 'github';
+      const better = program instanceof Cli ? program.name : `${backend}:${program.path}`;
       findings.report([{ file, message: `mise downloads ${name} without this mirror; write "${better}" instead` }]);
     } else if (new ToolList(this.config.tools).isPrivate(`${program}`)) {
       findings.note(
         `${file}: the set-up does not lead mise to the mirror for ${name}, which is private; use --install`,
       );
+    } else if (miseVerifies && name.startsWith('github:')) {
+      const fix = `write "aqua:${name.slice('github:'.length)}" if aqua's registry has it, or set tools.miseVerifies to false`;
+      findings.report([{ file, message: `mise requests the attestations of ${name} from GitHub itself; ${fix}` }]);
+    } else if (miseVerifies && (program instanceof Tool || program === Cli.TOFU)) {
+      findings.notes.add(MISE_VERIFIES);
     }
   }
 

@@ -174,6 +174,7 @@ const tools = z.strictObject({
     ),
   ),
   exclude: z.array(toolPattern),
+  miseVerifies: z.boolean(),
   github: z
     .strictObject({ ...secret, ca: file.optional(), url: standIn.optional() })
     .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),

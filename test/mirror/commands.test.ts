@@ -115,6 +115,18 @@ describe('a new store', () => {
     expect(output.split('\n')[0]).toBe(`larder: working on the store in ${data}`);
   });
 
+  test('is not created by a dry run, which assumes an empty one', async () => {
+    const [data, exported] = [join(temporaryDirectory(), 'data'), temporaryDirectory()];
+    const outer = await startInProcess({ registry });
+    await outer.admin('PUT', '/blocks', { patterns: ['*/acme/withdrawn'], reason: 'bad' });
+    await outer.command(['export', exported]);
+    const { exitCode, output } = await runCommand(['import', exported, '--dry-run'], { LARDER_DATA: data });
+    expect(output).toContain(`there is no store in ${data}, so this dry run assumes an empty one`);
+    expect(output).toMatch(/acme\/withdrawn.*would be/);
+    expect(exitCode).toBe(0);
+    expect(existsSync(data)).toBe(false);
+  });
+
   test.for([
     { line: '\n', isCreated: false },
     { line: 'y\n', isCreated: true },

@@ -73,9 +73,16 @@ test('warm and gaps give no yes for a package that lacks what its module reads',
   expect(await findGaps('main.tf', call('whole'))).toMatchObject({ missing: [], problems: [] });
 });
 
+test('doctor repeats what the package of the highest version lacks', async () => {
+  await warm(larder, { modules: [`${larder.name}/part/build/azure`] });
+  const examine = async (module) => (await larder.command(['doctor', `${larder.name}/${module}`])).output;
+  expect(await examine('part/build/azure')).toMatch(/warning.*in 1\.0\.0, Azure\/build\/main\.tf:2 names the whole/);
+  expect(await examine('whole/twin/azure')).toMatch(/not checked.*the highest version is not stored/);
+});
+
 test('gaps names the files that Terragrunt drops for a tfr:// source, and notes what git lacks too', async () => {
   const source = `${larder.name}/part/teams/azure`;
-  await download(larder, 'part/teams/azure', '1.0.0');
+  await warm(larder, { modules: [source] });
   const note = expect.stringContaining('Azure/teams/main.tf:3 names out/a.zip, which the commit does not have');
   expect(await findGaps('main.tf', `module "a" { source = "${source}" }`)).toMatchObject({
     problems: [],

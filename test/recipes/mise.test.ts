@@ -28,7 +28,7 @@ await upstream.cli('terraform', ['1.13.4', '1.13.5', '1.13.6', '1.14.0', '1.15.0
 const larder = await startMirror({
   access: WITH_TOKENS,
   clis: { 'releases.hashicorp.com': { ca, key: join(inject('identity'), 'key.asc') } },
-  tools: toolSettings(['terraform-docs', 'acme/deployer']),
+  tools: { ...toolSettings(['terraform-docs', 'acme/deployer']), miseVerifies: false },
 });
 await larder.admin('PUT', '/blocks', {
   patterns: ['releases.hashicorp.com/hashicorp/terraform 1.13.6'],

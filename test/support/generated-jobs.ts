@@ -1,4 +1,5 @@
 /** Generates the repository of a CI job: its version files, tflint's configuration, and a call of an own module. */
+import { dirname, join } from 'node:path';
 import fc from 'fast-check';
 import type { Texts } from './freeze.ts';
 import { GitHub } from './github.ts';
@@ -10,6 +11,8 @@ const PRERELEASE = '1.9.0-rc1';
 /** No program has this release, so `gaps` has to say no. */
 const UNPUBLISHED = '1.7.3';
 const RULESET = 'terraform-linters/tflint-ruleset-aws';
+/** mise requests the attestations for this backend from GitHub itself. */
+const ASKS_GITHUB = 'github:terraform-linters/tflint';
 
 export const MIRRORED_TOOLS = ['terragrunt', 'tflint', 'terraform-docs', 'opentofu/opentofu'];
 
@@ -42,7 +45,7 @@ const miseVersion = mostly(['1.7.0', '1.6.7', '1.7', '1', 'latest', 'prefix:1.6'
 const miseTools = fc.dictionary(
   fc.constantFrom(
     ...['terraform', 'opentofu', 'terragrunt', 'tflint', 'terraform-docs'],
-    ...['aqua:hashicorp/terraform', 'aqua:gruntwork-io/terragrunt', 'github:terraform-linters/tflint'],
+    ...['aqua:hashicorp/terraform', 'aqua:gruntwork-io/terragrunt', ASKS_GITHUB],
   ),
   miseVersion,
   { minKeys: 1, maxKeys: 2 },
@@ -82,6 +85,7 @@ export const jobs = fc.record({
       path: fc.constantFrom('mise.toml', '.mise.toml', '.config/mise.toml', '.config/mise/config.toml'),
       tools: miseTools,
       isTable: fc.boolean(),
+      locked: sometimes(fc.constantFrom(...RELEASES)),
     }),
   ),
   tflint: sometimes(
@@ -138,6 +142,8 @@ export function renderRepository(job: Job, source: string): Texts {
   if (mise) {
     const toLine = ([name, version]) => `"${name}" = ${mise.isTable ? `{ version = "${version}" }` : `"${version}"`}`;
     lines[mise.path] = ['[env]', 'STAGE = "test"', '[tools]', ...Object.entries(mise.tools).map(toLine)];
+    const toEntry = (name: string) => [`[[tools."${name}"]]`, `version = "${mise.locked}"`];
+    if (mise.locked) lines[join(dirname(mise.path), 'mise.lock')] = Object.keys(mise.tools).flatMap(toEntry);
   }
   if (tflint) {
     const settings = ['enabled = true', `version = "${tflint.version}"`, `source = "github.com/${RULESET}"`];
@@ -159,6 +165,7 @@ export function isFlawed({ versionFiles, toolVersions = {}, mise, tflint, reads,
   return (
     [...versions, tflint?.version].some((version) => [UNPUBLISHED, 'latest:^9', 'newest', '1.10'].includes(version)) ||
     ['.terragrunt-version', '.tflint-version'].some(followsModule) ||
+    ASKS_GITHUB in { ...toolVersions, ...mise?.tools } ||
     (!hasInclude && reads.some((name) => NEEDS_INCLUDE.includes(name)))
   );
 }
@@ -167,5 +174,6 @@ export function isFlawed({ versionFiles, toolVersions = {}, mise, tflint, reads,
 export function listKinds({ versionFiles, toolVersions, mise, tflint, reads }: Job): string[] {
   const grammar = Object.values(versionFiles).map((text) => /^(?:latest|min)[:\w-]*?(?=:|$):?/.exec(text)?.[0]);
   const files = [...Object.keys(versionFiles), toolVersions && '.tool-versions', mise?.path, tflint?.path];
+  if (mise?.locked) files.push('mise.lock');
   return [...new Set([...files, ...grammar, ...reads.map((name) => `read ${name}`)])].filter(Boolean);
 }

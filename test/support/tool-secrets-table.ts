@@ -29,5 +29,7 @@ export const FILES_WITH_SECRETS = [
     0,
   ],
   ['.tflint.hcl', `${plugin} # source =\n key = <<hunter2\nsource = "hunter2"\nhunter2\n}`, 1, 0],
+  ['.tflint.hcl', `# hunter2\n${plugin}}`.replaceAll('\n', '\r'), 0, 1],
+  ['.tflint.hcl', `# hunter2\n${plugin}}`.replaceAll('\n', '\r\n'), 1, 0],
   ['.tflint.hcl', 'plugin "a" { source = "me:hunter2@github.com/a/b" }', 0, 1],
 ] as const;

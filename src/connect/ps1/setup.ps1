@@ -109,7 +109,6 @@ try {
   if ($Install) { Find-Downloads }
   if ($Job) { Install-ForJob } else { Install-ForUser }
   foreach ($download in $Downloads) { Install-Download $download }
-  if ($Job) { $Rollback.Clear() } # the job has the variables now, so their files have to stay
   foreach ($registry in $UnknownRegistries) {
     Write-Line "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
   }
@@ -118,7 +117,7 @@ try {
     Write-Line 'warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; -Check in a repository finds such sources.'
   }
   if ((Find-Program mise) -and ($MirrorVariables -like 'MISE_AQUA_COSIGN=*')) {
-    Write-Line 'note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has none. It still compares checksums.'
+    Write-Line 'note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has tools.miseVerifies: false. It still compares checksums.'
   }
   if ($DryRun) { return }
   if (-not $NoCheck) { Test-Setup }

@@ -43,8 +43,8 @@ function Add-Downloads($origin, $lines, $pluginDirectory = '', $boundary = '') {
   }
 }
 
-# Returns the version files of one directory, the one that takes precedence first. Lock files are left out, and so are
-# the files of environments that MISE_ENV does not name.
+# Returns the version files of one directory, the one that takes precedence first. Lock files are read with their
+# configuration. Leaves out the files of environments that MISE_ENV does not name.
 function Get-VersionFiles($folder) {
   $environments = @("$env:MISE_ENV".Split(',') | Where-Object { $_ })
   [Array]::Reverse($environments)
@@ -67,6 +67,22 @@ function Get-RequiredVersions($folder, $format) {
   }
 }
 
+# Returns the path of the lock file that belongs to a configuration file of mise.
+function Get-LockPath($file) {
+  if ($file -cmatch '^(.*[/\\])conf\.d[/\\][^/\\]*$') { return "$($Matches[1])mise.lock" }
+  $variant = [IO.Path]::GetFileNameWithoutExtension($file) -replace '^\.*[^.]*'
+  Join-Path ([IO.Path]::GetDirectoryName($file)) "mise$variant.lock"
+}
+
+# Returns the tools of a configuration file of mise. As in mise, a locked version counts only while it matches.
+function Get-LockedTools($file, $lock) {
+  $locked = @(if ([IO.File]::Exists($lock)) { Get-MiseTools $lock })
+  foreach ($line in Get-MiseTools $file) {
+    $start = if ($line -clike '* latest') { $line -creplace 'latest$' } else { ($line -creplace ' prefix:', ' ') + '.' }
+    @($locked | Where-Object { "$_.".StartsWith($start) }) + $line | Select-Object -First 1
+  }
+}
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
 function Read-VersionFiles($project) {
   for ($folder = $project; $folder; $folder = [IO.Path]::GetDirectoryName($folder)) {
@@ -74,7 +90,14 @@ function Read-VersionFiles($project) {
       $ReadFiles.Add($file)
       $format = [IO.Path]::GetFileName($file)
       $text = Read-Text $file
-      if ($format -like '*.toml') { $format, $text = '.tool-versions', (@(Get-MiseTools $file) -join "`n") }
+      if ($format -like '*.toml') {
+        if ($text -cmatch '(?m)^[^#\n]*[ \t.{,]tools[ \t]*[\].=]|^tools[ \t]*[.=]') {
+          Write-Line "note: ${file}: only the table [tools] is read, so the tools of tasks are not installed. mise run installs them."
+        }
+        $lock = Get-LockPath $file
+        $ReadFiles.Add($lock)
+        $format, $text = '.tool-versions', (@(Get-LockedTools $file $lock) -join "`n")
+      }
       $text = Get-Versions $text
       if ($text -cmatch '^\s*(latest-allowed|min-required)') { $text += -join @(Get-RequiredVersions $project $format) }
       Add-Downloads $file (Request-Tools $file $format $text)
@@ -145,7 +168,7 @@ function Find-Downloads {
   foreach ($folder in $folders) { Read-VersionFiles $folder }
   $allFiles = @($folders | ForEach-Object { Get-AllFiles $_ })
   $unread = @(Select-Files $allFiles $VersionFiles | Where-Object { -not $ReadFiles.Contains($_) }) -join "`n    "
-  if ($unread) { Write-Line "note: these files were not read, because they are lock files, or are for another directory or MISE_ENV:`n    $unread" }
+  if ($unread) { Write-Line "note: these files were not read, because they are for another directory or MISE_ENV:`n    $unread" }
   if ($folders -or $Destinations.Contains((Join-Path (Get-OwnPath bin) tflint))) {
     $named = if ($env:TFLINT_CONFIG_FILE) { [IO.Path]::Combine($here, $env:TFLINT_CONFIG_FILE) }
     $files = @($named | Where-Object { $_ }) + @(Select-Files $allFiles $TflintFiles)

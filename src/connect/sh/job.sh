@@ -5,6 +5,7 @@ set_up_job() {
     if [ -e "$directory/$name" ] && [ ! -f "$directory/before.tfrc" ]; then fail "$directory/$name would be replaced. Give --job a new directory."; fi
   done
   announce "write the configuration and the variables into $directory" '' || return 0
+  if [ -n "$is_github" ] && [ -n "$token" ]; then printf '::add-mask::%s\n' "$token"; fi
   earlier=$(print_job_configuration)
   make_directory "$directory"
   write "$directory/before.tfrc" "$earlier"
@@ -18,7 +19,6 @@ set_up_job() {
 hand_over_variables() {
   if [ -z "$is_github" ]; then cat "$directory/env"; return; fi
   if [ -n "$token" ]; then
-    printf '::add-mask::%s\n' "$token"
     # A later step may install tenv, which takes a password from variables only.
     for login in $(list_tenv_logins); do printf '%s\n' "${login}_USER=token" "${login}_PASSWORD=$token"; done >>"$GITHUB_ENV"
   fi

@@ -41,7 +41,7 @@ print_versions() {
 # Prints a configuration of tflint, which may have keys for a cloud, with placeholders for all words and strings but those
 # that concern installing. Punctuation and line ends stay, so that a syntax error keeps its line. Argument: its format.
 print_without_secrets() {
-  LC_ALL=C tr -d '\000\r' | LC_ALL=C awk -v format="$1" '
+  LC_ALL=C tr -d '\000' | LC_ALL=C awk -v format="$1" '
     function take(size) { token = substr(rest, 1, size); rest = substr(rest, size + 1); return token }
     # A path has a line for each block type, label, argument and value that leads to a token.
     function mask(placeholder,  name) {
@@ -51,6 +51,8 @@ print_without_secrets() {
       if (path ~ /^\nplugin(\n[^\n]*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n[^\n]*)?)?)?$/) return token
       return path ~ /^\n(config(\nplugin_dir(\n[^\n]*)?)?|tflint(\nrequired_version(\n[^\n]*)?)?)$/ ? token : placeholder
     }
+    NR == 1 && format != ".tflint.json" && /\r[^\r]/ { print "\r "; exit } # the mirror explains such line ends
+    { gsub(/\r/, "") }
     NR == 1 { sub(/^[^ -~]+/, "") }
     heredoc { if (NF == 1 && $1 == heredoc) heredoc = ""; print (heredoc ? "" : "EOT"); next }
     {

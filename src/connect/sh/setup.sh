@@ -160,10 +160,6 @@ variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 install_downloads
 if [ -n "$provider_folders" ]; then link_providers; has_linked=yes; fi
-if [ -n "$is_job" ] && [ -z "$is_dry" ]; then
-  hand_over_variables
-  rollback= # the job has the variables now, so their files have to stay
-fi
 for registry in $UNKNOWN_REGISTRIES; do
   say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
 done
@@ -172,7 +168,7 @@ if has terragrunt && [ -n "$NEEDS_TOKEN$token" ] && [ -n "$TOKEN_REGISTRIES" ]; 
   say "warning: for a source tfr://REGISTRY/..., Terragrunt sends your token to that registry itself. Write tfr:///... instead; --check in a repository finds such sources."
 fi
 if has mise && sets_variable MISE_AQUA_COSIGN; then
-  say "note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has none. It still compares checksums."
+  say "note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has tools.miseVerifies: false. It still compares checksums."
 fi
 [ -z "$is_dry" ] || exit 0
 
@@ -182,6 +178,7 @@ if [ -z "$skips_check" ]; then
   check
 fi
 [ "$problems" = 0 ] || exit 1
+[ -z "$is_job" ] || hand_over_variables
 rollback=
 [ -n "$is_job" ] || say "Open a new shell, or run: . $env_file${NEWLINE}To take it all back: sh $(quote_for_sh "$directory/setup.sh") --undo"
 exit 0

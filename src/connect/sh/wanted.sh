@@ -43,8 +43,8 @@ LINE
   done
 }
 
-# Prints the version files of one directory, the one that takes precedence first. Lock files are left out, and so are
-# the files of environments that MISE_ENV does not name.
+# Prints the version files of one directory, the one that takes precedence first. Lock files are read with their
+# configuration. Leaves out the files of environments that MISE_ENV does not name.
 list_version_files() (
   environments=$(printf '%s\n' "${MISE_ENV:-}" | tr , '\n' | sed '1!G;h;$!d')
   for pattern in $VERSION_FILES; do
@@ -71,6 +71,25 @@ print_required_versions() (
   done
 )
 
+# Prints the path of the lock file that belongs to a configuration file of mise.
+print_lock_path() {
+  case $1 in */conf.d/*.toml) printf '%s\n' "${1%/conf.d/*}/mise.lock"; return ;; esac
+  printf '%s/mise%s.lock\n' "${1%/*}" "$(printf '%s\n' "${1##*/}" | sed 's/\.toml$//; s/^\.*[^.]*//')"
+}
+
+# Prints the tools of a configuration file of mise. As in mise, a locked version counts only while it matches.
+# Arguments: that file, and its lock file.
+print_locked_tools() {
+  { [ ! -f "$2" ] || print_mise_tools "$2"; echo; print_mise_tools "$1"; } | awk '
+    !isPastLock { if (NF) locked[$1] = locked[$1] " " $2; else isPastLock = 1; next }
+    {
+      prefix = $2; sub(/^prefix:/, "", prefix)
+      count = split(locked[$1], versions, " ")
+      for (i = count; i > 0; i--) if (prefix == "latest" || index(versions[i] ".", prefix ".") == 1) $2 = versions[i]
+      print
+    }'
+}
+
 # Reads the version files of a directory and of those above it, up to the top of the repository. The nearest counts.
 read_version_files() {
   folder=$1
@@ -80,7 +99,14 @@ read_version_files() {
       format=${file##*/} read_files=$read_files$NEWLINE$file
       [ -r "$file" ] || fail "cannot read $file"
       case $format in
-        *.toml) format=.tool-versions && print_mise_tools "$file" | print_versions ;;
+        *.toml)
+          lock=$(print_lock_path "$file")
+          format=.tool-versions read_files=$read_files$NEWLINE$lock
+          print_locked_tools "$file" "$lock" | print_versions
+          if grep -Eq '^[^#]*[[:space:].{,]tools[[:space:]]*[].=]|^tools[[:space:]]*[.=]' "$file"; then
+            say "note: $file: only the table [tools] is read, so the tools of tasks are not installed. mise run installs them."
+          fi
+          ;;
         *) print_versions <"$file" ;;
       esac >"$scratch/sent"
       if grep -Eq '^[[:space:]]*(latest-allowed|min-required)' "$scratch/sent"; then print_required_versions "$1" "$format" >>"$scratch/sent"; fi
@@ -108,7 +134,7 @@ find_files() {
 # Names the version files in a directory and below it that warm reads, but that do not count for this installation.
 name_unread_files() {
   unread=$(for file in $(find_files "$1" "$VERSION_FILES"); do is_listed "$read_files" "$file" || printf '%s\n' "$file"; done)
-  [ -z "$unread" ] || say "note: these files were not read, because they are lock files, or are for another directory or MISE_ENV:$NEWLINE$(indent "$unread")"
+  [ -z "$unread" ] || say "note: these files were not read, because they are for another directory or MISE_ENV:$NEWLINE$(indent "$unread")"
 }
 
 # Sets $plugins to the directory in which tflint looks, and $boundary to the working directory if $plugins is relative to that.

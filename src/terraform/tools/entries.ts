@@ -23,6 +23,8 @@ export interface ToolEntry {
   readonly plugin?: string;
   /** Whether it is tflint's `required_version`, which only limits the version that a version file chooses. */
   readonly isRequirement?: boolean;
+  /** Whether mise's lock file records that the download was verified at GitHub or Sigstore. */
+  readonly hasProvenance?: boolean | undefined;
   /** The only systems (`linux`) or platforms (`linux_amd64`) on which it is installed. */
   readonly only?: readonly string[] | undefined;
 }

@@ -10,6 +10,7 @@ interface Request {
   readonly name: string;
   readonly version: string;
   readonly os?: string[];
+  readonly provenance?: true;
 }
 
 /** Stands for a version that may hold a secret, such as a template, and for one that is no text. */
@@ -21,8 +22,8 @@ const GO_NAMES = new Map(Object.entries({ macos: 'darwin', x64: 'amd64', x86_64:
 /** Reads the tools of the file and of its tasks. @throws Error, whose message has nothing of the text */
 export function readMise({ path, text }: ConfigFile): ToolFile {
   const found: ToolFile = { entries: [], problems: [], notes: [] };
-  for (const { name, version, os } of listRequests(text))
-    addManaged(found, path, { name, version, only: os?.map(toGoNames) });
+  for (const { name, version, os, provenance } of listRequests(text))
+    addManaged(found, path, { name, version, only: os?.map(toGoNames), hasProvenance: provenance });
   return found;
 }
 
@@ -65,7 +66,14 @@ function toRequest(key: string, value: unknown, alias: unknown): Request {
     name: isElsewhere ? `${name} (not at github.com)` : name,
     version: withoutSecrets(aliased ?? written),
     ...('os' in options && { os: [options['os']].flat().map(String) }),
+    ...(hasProvenance(options) && { provenance: true }),
   };
+}
+
+/** A lock file has it for each platform, below `platforms.NAME` or `"platforms.NAME"`. minisign needs no other host. */
+function hasProvenance(options: Body): boolean {
+  const tables = [options, ...Object.values(options), ...Object.values(tableOf(options['platforms']))].map(tableOf);
+  return tables.some(({ provenance }) => provenance !== undefined && provenance !== 'minisign');
 }
 
 /** Removes what may be secret from the name of a tool: `[OPTION=VALUE]`, and the user and the query of a URL. */

@@ -29,6 +29,8 @@ export async function readToolFile(file: ConfigFile, parser: Pick<Parser, 'parse
       case 'mise':
         return readMise(plain);
       case 'tflint':
+        if (!file.path.endsWith('.json') && /^[^\n]*\r[^\r\n]/.test(plain.text))
+          throw new Error('its lines end with CR alone, which tflint cannot read; save it with LF or CRLF');
         return readTflintConfig(file.path, (await parser.parseFile(withoutTflintSecrets(plain))).body);
       default:
         throw new Error('it is no version file and no configuration of tflint');

@@ -155,13 +155,32 @@ test('OpenTofu is also needed as a tool where that is listed, because mise asks 
     'get.opentofu.org/opentofu/tofu',
     'github.com/opentofu/opentofu',
   ]);
-  expect(notes).toEqual([]);
+  expect(notes).toEqual([expect.stringContaining('mise may check attestations')]);
 });
 
 test('a backend of mise that goes past the mirror is a problem', async () => {
   const needs = await needsIn(writeFiles({ 'mise.toml': 'tools."ubi:gruntwork-io/terragrunt" = "1.0.6"' }));
   const { problems } = await gaps(larder, needs);
-  expect(problems).toMatchObject([{ message: expect.stringContaining('write "github:gruntwork-io/terragrunt"') }]);
+  expect(problems).toMatchObject([{ message: expect.stringContaining('write "aqua:gruntwork-io/terragrunt"') }]);
+});
+
+test("the set-up turns off mise's verification only on request, and gaps names what fails either way", async () => {
+  const tools = { ...config.tools, miseVerifies: false };
+  const unverified = await startInProcess({ registry, config: { ...config, tools } });
+  expect(`${(await larder.get('/setup.sh')).body}`).not.toContain('MISE_SLSA');
+  expect(`${(await unverified.get('/setup.sh')).body}`).toContain('MISE_SLSA=false');
+  const needs = await needsIn(
+    writeFiles({
+      '.tool-versions': 'github:gruntwork-io/terragrunt 1.0.6',
+      'mise.lock': '[[tools.jq]]\nversion = "1.8.1"\n[tools.jq."platforms.linux-x64"]\nprovenance = "cosign"',
+    }),
+  );
+  expect((await gaps(larder, needs)).problems).toMatchObject([
+    { file: '.tool-versions', message: expect.stringContaining('mise requests the attestations of github:') },
+  ]);
+  expect((await gaps(unverified, needs)).problems).toMatchObject([
+    { file: 'mise.lock', message: expect.stringContaining('mise refuses a lock file with provenance') },
+  ]);
 });
 
 test("mise gets GitHub's URLs for its lock file, and the set-up names no private tool", async () => {

@@ -1,5 +1,5 @@
 /** What both set-up scripts leave behind and say when something is wrong. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
 import { GitHub, toolSettings } from '../../support/github.ts';
@@ -51,6 +51,14 @@ describe.for(['sh', 'ps1'])('setup.%s', async (language) => {
     expect(output).toMatch(/without a valid token.*has taken back all its changes\.\nerror: .*problems: 1\n$/s);
     expect(exitCode).toBe(1);
     expect(snapshot(machine.home)).toEqual(before);
+  });
+
+  test('removes the directory of a job whose check fails, and hands no variables over', async () => {
+    const { exitCode, output } = await machine.run('--job ../job');
+    expect(output).toMatch(/without a valid token.*has taken back all its changes\.\nerror: .*problems: 1\n$/s);
+    expect(output).not.toContain('export ');
+    expect(exitCode).toBe(1);
+    expect(existsSync(join(machine.root, 'job'))).toBe(false);
   });
 
   test('restores the earlier set-up when a download fails', async () => {

@@ -225,7 +225,7 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
       '.config/mise/conf.d/scan.toml': '[tools]\ntrivy = "0.70"',
       'mise.ci.toml': '[tools]\ntflint = "0.62.1"',
       'mise.production.toml': '[tools]\ntflint = "9.9.9"',
-      'mise.lock': '',
+      'mise.production.lock': '',
       'live/.terragrunt-version': '0.99.0',
     });
     const { exitCode, output } = await machine.run(['setup --job ../job --no-check --install .'], { MISE_ENV: 'ci' });
@@ -237,7 +237,25 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
     expect(existsSync(join(machine.project, 'plugins', pluginPath()))).toBe(true);
     expect(output).toContain('npm:@acme/lint is not mirrored here');
     const unread = output.match(/(?<=^ {4}\S*\/project\/).*/gm)?.sort();
-    expect(unread).toEqual(['live/.terragrunt-version', 'mise.lock', 'mise.production.toml']);
+    expect(unread).toEqual(['live/.terragrunt-version', 'mise.production.lock', 'mise.production.toml']);
+  });
+
+  test("a version in mise's lock file counts while it matches, and the tools of tasks are named", async () => {
+    const locked = (name: string, version: string) =>
+      `[[tools.${name}]]\nversion = "${version}"\nbackend = "SECRET"\n[tools.${name}."platforms.linux-x64"]\nurl = "SECRET"\n`;
+    const machine = await create(shell, {
+      'mise.toml': '[tools]\nterragrunt = "latest"\ntflint = "0.62"\n[tasks.scan]\ntools = { trivy = "0.70" }',
+      'mise.lock': asOnWindows(locked('terragrunt', '0.99.0') + locked('tflint', '0.6.0')),
+      '.config/mise/conf.d/cli.toml': '[tools]\n"aqua:opentofu/opentofu" = "1"',
+      '.config/mise/mise.lock': locked('"aqua:opentofu/opentofu"', '1.11.5'),
+    });
+    const { output } = await machine.run(['setup --dry-run --install .']);
+    const installed = ['terragrunt 0.99.0', 'tflint 0.62.1', 'tofu 1.11.5'];
+    expect(output.match(/(?<=would install )\S+ \S+/g), output).toEqual(installed);
+    expect(output.match(/^note: .*(?:toml|not read).*/gm)).toEqual([
+      expect.stringMatching(/mise\.toml: .*tools of tasks are not/),
+    ]);
+    expect(machine.uploaded()).not.toContain('SECRET');
   });
 
   test('min-required follows the required_version of the directory, and nothing else of it is sent', async () => {

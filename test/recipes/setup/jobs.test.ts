@@ -179,7 +179,7 @@ test('the Action installs a CLI from the mirror, and says what a job lacks', asy
   const { output, paths } = await runAction(machine, { ...INPUTS, install: 'tofu', token: TOKEN });
   expect(output).toContain('installed tofu 1.12.6'); // the newest release
   expect(output).toContain("tofu's request for modules of registry.opentofu.org did not reach the mirror"); // the check runs this stand-in
-  expect((await machine.run(`${paths[0]}/tofu`)).output).toBe('tofu 1.12.6\n');
+  expect(paths).toEqual([]); // a failed check leaves later steps as they were
 
   const failureOf = async (inputs, variables = OIDC) => {
     const { exitCode, output, later } = await runAction(createMachine(), { ...INPUTS, ...inputs }, variables);

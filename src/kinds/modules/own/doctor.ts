@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { Module } from '../../../address/address.ts';
 import { compareVersions } from '../../../address/version.ts';
-import { LarderError } from '../../../errors.ts';
+import { ignoreNotFound, LarderError } from '../../../errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import { readRules } from '../../../policy/rules.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';
@@ -44,6 +44,7 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       targets: [
         ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
         ...listCooldownChecks(parts, subject, named),
+        ...listPackageChecks(parts, templates, named),
         ['bindings', () => checkBindings(parts, namespace)],
       ],
     };
@@ -68,6 +69,24 @@ async function checkCooldown({ store, listOffered }: DoctorParts, module: Module
   const releases = await readReleases(`${module}`, () => listOffered(`${module}`));
   const found = describeReleases(releases);
   return releases.held.length > 0 || releases.refusal ? { warning: found } : `${found}; none is held back now`;
+}
+
+/** Has a check for each named module of a monorepo. Any other package has its whole repository. */
+function listPackageChecks(parts: DoctorParts, { settings }: Templates, named: readonly Module[]): Step[] {
+  if (!settings.directory) return [];
+  return named.map((module) => [`package of ${module.path}`, () => checkPackage(parts, module)]);
+}
+
+/** Repeats the warnings about the package of the highest version. Packs nothing. */
+async function checkPackage({ store, describeModule }: DoctorParts, module: Module): Outcome {
+  const fix = `larder warm --module ${module} names the paths that a package lacks`;
+  if (!describeModule) return { notChecked: `only a running mirror checks packages; ${fix}` };
+  const bound = Object.keys(await new Bindings(store).read(module.path));
+  const version = bound.sort(compareVersions).at(-1);
+  const details = version === undefined ? undefined : await describeModule(module, version).catch(ignoreNotFound);
+  if (!details?.sha256) return { notChecked: `the highest version is not stored; ${fix}` };
+  if (details.warnings?.length) return { warning: `in ${version}, ${details.warnings.join('; ')}` };
+  return `no path that ${version} names is missing from its package`;
 }
 
 function warnOfCooldown(module: string): { warning: string } {
