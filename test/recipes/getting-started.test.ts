@@ -1,4 +1,4 @@
-/** Runs docs/getting-started.md from its own code blocks, and compares the output that it shows. */
+/** Runs docs/getting-started.md and the README from their own code blocks, and compares the output that they show. */
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
@@ -75,7 +75,7 @@ testWith(
   let output = '';
   let compared = 0;
   for (const block of readBlocks('docs/getting-started.md')) {
-    const text = block.text.replaceAll('localhost:8443', `localhost:${port}`).replaceAll('6379', `${redisPort}`);
+    const text = block.text.replace(/(?<=localhost:|0\.0\.0\.0:)8443/g, `${port}`).replaceAll('6379', `${redisPort}`);
     if (block.file) writeFileSync(join(trial, block.file), text);
     else if (block.language === 'sh') output = await (text.includes('larder serve') ? serve(text) : run(text));
     else {
@@ -95,4 +95,23 @@ testWith(
     new Set([PRIVATE_HOST]),
   );
   expect(requests.filter(({ path }) => path.endsWith('random_3.7.2_linux_amd64.zip'))).toHaveLength(1);
+});
+
+testWith('curl', 'tofu')("the README's two commands print what it shows", async () => {
+  const [registry, port, cwd] = [await startInternet(), await freePort(), temporaryDirectory()];
+  const [, , banner, setup, report] = readBlocks('README.md').map(({ text }) => text.replaceAll('8443', `${port}`));
+  const env = {
+    PATH: process.env.PATH,
+    HOME: temporaryDirectory(),
+    HTTPS_PROXY: registry.proxy,
+    NO_PROXY: 'localhost',
+  };
+
+  // `npm start` builds the program, and then runs this.
+  const server = start(process.execPath, [MAIN, 'serve'], { cwd, env: { ...env, PORT: `${port}` } });
+  await vi.waitFor(() => expectOutput(server.output(), banner), 60_000);
+
+  const client = start('sh', ['-c', setup], { cwd, env });
+  expect(await client.exited, client.output()).toBe(0);
+  expectOutput(client.output(), report);
 });
