@@ -316,7 +316,8 @@ export const schema = z.strictObject({
   name: z
     .string('write a short text, such as Staging')
     .trim()
-    .regex(/^\P{C}{1,40}$/u, 'write one line of 1 to 40 characters, such as Staging')
+    // Emoji and Persian words contain invisible joiners.
+    .regex(/^(?:\P{C}|\p{Join_Control}){1,40}$/u, 'write one line of 1 to 40 characters, such as Staging')
     .nullable(),
   publicUrl: z
     .url({

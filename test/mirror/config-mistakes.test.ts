@@ -183,6 +183,7 @@ test.for([
   ['limits: { disk: 80G }', { limits: { disk: 80e9 } }],
   ['limits: { disk: 80Gi }', { limits: { disk: 80 * 2 ** 30 } }],
   ['limits: { disk: 1.5 tb }', { limits: { disk: 1.5e12 } }],
+  ['name: Lab \u{1F469}\u200D\u{1F52C}', { name: 'Lab \u{1F469}\u200D\u{1F52C}' }],
   ['cooldown: 1w', { cooldown: { default: 604_800_000 } }],
   ['freshness: { versions: 1h30m, absent: 500ms }', { freshness: { versions: 5_400_000, absent: 500 } }],
   ['freshness: { releases: 2h }', { freshness: { packages: 7_200_000 } }],
