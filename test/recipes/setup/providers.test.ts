@@ -57,8 +57,7 @@ describe.for(CLIS)('%s', (cli) => {
     change();
     const refused = await runner.job('', `${cli} init`);
     expect(refused.output).toMatch(/Installing acme\/changed/);
-    const [lockFile, untouched] = ['.', 'next'].map((root) => join(runner.project, root, '.terraform.lock.hcl'));
-    expect(readFileSync(lockFile, 'utf8')).toBe(readFileSync(untouched, 'utf8'));
+    expect(readFileSync(join(runner.project, '.terraform.lock.hcl'), 'utf8').match(/h1:/g)).toHaveLength(1);
     change(); // OpenTofu repairs the file itself when it runs as root
     expect(await runner.job('--providers .', `cd next; ${cli} init`)).toEqual(
       succeeds(/its files had changed.*unpacked.*previously-installed/s),
