@@ -16,7 +16,7 @@ export function tokenColumns(usesSince: string | undefined): Column<IssuedToken>
       cell: ({ addresses = ['*'] }) =>
         addresses.map((address) => (
           <code key={address} class="pattern">
-            {address.split(/(?<=\/)/).map((part) => [part, <wbr key={part} />])}
+            {address.split(/(?<=\/)(?!\*$)/).map((part) => [part, <wbr key={part} />])}
           </code>
         )),
     },
