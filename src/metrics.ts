@@ -36,41 +36,41 @@ export class Metrics {
   readonly requests = this.counter({
     name: 'larder_requests_total',
     help:
-      'Responses sent to clients, by protocol (door) and outcome. The outcome is hit for a cached archive or ' +
-      'package, miss for one that had to be fetched, ok for any other success, stale for an expired response that ' +
-      'was served because its registry is failing, refused for 4xx, error for 5xx, and aborted if the connection ' +
-      'closed early.',
+      'This counts the responses sent to clients, by protocol (door) and outcome. The outcome is hit for a cached ' +
+      'archive or package, miss for one that had to be fetched, ok for any other success, stale for an expired ' +
+      'response that was served because its registry is failing, refused for 4xx, error for 5xx, and aborted if the ' +
+      'connection closed early.',
     labelNames: ['door', 'outcome'],
   });
   readonly servedBytes = this.counter({
     name: 'larder_served_bytes_total',
-    help: 'Total size of all responses sent to clients, in bytes.',
+    help: 'This is the total size of all responses sent to clients, in bytes.',
   });
   readonly responseBytes = this.counter({
     name: 'larder_response_bytes_total',
-    help: 'Total size of the responses sent to clients, in bytes, by protocol (door).',
+    help: 'This is the total size of the responses sent to clients, in bytes, by protocol (door).',
     labelNames: ['door'],
   });
   readonly requestSeconds = this.histogram({
     name: 'larder_request_seconds',
     help:
-      'Time from receiving a request to the end of its response, in seconds, by protocol (door). Responses that are ' +
-      'served straight from memory are not timed.',
+      'This measures the time from receiving a request to the end of its response, in seconds, by protocol (door). ' +
+      'Responses that are served straight from memory are not timed.',
     labelNames: ['door'],
     buckets: [0.005, 0.025, 0.1, 0.5, 2, 10, 60],
   });
   readonly authFailures = this.counter({
     name: 'larder_auth_failures_total',
     help:
-      'Requests that were refused for lack of a valid token or of rights. The kind is unauthenticated for 401 and ' +
-      'forbidden for 403.',
+      'This counts the requests that were refused for lack of a valid token or of rights. The kind is ' +
+      'unauthenticated for 401 and forbidden for 403.',
     labelNames: ['kind'],
   });
   readonly cacheLookups = this.counter({
     name: 'larder_cache_lookups_total',
     help:
-      'Lookups in the caches. The cache is metadata, archives (providers, CLIs and tools) or packages (modules), ' +
-      'and the result is hit or miss.',
+      'This counts the lookups in the caches. The cache is metadata, archives (providers, CLIs and tools) or ' +
+      'packages (modules), and the result is hit or miss.',
     labelNames: ['cache', 'result'],
   });
 
@@ -78,196 +78,206 @@ export class Metrics {
   readonly upstreamRequests = this.counter({
     name: 'larder_upstream_requests_total',
     help:
-      'Requests sent to each upstream registry and its file hosts. A request and its retries count once. The code ' +
-      'is OK or the error code.',
+      'This counts the requests sent to each upstream registry and its file hosts. A request and its retries count ' +
+      'once. The code is OK or the error code.',
     labelNames: ['registry', 'code'],
   });
   readonly upstreamSeconds = this.histogram({
     name: 'larder_upstream_seconds',
     help:
-      'Time from sending a request to an upstream until its response headers arrive, in seconds, by registry ' +
-      '(host). Each retry is timed separately.',
+      'This measures the time from sending a request to an upstream until its response headers arrive, in seconds, ' +
+      'by registry (host). Each retry is timed separately.',
     labelNames: ['host'],
   });
   readonly receivedBytes = this.counter({
     name: 'larder_upstream_received_bytes_total',
     help:
-      'Total size of the metadata and archives received from upstreams, in bytes, by registry (host). Git fetches ' +
-      'and requests that are only passed through are not counted.',
+      'This is the total size of the metadata and archives received from upstreams, in bytes, by registry (host). ' +
+      'Git fetches and requests that are only passed through are not counted.',
     labelNames: ['host'],
   });
   readonly upstreamFailures = this.counter({
     name: 'larder_upstream_failures_total',
     help:
-      'Requests to upstreams that still failed after all retries, by registry (host). The reason is connection, ' +
-      'timeout, busy (429), failing (5xx), refused or invalid.',
+      'This counts the requests to upstreams that still failed after all retries, by registry (host). The reason is ' +
+      'connection, timeout, busy (429), failing (5xx), refused or invalid.',
     labelNames: ['host', 'reason'],
   });
   readonly troubledHosts = this.gauge({
     name: 'larder_circuit_open',
     help:
-      'Number of hosts of a registry that are slow, unreachable or failing. While a host is in this state, clients ' +
-      'get cached responses without waiting for it.',
+      'This counts the hosts of a registry that are slow, unreachable or failing. While a host is in this state, ' +
+      'clients get cached responses without waiting for it.',
     labelNames: ['host'],
   });
   readonly waitingRequests = this.gauge({
     name: 'larder_upstream_requests_waiting',
-    help: 'Number of downloads that are queued because of limits.downloads, by registry (host).',
+    help: 'This counts the downloads that are queued because of limits.downloads, by registry (host).',
     labelNames: ['host'],
   });
   readonly refreshedLists = this.counter({
     name: 'larder_refreshed_lists_total',
-    help: 'Version lists that were refreshed in the background before they expired. The code is OK or the error code.',
+    help:
+      'This counts the version lists that were refreshed in the background before they expired. The code is OK or ' +
+      'the error code.',
     labelNames: ['code'],
   });
   readonly changedReleases = this.counter({
     name: 'larder_changed_releases_total',
     help:
-      'Number of times that a registry listed a different checksum or content for a version that the mirror already ' +
-      'knew.',
+      'This counts the times that a registry listed a different checksum or content for a version that the mirror ' +
+      'already knew.',
   });
 
   // Downloads
   readonly downloads = this.counter({
     name: 'larder_downloads_total',
-    help: 'Downloads of provider archives, module packages and tools from upstreams. The code is OK or the error code.',
+    help:
+      'This counts the downloads of provider archives, module packages and tools from upstreams. The code is OK or ' +
+      'the error code.',
     labelNames: ['code'],
   });
   readonly fetchedBytes = this.counter({
     name: 'larder_fetched_bytes_total',
-    help: 'Total size of the provider archives, module packages and tools downloaded from upstreams, in bytes.',
+    help:
+      'This is the total size of the provider archives, module packages and tools downloaded from upstreams, in ' +
+      'bytes.',
   });
   readonly runningDownloads = this.gauge({
     name: 'larder_downloads_running',
-    help: 'Number of downloads from upstreams that are in progress.',
+    help: 'This counts the downloads from upstreams that are in progress.',
   });
   readonly waitingDownloads = this.gauge({
     name: 'larder_downloads_waiting',
-    help: 'Number of downloads that are queued because of limits.downloads, for all registries together.',
+    help: 'This counts the downloads that are queued because of limits.downloads, for all registries together.',
   });
   readonly runningPackages = this.gauge({
     name: 'larder_packages_in_progress',
-    help: 'Number of module packages that are being fetched or packed.',
+    help: 'This counts the module packages that are being fetched or packed.',
   });
   /** By the name of the task. */
   readonly waitingTasks: Partial<Record<string, Gauge>> = {
     repack: this.gauge({
       name: 'larder_packages_waiting',
-      help: 'Number of module packages that are waiting for a worker thread to pack them.',
+      help: 'This counts the module packages that are waiting for a worker thread to pack them.',
     }),
     hashZip: this.gauge({
       name: 'larder_hashes_waiting',
-      help: 'Number of provider archives that are waiting for a worker thread to compute their h1: hash.',
+      help: 'This counts the provider archives that are waiting for a worker thread to compute their h1: hash.',
     }),
   };
 
   // Warm jobs
   readonly runningJobs = this.gauge({
     name: 'larder_warm_jobs',
-    help: 'Number of warm jobs that this replica is running.',
+    help: 'This counts the warm jobs that this replica is running.',
   });
   readonly endedJobs = this.counter({
     name: 'larder_warm_jobs_ended_total',
     help:
-      'Warm jobs that have ended. The state is finished, cancelled or failed. A finished job can have failed items, ' +
-      'which larder_warm_items_total counts.',
+      'This counts the warm jobs that have ended. The state is finished, cancelled or failed. A finished job can ' +
+      'have failed items, which larder_warm_items_total counts.',
     labelNames: ['state'],
   });
   readonly jobItems = this.counter({
     name: 'larder_warm_items_total',
     help:
-      'Items of the warm jobs that have ended. The outcome is present if the item was already cached, stored if the ' +
-      'job fetched it, or failed.',
+      'This counts the items of the warm jobs that have ended. The outcome is present if the item was already ' +
+      'cached, stored if the job fetched it, or failed.',
     labelNames: ['outcome'],
   });
 
   // The store and Redis
   readonly storedBytes = this.gauge({
     name: 'larder_stored_bytes',
-    help: 'Total size of the cached providers, CLIs, modules, tools and git repositories, in bytes.',
+    help: 'This is the total size of the cached providers, CLIs, modules, tools and git repositories, in bytes.',
   });
   readonly storedLimit = this.gauge({
     name: 'larder_stored_limit_bytes',
-    help: 'The cache size that limits.disk allows, in bytes. It is 0 if there is no limit.',
+    help: 'This is the cache size that limits.disk allows, in bytes. It is 0 if there is no limit.',
   });
   readonly evictions = this.counter({
     name: 'larder_evictions_total',
-    help: 'Files that were removed from the cache to stay below limits.disk.',
+    help: 'This counts the files that were removed from the cache to stay below limits.disk.',
   });
   readonly freeDisk = this.gauge({
     name: 'larder_disk_free_bytes',
-    help: 'Free space on the disk of the data directory, in bytes.',
+    help: 'This is the free space on the disk of the data directory, in bytes.',
   });
   readonly storeUp = this.gauge({
     name: 'larder_store_up',
-    help: 'Whether the data directory or the bucket can be read: 1 if it can, and 0 if it cannot.',
+    help: 'This shows whether the data directory or the bucket can be read: 1 if it can, and 0 if it cannot.',
   });
   readonly storeIsNew = this.gauge({
     name: 'larder_store_new',
     help:
-      'Whether Larder started with an empty store during the last day, which may mean a missing volume: 1 if it ' +
-      'did. It stays 0 if the setting storeId names the store.',
+      'This shows whether Larder started with an empty store during the last day, which may mean a missing volume: ' +
+      '1 if it did. It stays 0 if the setting storeId names the store.',
   });
   readonly stateProblems = this.gauge({
     name: 'larder_state_problems',
     help:
-      'Number of state files (seal, blocks, tokens, keys, pins and first-seen dates) that cannot be used. The ' +
+      'This counts the state files (seal, blocks, tokens, keys, pins and first-seen dates) that cannot be used. The ' +
       'condition is unreadable or damaged. The condition unreachable is 1 while the whole store is unreachable.',
     labelNames: ['condition'],
   });
   readonly bucketRequests = this.counter({
     name: 'larder_bucket_requests_total',
     help:
-      'Requests sent to the S3 bucket. A request and its retries count once. The operation is read or write, and ' +
-      'the outcome is ok or error.',
+      'This counts the requests sent to the S3 bucket. A request and its retries count once. The operation is read ' +
+      'or write, and the outcome is ok or error.',
     labelNames: ['operation', 'outcome'],
   });
   readonly localCopyBytes = this.gauge({
     name: 'larder_bucket_cache_bytes',
-    help: 'Total size of the local copies of files in the S3 bucket, in bytes. The setting s3.cache limits it.',
+    help:
+      'This is the total size of the local copies of files in the S3 bucket, in bytes. The setting s3.cache limits ' +
+      'it.',
   });
   readonly metadataUp = this.gauge({
     name: 'larder_metadata_store_up',
     help:
-      'Whether the cache of registry responses works: 1 if it does, and 0 if it does not. The kind is redis, or ' +
-      'embedded for the local directory.',
+      'This shows whether the cache of registry responses works: 1 if it does, and 0 if it does not. The kind is ' +
+      'redis, or embedded for the local directory.',
     labelNames: ['kind'],
   });
   readonly metadataSeconds = this.histogram({
     name: 'larder_metadata_store_seconds',
     help:
-      'Time that one operation on the cache of registry responses takes, in Redis or in the local directory, in ' +
-      'seconds.',
+      'This measures the time that one operation on the cache of registry responses takes, in Redis or in the local ' +
+      'directory, in seconds.',
     labelNames: ['operation'],
     buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2],
   });
   readonly metadataFailures = this.counter({
     name: 'larder_metadata_store_failures_total',
-    help: 'Failed operations on the cache of registry responses, in Redis or in the local directory.',
+    help: 'This counts the failed operations on the cache of registry responses, in Redis or in the local directory.',
     labelNames: ['operation'],
   });
   readonly unsharedLeases = this.counter({
     name: 'larder_leases_unshared_total',
     help:
-      'Locks that this replica took only for itself because Redis was failing. Another replica may have repeated ' +
-      'the same work.',
+      'This counts the locks that this replica took only for itself because Redis was failing. Another replica may ' +
+      'have repeated the same work.',
   });
 
   // The mirror
   readonly info = this.gauge({
     name: 'larder_info',
-    help: 'The version of Larder, in the label version. The value is always 1.',
+    help: 'The label version holds the version of Larder. The value is always 1.',
     labelNames: ['version'],
   });
   readonly sealed = this.gauge({
     name: 'larder_sealed',
-    help: 'Whether the mirror is sealed, and so sends no requests to upstreams: 1 if it is, and 0 if it is not.',
+    help:
+      'This shows whether the mirror is sealed, and so sends no requests to upstreams: 1 if it is, and 0 if it is ' +
+      'not.',
   });
   readonly expiringTokens: Gauge = this.gauge({
     name: 'larder_tokens_expiring',
     help:
-      'Number of tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI jobs, ' +
-      'and the tokens that people create for themselves, are not counted.',
+      'This counts the tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI ' +
+      'jobs, and the tokens that people create for themselves, are not counted.',
     collect: async () => {
       const count = await this.countExpiringTokens();
       if (count === undefined) this.expiringTokens.remove();
