@@ -200,7 +200,7 @@ export class IssuedTokens {
       // This also refuses a person who has just been revoked.
       if (listOwned(entries, session).filter(({ owner }) => owner).length < MAX_OWN_TOKENS) return add(entries, entry);
       const hint = 'revoke one first';
-      throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} own tokens`, { hint });
+      throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} personal tokens`, { hint });
     });
     return { ...this.describe(entry), token };
   }
@@ -345,7 +345,7 @@ function createEntry(secret: string, grant: Grant & Pick<Entry, 'person' | 'isSe
 function getSession(entries: readonly Entry[], sha256: string): Entry & { person: string } {
   const found = entries.find((entry) => entry.sha256 === sha256 && entry.isSession && !entry.code && isValid(entry));
   if (found?.person) return { ...found, person: found.person };
-  throw new LarderError('FORBIDDEN', 'only a person who has signed in with a company account has own tokens', {
+  throw new LarderError('FORBIDDEN', 'only a person who has signed in with a company account has personal tokens', {
     hint: 'sign in to the web UI, or ask an operator for a token',
   });
 }
