@@ -93,7 +93,7 @@ test('people manage only their own tokens, and only after a sign-in that ends so
     await expect(create(sha256)).rejects.toMatchObject({ code: 'FORBIDDEN' });
 
   for (let count = 1; count < 20; count += 1) await create(one);
-  await expect(create(one)).rejects.toThrow('at most 20 own tokens');
+  await expect(create(one)).rejects.toThrow('at most 20 personal tokens');
   await tokens.signOut(hash('sha256', token));
   expect(await tokens.revokeOwn(one, [id])).toMatchObject([{ id }]);
   await tokens.revoke(['developer']);
