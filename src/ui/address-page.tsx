@@ -36,7 +36,7 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
         <a href="#/browse">Browse</a> / {addresses.map(hostnameOf).sort().join(', ')}
       </p>
       <h1>
-        {id.slice(id.indexOf('/') + 1) || id} {value && <span class={`tag ${value.kind}`}>{value.kind}</span>}
+        {withoutHostname(id) || id} {value && <span class={`tag ${value.kind}`}>{value.kind}</span>}
       </h1>
     </>
   );
@@ -73,6 +73,7 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
           <ModuleVersion
             key={stored?.bytes}
             {...release}
+            source={moduleSource(address, row)}
             addresses={sources}
             cachedLink={newestCached ? <a href={linkTo(id, newestCached)}>version {newestCached}</a> : undefined}
             view={view}
@@ -148,6 +149,15 @@ function hostnameOf(address: string): string {
   return address.split('/')[0] ?? '';
 }
 
+function withoutHostname(address: string): string {
+  return address.slice(address.indexOf('/') + 1);
+}
+
+/** If both public registries offer a version, its source names neither, and each CLI uses its own. */
+function moduleSource(address: string, { registries = [] }: VersionRow): string {
+  return registries.filter(({ withheld }) => !withheld).length > 1 ? withoutHostname(address) : address;
+}
+
 /** OpenTofu and Terraform get the same release from different registries. */
 function atAllRegistries(address: string, registries: readonly string[]): string {
   return address.replace(/^[^/]*/, (host) => (registries.includes(host) ? '*' : host));
@@ -164,14 +174,11 @@ function Notices({ kind, row, addresses }: VersionProps & { addresses: readonly 
   const offering = registries.filter((at) => !at.withheld).map(({ address }) => hostnameOf(address));
   return (
     <>
-      {registries.map(
-        (at) =>
-          at.withheld && (
-            <p key={at.address} class={`notice ${at.withheld.isBlocked ? 'bad' : 'warning'}`}>
-              {at.withheld.reason}
-            </p>
-          ),
-      )}
+      {listRefusals(row).map(({ reason, isBlocked }) => (
+        <p key={reason} class={`notice ${isBlocked ? 'bad' : 'warning'}`}>
+          {reason}
+        </p>
+      ))}
       {!withheld && offering.length < addresses.length && (
         <p class="notice">You can get this version only from {offering.join(', ')}.</p>
       )}
@@ -186,6 +193,14 @@ function Notices({ kind, row, addresses }: VersionProps & { addresses: readonly 
       )}
     </>
   );
+}
+
+/** Lists why each registry withholds a version. A reason that both registries share is listed once, without a hostname. */
+function listRefusals({ registries = [] }: VersionRow): NonNullable<VersionRow['withheld']>[] {
+  const [first, second] = registries.flatMap(({ address, withheld }) =>
+    withheld ? { ...withheld, reason: withheld.reason.replace(address, withoutHostname(address)) } : [],
+  );
+  return first && first.reason === second?.reason ? [first] : registries.flatMap(({ withheld }) => withheld ?? []);
 }
 
 function Downloads({ address, version }: { address: string; version: string }): VNode {

@@ -25,7 +25,7 @@ export function Connect(props: PageProps): VNode {
       <h1>Connect</h1>
       <p class="lead">
         This mirror serves the providers and modules of {new Intl.ListFormat('en').format(connection.registries)}. What
-        it has fetched stays available while they are not.
+        it has cached stays available when a registry is down.
       </p>
       {connection.needsToken && (
         <>

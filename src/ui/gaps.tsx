@@ -115,12 +115,13 @@ function Verdict({
   ...scope
 }: Answer & { warm: false | (() => Promise<void>) }): VNode {
   const isFetchable = missing.some(({ code }) => code === 'SEALED');
+  const presentCount = present.archives + present.packages;
   const verdict = problems.length > 0 ? 'Not everything could be checked' : 'Nothing is missing';
   return (
     <>
       <div class="title">
         <h2 aria-live="polite">{missing.length > 0 ? `${plural(missing.length, 'item')} missing` : verdict}</h2>
-        <span class="tag good">{(present.archives + present.packages).toLocaleString()} present</span>
+        {presentCount > 0 && <span class="tag good">{presentCount.toLocaleString()} present</span>}
         {problems.length > 0 && <span class="tag warning">{problems.length.toLocaleString()} not checked</span>}
         {isFetchable && warm && <Action name="Bring it in" run={warm} isMain />}
       </div>

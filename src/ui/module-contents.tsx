@@ -17,6 +17,8 @@ interface ModuleView {
 
 export interface ContentsProps {
   readonly address: string;
+  /** The address as a configuration writes it. */
+  readonly source: string;
   readonly version: string;
   readonly view: ModuleView;
   readonly onChange: (change: Partial<ModuleView>) => void;
@@ -33,7 +35,7 @@ interface Tab {
 
 /** Shows a cached module, or one of its submodules or examples. */
 export function ModuleContents(props: ContentsProps): VNode {
-  const { address, version, view, onChange } = props;
+  const { address, source, version, view, onChange } = props;
   const { directory, client } = view;
   const path = withQuery('contents', { address, version, directory, client });
   const { value, error } = useData<Contents>(path, { isLive: false });
@@ -47,7 +49,7 @@ export function ModuleContents(props: ContentsProps): VNode {
     return (
       <>
         {heading}
-        {error && !directory && <Snippet name="declaration" text={moduleCall({ source: address, version })} />}
+        {error && !directory && <Snippet name="declaration" text={moduleCall({ source, version })} />}
         <Loading error={error} />
         {error && props.downloads}
       </>
@@ -77,7 +79,7 @@ export function ModuleContents(props: ContentsProps): VNode {
         </p>
       )}
       {!value.examples.includes(directory) && (
-        <Snippet name="declaration" text={moduleCall({ ...value, source: address, version })} />
+        <Snippet name="declaration" text={moduleCall({ ...value, source, version })} />
       )}
       <nav class="tabs" aria-label="Parts of the module">
         {tabs.map(({ name, count }) => (

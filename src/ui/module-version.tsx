@@ -18,10 +18,10 @@ interface VersionProps extends ContentsProps {
 
 /** Shows a version of a module, or offers to fetch it. */
 export function ModuleVersion({ shownWarnings, addresses, cachedLink, onFetch, ...props }: VersionProps): VNode {
-  const { address, version, downloads } = props;
+  const { address, source, version, downloads } = props;
   const path = withQuery('release', { address, version });
   const { value, error, reload } = useData<ModuleDetails>(path, { isLive: false });
-  const snippet = <Snippet name="declaration" text={moduleCall({ source: address, version })} />;
+  const snippet = <Snippet name="declaration" text={moduleCall({ source, version })} />;
   if (!value)
     return (
       <>

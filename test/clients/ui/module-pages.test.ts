@@ -69,6 +69,7 @@ test("a developer finds a module by its description and reads it, and the publis
   await page.goto(`${larder.url}/#/browse/${NET}`);
 
   await expectText(`name = "${MARKUP}"`);
+  expect(await page.locator('.snippet pre').textContent()).toContain('source  = "acme/net/aws"'); // both registries have it
   expect(await page.locator('article .token-string').textContent()).toBe(`"${MARKUP}"`);
   expect(await page.locator('blockquote p').textContent()).toBe('Warning:\nIt is old.');
   expect(await page.locator('article .notice').count()).toBe(0);
@@ -85,7 +86,7 @@ test("a developer finds a module by its description and reads it, and the publis
 
   await open('README');
   await page.getByRole('link', { name: 'the peer' }).click();
-  await expectText(`"${NET}//modules/peer"`);
+  await expectText('"acme/net/aws//modules/peer"');
   await expectText('peer_id = 0');
   await open('Examples');
   await page.getByRole('link', { name: MARKUP }).click();
