@@ -1,16 +1,12 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach } from 'vitest';
+import { afterAll, afterEach, inject } from 'vitest';
 
 const QUICK_ROUNDS = Number(process.env['BENCH_ROUNDS']);
 /** Whether to use small files and stores, which only shows that the benchmark runs. */
 export const IS_SMALL = Boolean(process.env['BENCH_SMALL']);
 const README = join(import.meta.dirname, 'README.md');
 const HEADER = ['| Measurement | Ratio | Result | Compared with | Rounds |', '|---|---|---|---|---|'];
-/** The files that the built program is made from. */
-const PRODUCT = ['src', 'config', 'build.js', 'package-lock.json'];
 const rows: string[] = [];
 
 /**
@@ -91,7 +87,7 @@ export function recordUnder(heading: string): void {
   });
   afterAll(() => {
     if (!isComplete || QUICK_ROUNDS || IS_SMALL) return;
-    writeFileSync(README, withTable(readFileSync(README, 'utf8'), describeRun(), heading, [...HEADER, ...rows]));
+    writeFileSync(README, withTable(readFileSync(README, 'utf8'), inject('run'), heading, [...HEADER, ...rows]));
   });
 }
 
@@ -107,12 +103,4 @@ function withTable(readme: string, run: string, heading: string, table: string[]
     return isSameRun ? section : prose;
   });
   return [introduction.replace(/(?<=\n## Results\n\n).*/, () => run), ...updated].join('\n### ');
-}
-
-function describeRun(): string {
-  const git = (...args: string[]): string =>
-    execFileSync('git', [...args, '--', ...PRODUCT], { cwd: join(README, '../..'), encoding: 'utf8' }).trim();
-  const commit = git('log', '-1', '--format=%h') + (git('status', '--porcelain') && ' with uncommitted changes');
-  const machine = `${cpus().length} cores (${cpus()[0]?.model}) and ${Math.round(totalmem() / 2 ** 30)} GiB of memory`;
-  return `Measured at commit ${commit}, on ${machine}, with Node.js ${process.version}.`;
 }
