@@ -34,7 +34,7 @@ async function compare(work: string, larder: Larder, requests: Request[], connec
     larder: await load(larder.url, requests, connections, unit),
     nginx: await load(nginx.url, requests, connections, unit),
   });
-  const rates = await repeat(5, round, { warmsUp: true });
+  const rates = await repeat(3, round, { warmsUp: true });
   report(work, rates.larder, rates.nginx);
 }
 

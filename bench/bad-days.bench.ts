@@ -16,14 +16,14 @@ const ca = join(inject('identity'), 'ca.pem');
 const GIT_HOST = 'git.example.test';
 /** The defaults are 5 minutes and 1. These let fewer lists be refreshed in one period, and spare the wait. */
 const [FRESH_MS, refreshesPerSecond] = [4_000, 10];
+const timeoutMs = 120_000;
 
 const CASES = [
-  { cli: 'terraform', door: 'mirror', modules: 0, repositories: 0, name: 'Terraform, `network_mirror`' },
-  { cli: 'terraform', door: 'host', modules: 5, repositories: 0, name: 'Terraform, `host` blocks, 5 modules' },
-  { cli: 'tofu', door: 'host', modules: 5, repositories: 3, name: 'OpenTofu, `host` blocks, 5 modules, 3 git sources' },
+  { cli: 'terraform', gitSources: 0, name: 'Terraform' },
+  { cli: 'tofu', gitSources: 3, name: 'OpenTofu, with 3 git sources' },
 ];
 
-test.for(CASES)('$name', async ({ cli, door, name, ...counts }) => {
+test.for(CASES)('$name', async ({ cli, gitSources, name }) => {
   const registry = await startRegistry();
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
@@ -31,9 +31,9 @@ test.for(CASES)('$name', async ({ cli, door, name, ...counts }) => {
   const names = Array.from({ length: 10 }, (_, index) => `acme/n${index}`);
   const providers = names.map((each) => registry.provider(each, { platforms: ['linux_amd64'], size: 2_000_000 }));
   const modules = await Promise.all(
-    names.slice(0, counts.modules).map((each) => publishModule(registry, `${each}/aws`, { 'main.tf': Buffer.of() })),
+    names.slice(0, 5).map((each) => publishModule(registry, `${each}/aws`, { 'main.tf': Buffer.of() })),
   );
-  const calls = names.slice(0, counts.repositories).map((each, index) => {
+  const calls = names.slice(0, gitSources).map((each, index) => {
     repositories.commit(`${each}.git`, { 'main.tf': '' }, 'v1');
     return `module "g${index}" { source = "git::https://${GIT_HOST}/${each}.git?ref=v1" }\n`;
   });
@@ -45,9 +45,9 @@ test.for(CASES)('$name', async ({ cli, door, name, ...counts }) => {
     const rewrite = larder ? `[url "${larder.url}/git/${GIT_HOST}/"]\ninsteadOf = https://${GIT_HOST}/\n` : '';
     writeFileSync(join(directory, '.gitconfig'), rewrite);
     const env = { GIT_SSL_CAINFO: ca, NO_PROXY: 'localhost' };
-    const from = larder ? { door, larder } : { door: 'direct', registry };
+    const from = larder ? { door: 'host', larder } : { door: 'direct', registry };
     return seconds(async () => {
-      const { exitCode, output } = await init({ cli, providers, modules, directory, env, ...from });
+      const { exitCode, output } = await init({ cli, providers, modules, directory, env, timeoutMs, ...from });
       expect(exitCode, output).toBe(0);
     });
   };

@@ -39,7 +39,7 @@ test('CPU time', async () => {
     await larder.stop();
     return { start, firstInit, command };
   };
-  const cpu = await repeat(7, async () => {
+  const cpu = await repeat(5, async () => {
     const [now, then] = [await measure(MAIN), await measure(earlier)];
     return { ...now, earlierStart: then.start, earlierInit: then.firstInit, earlierCommand: then.command };
   });

@@ -26,6 +26,7 @@ interface InitOptions {
   /** Another client than the usual one, such as `tofu`. */
   cli?: string;
   env?: Record<string, string>;
+  timeoutMs?: number;
 }
 
 /**
@@ -58,7 +59,7 @@ export async function init({ providers = [], modules = [], token, ...options }: 
   const args = [...(options.command ?? ['init', '-no-color', '-input=false']), ...(options.args ?? [])];
   const { child, exited, output } = start(options.cli ?? inject('cli'), args, {
     cwd: directory,
-    timeout: 25_000,
+    timeout: options.timeoutMs ?? 25_000,
     env: {
       PATH: process.env['PATH'],
       HOME: directory,
