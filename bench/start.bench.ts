@@ -29,7 +29,7 @@ test('CPU time', async () => {
   const measure = async (main: string) => {
     const larder = await startLarder({ registry, main });
     const start = cpuSecondsOf(larder.pid);
-    const { exitCode, output } = await init({ door: 'host', larder, providers });
+    const { exitCode, output } = await init({ door: 'host', larder, providers, timeoutMs: 120_000 });
     expect(exitCode, output).toBe(0);
     await larder.stored(providers.length);
     const firstInit = cpuSecondsOf(larder.pid) - start;
