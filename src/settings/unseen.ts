@@ -29,15 +29,17 @@ export function substituteFor(shapes: readonly Shape[]): unknown {
 
 /**
  * Says why this process cannot see a file that the service may well have. Returns undefined for a file that it can read,
- * and for a file that is no secret and is missing from a directory that exists, which is a mistake.
+ * and for a mistake: a file that is no secret and is missing from a directory that exists, or a key in place of its path.
+ * The reason does not quote the path, because a token may have been written in its place.
  */
 export function explainUnseenFile(setting: string, file: string): string | undefined {
+  if (file.includes('-----BEGIN ')) return undefined;
   try {
     accessSync(file, constants.R_OK);
     return undefined;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EACCES') return `this user may not read ${file}`;
+    if ((error as NodeJS.ErrnoException).code === 'EACCES') return 'this user may not read the file';
     const isMounted = SECRET_FILE.test(setting) || (isAbsolute(file) && !existsSync(dirname(file)));
-    return isMounted ? `${file} does not exist here` : undefined;
+    return isMounted ? 'the file does not exist here' : undefined;
   }
 }

@@ -235,11 +235,20 @@ test('--check names the variables and files that it cannot see, and shows no mad
   expect(exitCode, output).toBe(0);
   for (const [, name] of WITH_SECRETS.matchAll(/\$\{(\w+)\}/g))
     expect(output).toMatch(new RegExp(`^not checked: larder.yaml:\\d: .* variable ${name} is not set$`, 'm'));
-  expect(output).toContain('not checked: larder.yaml:8: access.tokens.0.tokenFile: ci-token does not exist here');
+  expect(output).toContain('not checked: larder.yaml:8: access.tokens.0.tokenFile: the file does not exist here');
   for (const label of ['Readers', 'Limit', 'Redis'])
     expect(output).toMatch(new RegExp(`^  ${label} +not checked$`, 'm'));
   expect(output).toContain('larder.yaml is valid, as far as it can be checked here: 12 settings could not be seen.');
   expect(output).not.toContain('unseen');
+});
+
+test('--check does not print a token or a key that stands in place of its path', async () => {
+  const withToken = await check(`github: { tokenFile: \${TOKEN} }`, { TOKEN: 'ghp_secret' });
+  expect(withToken.output).toContain('not checked: larder.yaml:1: github.tokenFile: the file does not exist here');
+  const KEY = '-----BEGIN PRIVATE KEY-----\nsecret\n-----END PRIVATE KEY-----\n';
+  const withKey = await check(`tls: { cert: ${cert}, key: \${KEY} }`, { KEY });
+  expect(withKey).toEqual({ exitCode: 1, output: expect.stringContaining('tls.key: there is no such file') });
+  expect(withToken.output + withKey.output).not.toContain('secret');
 });
 
 test('--check finds a mistake between settings although secrets are missing', async () => {
