@@ -58,7 +58,7 @@ export function heldRoutes(parts: HeldParts): Route[] {
       handle: async () =>
         parts.isSealed()
           ? { rules, sealed: true as const, held: [], unchecked: [] }
-          : { rules, ...(await listHeld(parts.mirrors, await listCandidates(parts))) },
+          : { rules, ...(await listHeld(parts, await listCandidates(parts))) },
     }),
   ];
 }
@@ -91,7 +91,7 @@ async function listCandidates({ kinds, policy, usedLists }: HeldParts): Promise<
   return [...unique.values()];
 }
 
-async function listHeld(mirrors: Mirrors, subjects: readonly Subject[]): Promise<Pick<HeldList, 'held' | 'unchecked'>> {
+async function listHeld({ mirrors, policy }: HeldParts, subjects: readonly Subject[]): Promise<Pick<HeldList, 'held' | 'unchecked'>> {
   const unchecked = new Set(subjects.map(({ address }) => address));
   const held = new Map<string, HeldVersion>();
   const deadline = AbortSignal.timeout(LONGEST_MS);
@@ -108,8 +108,10 @@ async function listHeld(mirrors: Mirrors, subjects: readonly Subject[]): Promise
       if (!stale) unchecked.delete(subject.address);
     } catch (error) {
       if (!(error instanceof LarderError)) throw error;
+      // A registry with `credentials.forward` may hide an address from this request, which has no client's token.
+      const isGone = hasCode(error, 'NOT_FOUND') && !policy.forwardsToken(subject);
       // Clients get no version of such an address, so its cooldown does not matter.
-      if (hasCode(error, 'NOT_FOUND', 'BLOCKED', 'NOT_ALLOWED')) unchecked.delete(subject.address);
+      if (isGone || hasCode(error, 'BLOCKED', 'NOT_ALLOWED')) unchecked.delete(subject.address);
     }
   };
   const limit = bulkhead(AT_ONCE, Number.POSITIVE_INFINITY);

@@ -1,5 +1,7 @@
 /** What the page Browse and the page of a release read: `/admin/search` and `/admin/versions` with `catalog=true`. */
 
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Found } from '../../src/inventory/search.ts';
 import { installProvider } from '../support/as-client.ts';
@@ -117,6 +119,16 @@ describe('own modules', () => {
     await expect.poll(() => find('query=cache')).toEqual([address]);
     const release = await read(`release?address=${address}&version=1.0.0`);
     expect(release).toMatchObject({ repository: `https://${GIT_HOST}/${path}`, commit });
+  });
+
+  test('a reader is told that modules may be missing when a record is damaged, but not which', async () => {
+    const file = join(larder.data, 'state/own-modules/platform/damaged/aws.json');
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, '{');
+    const { warnings } = await read('search?catalog=true&query=damaged');
+    rmSync(file);
+    expect(warnings).toContain('Own modules may be missing: a stored record cannot be read');
+    expect(warnings.join()).not.toContain('damaged');
   });
 
   test('while the git host fails, the last modules stay, and only an operator is told the reason', async () => {

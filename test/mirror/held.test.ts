@@ -21,6 +21,7 @@ const larder = await startInProcess({
     cooldown: { default: '7d', patterns: [{ address: tool, age: '3d' }] },
     tools: toolSettings(['tflint']),
     freshness: { versions: '0s' },
+    upstreams: { hosts: { 'registry.example.test': { credentials: { forward: true } } } },
   },
 });
 const readHeld = () => larder.admin('GET', '/held');
@@ -52,6 +53,14 @@ test('leaves out a version that was let in, and names an address whose registry 
   const { held, unchecked } = await readHeld();
   expect(held.map(({ address }) => address)).toEqual([module, `${provider}`]);
   expect(unchecked).toContain(`${provider}`);
+});
+
+test("names an address that its registry shows only with a client's token", async () => {
+  const hidden = registry.provider('registry.example.test/acme/hidden', { versions: ['1.0.0', '2.0.0'], published });
+  const headers = { authorization: 'Bearer token-of-client' };
+  expect((await larder.get(`/providers/${hidden}/index.json`, { headers })).status).toBe(200);
+  registry.on('/acme/hidden/versions', status(404));
+  expect((await readHeld()).unchecked).toContain(`${hidden}`);
 });
 
 test('a sealed mirror says that it is sealed, and sends no request', async () => {
