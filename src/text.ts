@@ -33,6 +33,11 @@ export function quoteForSh(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
+/** Writes a time like `2026-03-26 14:05 UTC`. @param time in ISO 8601, or in milliseconds since the epoch */
+export function formatTime(time: string | number): string {
+  return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
 /** Decodes `%C3%BC` to `ü`. Returns a text with an invalid escape as it is. */
 export function percentDecode(text: string): string {
   try {

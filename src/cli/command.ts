@@ -160,11 +160,6 @@ export function bytes(count: number): string {
   return count < 1e9 ? `${(count / 1e6).toFixed(1)} MB` : `${(count / 1e9).toFixed(1)} GB`;
 }
 
-/** Writes a time in ISO 8601 for people. */
-export function minuteOf(time: string): string {
-  return `${time.slice(0, 16).replace('T', ' ')} UTC`;
-}
-
 /** A longer cell does not widen its column, or one long name would pad every line. */
 const MAX_COLUMN_WIDTH = 120;
 

@@ -1,3 +1,4 @@
+import { formatTime } from '../text.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { StartedJob } from '../admin/jobs.ts';
@@ -5,7 +6,7 @@ import { LarderError } from '../errors.ts';
 import type { Job, JobSummary } from '../jobs/jobs.ts';
 import { countFailures, outcomeOf } from '../jobs/outcome.ts';
 import type { Server, ServerOptions } from './admin-client.ts';
-import { hasStored, ITEM_WORDS, minuteOf, type Report, reportItems, serverCommand } from './command.ts';
+import { hasStored, ITEM_WORDS, type Report, reportItems, serverCommand } from './command.ts';
 import { describeProgress, JobProgress } from './job-progress.ts';
 import { describeCoverage, describeUnchecked } from './needs.ts';
 import { hasLiveProgress, printError } from './print.ts';
@@ -80,7 +81,7 @@ async function listJobs(server: Server): Promise<Report> {
   const rows = value.map(({ id, outcome, startedAt, operation, name = '' }) => [
     id,
     outcome,
-    minuteOf(startedAt),
+    formatTime(startedAt),
     `${operation} ${name}`,
   ]);
   return { value, rows, headings: ['ID', 'OUTCOME', 'STARTED', 'JOB'], whenEmpty: 'there are no jobs' };

@@ -1,3 +1,4 @@
+import { formatTime } from '../text.ts';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
@@ -6,7 +7,6 @@ import type { User } from '../admin/browse.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
-import { minuteOf } from './command.ts';
 import { Subcommand } from './help.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
 import { print, printError, printPrompt } from './print.ts';
@@ -48,7 +48,7 @@ async function logIn(argument: string | undefined, options: LoginOptions): Promi
   const { name, isAdmin } = await server.json<User>('/admin/whoami');
   await saveLogin({ server: url, token, ca });
 
-  const until = expiresAt ? ` until ${minuteOf(expiresAt)}` : '';
+  const until = expiresAt ? ` until ${formatTime(expiresAt)}` : '';
   print([`signed in to ${url} as ${name}, ${isAdmin ? 'with' : 'without'} the role admin${until}`]);
   print([`the token is in ${loginsFile()}`]);
   const { LARDER_TOKEN, LARDER_SERVER } = process.env;

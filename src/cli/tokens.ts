@@ -2,8 +2,9 @@ import { hash } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
 import { LarderError } from '../errors.ts';
-import { type CreatedToken, formatTime, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
+import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { isJobToken } from '../policy/job-tokens.ts';
+import { formatTime } from '../text.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
 
@@ -16,10 +17,10 @@ export const tokensCommand: Command = serverCommand(
   async (server) => {
     const value = await server.json<TokenList>('/admin/tokens');
     const { tokens, usesSince, jobs = [] } = value;
-    const ofJobs = jobs.map(({ name, expiresAt }) => ['-', name, '', 'job tokens', dayOf(expiresAt)]);
+    const ofJobs = jobs.map(({ name, expiresAt }) => ['-', name, '', 'job tokens', describeExpiry(expiresAt)]);
     const rows = [...tokens.map((token) => describe(token, usesSince)), ...ofJobs];
-    const headings = ['ID', 'NAME', 'ROLES', 'ORIGIN', 'EXPIRES', 'LAST USED', 'ADDRESSES'];
-    return { value, rows: rows.length > 0 ? [headings, ...rows] : [['no token is issued']] };
+    if (rows.length === 0) return { value, rows: [['no token is issued']] };
+    return { value, rows, headings: ['ID', 'NAME', 'ROLES', 'ORIGIN', 'EXPIRY', 'ADDRESSES', 'LAST USE'] };
   },
 );
 
@@ -41,7 +42,7 @@ export const createTokenCommand: Command = serverCommand<{
     const roles = refresh ? ['refresh'] : ['read', ...(warm ? ['warm'] : []), ...(admin ? ['admin'] : [])];
     const request = { name, roles, addresses, lifetime };
     const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
-    const notes = [`the token expires on ${formatTime(Date.parse(value.expiresAt))}`];
+    const notes = [`the token expires on ${formatTime(value.expiresAt)}`];
     return { value, rows: [[value.token]], notes, isChanged: true };
   },
 )
@@ -94,17 +95,17 @@ export const revokeTokenCommand: Command = serverCommand(
 function describe(token: IssuedToken, usesSince: string | undefined): string[] {
   const { id, name, roles, addresses = ['*'], by, label, expiresAt, expiresSoon } = token;
   const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
-  const expiry = dayOf(expiresAt) + (expiresSoon ? ' (soon)' : '');
-  return [id, name, roles.join(', '), origin, expiry, describeLastUse(token, usesSince), addresses.join(', ')];
+  const expiry = describeExpiry(expiresAt) + (expiresSoon ? ' (soon)' : '');
+  return [id, name, roles.join(', '), origin, expiry, addresses.join(', '), `last use: ${describeLastUse(token, usesSince)}`];
 }
 
 /** @param usesSince undefined when the server could not read the uses, or is too old to record them */
 function describeLastUse({ lastUsedAt, createdAt }: IssuedToken, usesSince: string | undefined): string {
-  if (lastUsedAt) return formatTime(Date.parse(lastUsedAt));
+  if (lastUsedAt) return formatTime(lastUsedAt);
   if (!usesSince) return 'not known';
-  return createdAt < usesSince ? `not since ${formatTime(Date.parse(usesSince))}` : 'not yet';
+  return createdAt < usesSince ? `not since ${formatTime(usesSince)}` : 'not yet';
 }
 
-function dayOf(iso: string): string {
-  return iso.slice(0, 10);
+function describeExpiry(expiresAt: string): string {
+  return `expires ${expiresAt.slice(0, 10)}`;
 }

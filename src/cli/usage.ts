@@ -1,7 +1,8 @@
+import { formatTime } from '../text.ts';
 import type { Command } from 'commander';
 import type { UsageReport } from '../activity/usage.ts';
 import type { Server } from './admin-client.ts';
-import { minuteOf, serverCommand } from './command.ts';
+import { serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { expandShortAddresses } from './short-addresses.ts';
 
@@ -33,13 +34,13 @@ export function describeUsage({ items, total, since }: UsageReport): string[][] 
     `${address} ${version}`,
     client,
     count === 1 ? '1 download' : `${count} downloads`,
-    `last ${minuteOf(lastAt)}`,
+    `last ${formatTime(lastAt)}`,
   ]);
   if (total === 0) rows.push(['no download was counted']);
   if (total > items.length) rows.push([`and ${total - items.length} more; larder usage lists them`]);
   return [
     ...rows,
-    [`counted since ${minuteOf(since)}; downloads of the last 30 seconds at other replicas may be missing`],
+    [`counted since ${formatTime(since)}; downloads of the last 30 seconds at other replicas may be missing`],
     ['clients that install from their own cache are not seen'],
   ];
 }

@@ -1,3 +1,4 @@
+import { formatTime } from '../text.ts';
 import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
@@ -308,12 +309,7 @@ export class IssuedTokens {
 /** Returns the warning of `status` about a token from `listExpiring`. */
 export function describeExpiring({ id, name, expiresAt }: IssuedToken): string {
   const remedy = `replace it with one from larder create-token, and then run larder revoke-token ${id}`;
-  return `the token ${name} expires on ${formatTime(Date.parse(expiresAt))}: ${remedy}`;
-}
-
-/** Writes a time like `2026-03-26 14:05 UTC`. @param time in milliseconds since the epoch */
-export function formatTime(time: number): string {
-  return `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+  return `the token ${name} expires on ${formatTime(expiresAt)}: ${remedy}`;
 }
 
 /** Sign-ins and people's own tokens are left out: they are short-lived, and their owners renew them without an operator. */

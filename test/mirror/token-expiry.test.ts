@@ -30,10 +30,17 @@ test('create-token says when the token expires', async () => {
   expect(output).toContain(`larder: the token expires on ${toMinute(expiresAt)}\n`);
 });
 
+test('a script gets the columns of 0.4 from tokens, without headings', async () => {
+  const { id, expiresAt } = await create('script');
+  const cells = (await lineOf(id)).split(/ {2,}/);
+  expect(cells.slice(4, 6)).toEqual([`expires ${expiresAt.slice(0, 10)}`, '*']);
+  expect((await first.command(['tokens'])).output).not.toContain('ROLES');
+});
+
 test('the last use reaches other replicas and survives a restart, without a write for each request', async () => {
   const { id, token } = await create('renovate');
   const tokensFile = readFileSync(join(first.data, 'state/tokens.json'), 'utf8');
-  expect(await lineOf(id)).toContain('  not yet  ');
+  expect(await lineOf(id)).toContain('  last use: not yet');
 
   for (let count = 0; count < 3; count++) await get(second, index, token);
   const before = Date.now();
@@ -53,9 +60,9 @@ test('a token is not called unused when its uses are lost or cannot be read', as
   const { id } = await create('quarterly');
   rmSync(usesFile, { force: true });
   await first.restart();
-  expect(await lineOf(id)).toMatch(/ {2}not since \d{4}-/);
+  expect(await lineOf(id)).toMatch(/ {2}last use: not since \d{4}-/);
   mkdirSync(usesFile, { recursive: true });
-  expect(await lineOf(id)).toContain('  not known  ');
+  expect(await lineOf(id)).toContain('  last use: not known');
   rmSync(usesFile, { recursive: true });
 });
 

@@ -52,7 +52,7 @@ test.for([
   expect(await statusesOf(token)).toEqual([200, 200]);
   expect(await statusesOf(token, '/admin/status')).toEqual([403, 403]);
   expect((await first.command(['tokens'])).output).toMatch(
-    new RegExp(`${name}@example.test +read +signed in +\\d{4}-`),
+    new RegExp(`${name}@example.test +read +signed in +expires \\d{4}-`),
   );
   expect(await second.command(['revoke-token', `${name}@example.test`])).toMatchObject({ exitCode: 0 });
   await expect.poll(() => statusesOf(token), { timeout: 2_000 }).toEqual([401, 401]);
