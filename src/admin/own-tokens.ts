@@ -6,7 +6,8 @@ import { type Route, route } from '../http/route.ts';
 import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/issued-tokens.ts';
 import { checkReadable } from '../policy/rules.ts';
 import type { Infer } from '../schemas.ts';
-import { type Config, duration } from '../settings/schema.ts';
+import type { Config } from '../settings/schema.ts';
+import { duration } from '../settings/units.ts';
 import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 
 /** Keeps state/tokens.json small: any person can add to it, and every replica reads all of it after each change. */

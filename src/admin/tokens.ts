@@ -8,7 +8,8 @@ import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../pol
 import type { JobNames } from '../policy/job-names.ts';
 import { checkReadable } from '../policy/rules.ts';
 import { type Infer, time } from '../schemas.ts';
-import { type Config, duration, rights } from '../settings/schema.ts';
+import { type Config, rights } from '../settings/schema.ts';
+import { duration } from '../settings/units.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
 import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 

@@ -19,7 +19,7 @@ import type { Config } from '../settings/schema.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import type { Timing } from '../timing.ts';
 import type { DatedEntry } from './inventory.ts';
-import { type Found, type SearchResult, sumUp } from './search.ts';
+import { type Found, nameKey, type SearchResult, sumUp } from './search.ts';
 import { toRows } from './version-rows.ts';
 
 /** How long a search waits for the current versions of the own modules that it shows, and for how many modules. */
@@ -57,7 +57,7 @@ export class CatalogRows {
   ): Promise<{ rows: Found[]; warnings: string[] }> {
     const [downloads, tagged] = await Promise.all([this.countDownloads(), this.listTagged(client)]);
     const byName = new Map<string, DatedEntry[]>();
-    for (const entry of stored) remember(byName, keyOf(entry), () => []).push(entry);
+    for (const entry of stored) remember(byName, nameKey(entry), () => []).push(entry);
     const rows = new Map<string, Found>();
     for (const [key, entries] of byName) {
       const row = this.describeCached(entries, isVisible, downloads);
@@ -66,10 +66,10 @@ export class CatalogRows {
     for (const { address, version, date } of tagged.modules) {
       const subject = { kind: 'module', address } as const;
       if (!isVisible(subject)) continue;
-      const cached = rows.get(keyOf(subject));
+      const cached = rows.get(nameKey(subject));
       const row = cached ?? { ...subject, versions: 0, bytes: 0, isOwn: true, downloads: downloads.get(address) ?? 0 };
       const latest = this.describeVersion([subject], version);
-      rows.set(keyOf(subject), { ...row, latest, updatedAt: new Date(date).toISOString() });
+      rows.set(nameKey(subject), { ...row, latest, updatedAt: new Date(date).toISOString() });
     }
     return { rows: [...rows.values()], warnings: tagged.warnings };
   }
@@ -179,10 +179,4 @@ export class CatalogRows {
     });
     return counts;
   }
-}
-
-/** Only the two public registries share a row. The same name at a private registry is another provider or module. */
-function keyOf({ kind, address }: Subject): string {
-  const [hostname, ...path] = address.split('/');
-  return `${kind} ${isPublicRegistry(hostname) ? path.join('/').toLowerCase() : address}`;
 }

@@ -7,7 +7,7 @@ import { compareVersions, isPrerelease } from '../address/version.ts';
 import { remember } from '../remember.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Counts } from '../storage/tally.ts';
-import { isPublicRegistry } from '../terraform/sources.ts';
+import { nameKey } from './search.ts';
 
 const MAX_MOST_USED = 10;
 const MAX_OUTDATED = 500;
@@ -91,7 +91,7 @@ export function summarize({ period, usage, stored, findBlock }: Sources): Overvi
 function rankByUse(uses: readonly Use[], downloads: Period['downloads']): MostUsed[] {
   const byName = new Map<string, { subject: Subject; downloads: number; clients: Set<string> }>();
   const totalsOf = (subject: Subject) =>
-    remember(byName, nameOf(subject), () => ({ subject, downloads: 0, clients: new Set<string>() }));
+    remember(byName, nameKey(subject), () => ({ subject, downloads: 0, clients: new Set<string>() }));
   for (const use of uses) totalsOf(use).clients.add(use.client);
   for (const download of downloads) totalsOf(download).downloads += download.count;
   return Array.from(byName.values(), ({ subject: { kind, address }, downloads, clients }) => {
@@ -105,7 +105,7 @@ function findNewest(stored: Sources['stored'], findBlock: Sources['findBlock']):
   for (const entry of stored) {
     const { version } = entry;
     if (!version || isPrerelease(version) || entry.withdrawn || findBlock(entry) !== undefined) continue;
-    if (isNewer(version, newest.get(nameOf(entry)) ?? '0.0.0')) newest.set(nameOf(entry), version);
+    if (isNewer(version, newest.get(nameKey(entry)) ?? '0.0.0')) newest.set(nameKey(entry), version);
   }
   return newest;
 }
@@ -120,16 +120,16 @@ function listOutdated(
   const found = new Map<string, Omit<Outdated, 'clients' | 'clientCount'> & { clients: Set<string> }>();
   for (const use of uses) {
     const { kind, address, version, client, lastAt } = use;
-    const later = remember(laterUses, `${nameOf(use)} ${client}`, () => []);
+    const later = remember(laterUses, `${nameKey(use)} ${client}`, () => []);
     const hasMovedOn = Date.now() - lastAt > MOVED_ON_AFTER_MS && later.some((next) => isNewer(next.version, version));
     later.push(use);
     const blocked = findBlock(use);
-    const cached = newestByName.get(nameOf(use));
+    const cached = newestByName.get(nameKey(use));
     const newest = isNewer(cached, version) ? cached : undefined;
     // The users of a blocked version stay listed: they may still have it on their disks.
     if (blocked === undefined && (!newest || hasMovedOn)) continue;
     const row = { kind, address, version, blocked, newest, lastAt: new Date(lastAt).toISOString() };
-    const key = JSON.stringify([nameOf(use), version, blocked]);
+    const key = JSON.stringify([nameKey(use), version, blocked]);
     remember(found, key, () => ({ ...row, clients: new Set<string>() })).clients.add(client);
   }
   const isBlocked = ({ blocked }: Outdated): number => Number(blocked !== undefined);
@@ -140,10 +140,4 @@ function listOutdated(
 
 function isNewer(version: string | undefined, than: string | undefined): boolean {
   return version !== undefined && than !== undefined && compareVersions(version, than) > 0;
-}
-
-/** Both public registries have the same `hashicorp/aws`, so their addresses get one name. A private namesake does not. */
-function nameOf({ kind, address }: Subject): string {
-  const [hostname, ...path] = address.toLowerCase().split('/');
-  return `${kind} ${isPublicRegistry(hostname) ? '*' : hostname}/${path.join('/')}`;
 }

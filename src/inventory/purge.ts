@@ -4,7 +4,7 @@ import { platformOf } from '../address/format.ts';
 import { parsePatterns } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import { type Infer, patterns } from '../schemas.ts';
-import { duration } from '../settings/schema.ts';
+import { duration } from '../settings/units.ts';
 import type { Content } from '../storage/layout.ts';
 import type { StoredFile } from '../storage/stored-files.ts';
 import { listStoredFiles, removeStored } from '../storage/stored-files.ts';

@@ -54,7 +54,7 @@ export function loadSettings(
     return [variable && env[variable] ? variable : inFile, key, message].filter(Boolean).join(': ');
   };
   const problems: string[] = [];
-  // These settings have been reported while the file was read. Anything else about them would only follow from that.
+  // The settings that `normalize` has reported. Later messages about them would only describe their made-up values.
   const reported: (readonly PropertyKey[])[] = [];
   const isReported = (path: readonly PropertyKey[]): boolean =>
     reported.some((start) => start.every((key, index) => key === path[index]));

@@ -14,8 +14,6 @@ import { decodeText } from '../text.ts';
 import { productsSchema } from './clis.ts';
 import { duration, size } from './units.ts';
 
-export { duration };
-
 /** Returns a schema that reads a text with `parse`, and reports the error of `parse` as an invalid setting. */
 const parsed = (parse: (text: string) => string) =>
   z.string().transform((text, context) => {
