@@ -91,7 +91,10 @@ async function listCandidates({ kinds, policy, usedLists }: HeldParts): Promise<
   return [...unique.values()];
 }
 
-async function listHeld({ mirrors, policy }: HeldParts, subjects: readonly Subject[]): Promise<Pick<HeldList, 'held' | 'unchecked'>> {
+async function listHeld(
+  { mirrors, policy }: HeldParts,
+  subjects: readonly Subject[],
+): Promise<Pick<HeldList, 'held' | 'unchecked'>> {
   const unchecked = new Set(subjects.map(({ address }) => address));
   const held = new Map<string, HeldVersion>();
   const deadline = AbortSignal.timeout(LONGEST_MS);

@@ -1,10 +1,10 @@
-import { formatTime } from '../text.ts';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { type Command, Option } from 'commander';
 import type { User } from '../admin/browse.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
+import { formatTime } from '../text.ts';
 import { Server } from './admin-client.ts';
 import { loginInBrowser } from './browser-login.ts';
 import { Subcommand } from './help.ts';

@@ -96,7 +96,15 @@ function describe(token: IssuedToken, usesSince: string | undefined): string[] {
   const { id, name, roles, addresses = ['*'], by, label, expiresAt, expiresSoon } = token;
   const origin = by === undefined ? 'signed in' : `created by ${by}${label ? ` for ${label}` : ''}`;
   const expiry = describeExpiry(expiresAt) + (expiresSoon ? ' (soon)' : '');
-  return [id, name, roles.join(', '), origin, expiry, addresses.join(', '), `last use: ${describeLastUse(token, usesSince)}`];
+  return [
+    id,
+    name,
+    roles.join(', '),
+    origin,
+    expiry,
+    addresses.join(', '),
+    `last use: ${describeLastUse(token, usesSince)}`,
+  ];
 }
 
 /** @param usesSince undefined when the server could not read the uses, or is too old to record them */

@@ -1,4 +1,3 @@
-import { formatTime } from '../text.ts';
 import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
@@ -8,6 +7,7 @@ import { type Infer, time } from '../schemas.ts';
 import { rights } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
+import { formatTime } from '../text.ts';
 import { AddedRoles } from './added-roles.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
 import { narrowGrant } from './own-tokens.ts';
@@ -201,7 +201,9 @@ export class IssuedTokens {
       // This also refuses a person who has just been revoked.
       if (listOwned(entries, session).filter(({ owner }) => owner).length < MAX_OWN_TOKENS) return add(entries, entry);
       const hint = 'revoke one first';
-      throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} personal tokens`, { hint });
+      throw new LarderError('INVALID_REQUEST', `one person can have at most ${MAX_OWN_TOKENS} personal tokens`, {
+        hint,
+      });
     });
     return { ...this.describe(entry), token };
   }

@@ -140,7 +140,8 @@ export class OwnModules {
     const modules = new Map<string, NewestTag>();
     const { known, failures } = await this.readKnown();
     const warnings = withReasons ? failures.map(explain) : [];
-    if (!withReasons && failures.length > 0) warnings.push('Own modules may be missing: a stored record cannot be read');
+    if (!withReasons && failures.length > 0)
+      warnings.push('Own modules may be missing: a stored record cannot be read');
     for (const { module, bound } of known.filter(({ module }) => isWanted(module.namespace))) {
       const [address, version = ''] = [`${module}`, newestRelease(Object.keys(bound))];
       modules.set(address, { address, version, date: bound[version]?.date ?? 0 });
