@@ -69,6 +69,7 @@ export function heldRoutes(parts: HeldParts): Route[] {
  * @throws STORAGE
  */
 async function listCandidates({ kinds, policy, usedLists }: HeldParts): Promise<Subject[]> {
+  await usedLists.share(); // a replica that has just started has not read the lists yet
   const subjects: Subject[] = [...usedLists.list()].sort(mostUsedFirst).map(({ kind, address }) => ({ kind, address }));
   for (const { stored, versioned } of kinds) {
     const { kind, root } = stored.layout;
