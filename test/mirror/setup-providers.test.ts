@@ -48,6 +48,7 @@ test("names a provider without the platform's h1:, and downloads nothing for a l
 test.for([
   ['a host that is not mirrored', entry('other.test:8443/a/b'), /other\.test:8443\/a\/b 1\.0\.0 is left to init: /],
   ['a host that gets the token', entry('registry.example.test/a/b'), /registry\.example\.test needs your own token/],
+  ['a hostname that every object has as a property', entry('constructor/a/b'), /is left to init: /],
   ['an unknown version', entry(provider, '9.0.0'), /9\.0\.0 is left to init: /],
   ['a path as the version', entry(provider, '../../x'), /line 1: .*is not a version/],
   ['a path as the address', entry('../../..'), /line 1: /],
@@ -65,6 +66,20 @@ test('skips a blocked version, whether or not the lock file has its h1:', async 
   await larder.admin('PUT', '/blocks', { patterns: [`${blocked} 1.0.0`], reason: 'it leaks' });
   expect(await linesFor(text)).toMatch(/^skip .*it leaks.*\n$/);
   expect(await linesFor(entry(blocked, '1.0.0', []))).toMatch(/^skip .*it leaks.*\n$/);
+});
+
+test("skips a provider for which the registry publishes another provider's h1:", async () => {
+  const h1 = `${/h1:[^"]*/.exec(locked)}`;
+  const impostor = registry.provider('acme/impostor');
+  const packages = { linux_amd64: { hashes: [`zh:${impostor.archive().sha256}`, h1] } };
+  registry.on(/impostor\/.*\/download\//, (_req, _res, next) =>
+    next((body, res) => {
+      const changed = Buffer.from(JSON.stringify({ ...JSON.parse(`${body}`), packages }));
+      res.setHeader('content-length', changed.length);
+      return [changed];
+    }),
+  );
+  expect(await linesFor(entry(impostor, '1.0.0', [h1]))).toMatch(/^skip .*its registry publishes the hash .*\n$/);
 });
 
 test('refuses a request without a token, with a bad platform, or with too many providers', async () => {

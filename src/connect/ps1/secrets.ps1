@@ -36,7 +36,7 @@ function Read-WithoutSecrets($file) {
   # A path has a line for each block type, label, argument and value that leads to a token.
   $allowed = '^\n(plugin(\n.*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n.*)?)?)?|' +
     'config(\nplugin_dir(\n.*)?)?|tflint(\nrequired_version(\n.*)?)?)\z'
-  if ($file -notlike '*.json' -and (Read-Text $file) -match '^[^\n]*\r[^\r\n]') { return "`r " } # the mirror explains such line ends
+  if ($file -notlike '*.json' -and (Read-Text $file) -match '^[^\n]*\r[^\r\n]') { return "`r " } # send only a CR, for which the mirror has an error message
   $path = ''
   $opened = New-Object Collections.Stack
   $opened.Push($path)

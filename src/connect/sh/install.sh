@@ -81,7 +81,25 @@ make_directory() {
   [ -d "$1" ] || mkdir "$1"
 }
 
-# The mirror has compared each file with the publisher's checksums. This verifies the download from the mirror.
+# Requests $path of the mirror into a file, or prints the reason for a failure to stderr. Arguments: the file, and
+# options for curl.
+request_file() {
+  saved=$1
+  shift
+  status=$(request --max-time 900 -o "$saved" -w '%{http_code}' "$@" "$URL$path") || return 1
+  case $status in 200 | 206 | 307) return 0 ;; esac
+  answer=$(head -c 4000 "$saved")
+  reason >&2
+  return 1
+}
+
+# Downloads $path into a file, and compares it with $digest. The mirror has compared that with the publisher's checksums.
+download_file() {
+  # curl does not pass the token on when a redirect leads to another host, such as the mirror's bucket.
+  request_file "$1" -L || return 1
+  [ "$(print_sha256 "$1")" = "$digest" ] || { say "${path##*/} does not have the SHA-256 that the mirror names"; return 1; }
+}
+
 install_downloads() {
   for line in $downloads; do
     IFS=' ' read -r kind version digest path destination <<LINE
@@ -93,10 +111,7 @@ LINE
       continue
     fi
     if [ -n "$is_dry" ]; then say "would install $name $version as $destination"; continue; fi
-    # curl does not pass the token on when a redirect leads to another host, such as the mirror's bucket.
-    status=$(request -L --max-time 900 -o "$scratch/download" -w '%{http_code}' "$URL$path") || fail "cannot download $URL$path"
-    [ "$status" = 200 ] || { answer=$(cat "$scratch/download"); fail "cannot install $name $version: $(reason)"; }
-    [ "$(print_sha256 "$scratch/download")" = "$digest" ] || fail "${path##*/} does not have the SHA-256 that the mirror names"
+    failure=$(download_file "$scratch/download" 2>&1) || fail "cannot install $name $version: $failure"
     print_program "${path##*/}" "$name" >"$scratch/program"
     [ -s "$scratch/program" ] || fail "$name in ${path##*/} is empty, or a link"
     chmod 700 "$scratch/program"

@@ -57,24 +57,14 @@ has_right_hash() (
   [ "$(print_sha256 "$work/hashes")" = "$h1" ]
 )
 
-# Makes the files read-only and records their fingerprint. The old date reveals a change within the same second.
+# Makes the files read-only and records their fingerprint. They get an old date, so that even a write within the same
+# second changes the fingerprint.
 record_fingerprint() {
   find "$1/files" -type f -exec chmod 500 {} + -exec touch -t 200001010000 {} + &&
     print_fingerprint "$1" >"$work/fingerprint" && mv -f "$work/fingerprint" "$1/fingerprint"
 }
 
-# Requests the archive into a file. Arguments: the file, and options for curl.
-request_archive() {
-  saved=$1
-  shift
-  status=$(request --max-time 900 -o "$saved" -w '%{http_code}' "$@" "$URL$path") || return 1
-  case $status in 200 | 206 | 307) return 0 ;; esac
-  answer=$(head -c 4000 "$saved")
-  reason >&2
-  return 1
-}
-
-# Makes $entry right, in the directory $work. Prints why it has failed to stderr.
+# Downloads and unpacks the provider in $work, unless $entry has the right files. Prints the reason for a failure to stderr.
 fill_entry() {
   if is_unchanged "$entry"; then return 0; fi
   if [ -d "$entry" ]; then
@@ -83,9 +73,7 @@ fill_entry() {
     : >"$report.damaged"
     discard "$entry"
   fi
-  # curl does not pass the token on when a redirect leads to another host, such as the mirror's bucket.
-  request_archive "$work/archive.zip" -L || return 1
-  [ "$(print_sha256 "$work/archive.zip")" = "$digest" ] || { echo 'the download does not have the SHA-256 that the mirror names' >&2; return 1; }
+  download_file "$work/archive.zip" || return 1
   # The path is relative, so that nothing appears in $work again after another job has taken the lock away.
   (cd "$work" && mkdir "$h1" "$h1/files" && cd "$h1/files" && unpack_zip ../../archive.zip .) || return 1
   # A zip with entries for directories or links has another h1: than its unpacked files, and init would refuse the link.
@@ -107,7 +95,7 @@ take_lock() {
     read -r beat 2>/dev/null <"$lock/heartbeat" || :
     if [ "$beat" = "$last_beat" ]; then silent=$((silent + 1)); else last_beat=$beat silent=0; fi
     if [ $silent -ge 50 ]; then
-      [ -d "$lock" ] || { mkdir "$lock"; return; } # says why it fails, as on a full disk
+      [ -d "$lock" ] || { mkdir "$lock"; return; } # nobody holds the lock, so let mkdir print its error, such as a full disk
       discard "$lock" || return 1
       silent=0
     elif [ $waited -ge 6000 ] || [ ! -d "$scratch" ]; then
@@ -142,7 +130,7 @@ provide_archive() {
   {
     is_unchanged "$entry" || fill_entry_under_lock || { [ -n "$is_lock_lost" ] && fill_entry_under_lock; } &&
       # A request for one byte passes the same rules as a download, and counts as usage.
-      { [ -f "$report.downloaded" ] || request_archive "$report.byte" --range 0-0; }
+      { [ -f "$report.downloaded" ] || request_file "$report.byte" --range 0-0; }
   } 2>"$report"
   outcome=$?
   [ -d "$scratch" ] || return 0

@@ -47,11 +47,12 @@ remove_old_links() {
 request_locked_providers() {
   answer=
   if [ ! -r "$lock_file" ]; then say "warning: cannot read $lock_file"; return; fi
-  if ! status=$(request --max-time 900 -o "$scratch/answer" -w '%{http_code}' -H 'Content-Type: application/octet-stream' \
-    --data-binary "@$lock_file" "$URL/setup/providers?platform=$platform"); then
-    fail "cannot reach $URL/setup/providers"
+  # A repository can link its lock file to any file of the machine, and the mirror quotes the lines that it cannot read.
+  if [ -L "$lock_file" ] && ! grep -q '^provider "[^"]*/' "$lock_file"; then
+    say "warning: $lock_file is left to init, because it is a link to a file that locks no provider"
+    return
   fi
-  answer=$(cat "$scratch/answer")
+  ask "/setup/providers?platform=$platform" --max-time 900 -H 'Content-Type: application/octet-stream' --data-binary "@$lock_file"
   [ "$status" = 200 ] || { say "warning: $lock_file is left to init: $(reason)"; answer=; }
 }
 
@@ -78,24 +79,35 @@ LINE
   remove_old_links "$kept"
 }
 
-# Sets $link to the path for the link to $place. When Terraform installs a provider again, as it does after the lock
-# file was deleted, it unpacks through a link at the usual path, into files that other jobs run. It also finds providers
-# under HOSTNAME:443, where it never writes. OpenTofu reads only the usual path, and leaves correct files there alone.
-# Fails for Terraform and a hostname with a port. Each other spelling of that sorts before the usual one, so Terraform
-# would prefer a changed copy to its own download, and add that copy's hash to the lock file.
-choose_link() {
-  link=$data/providers/$place
-  grep -q 'maintained automatically by "terraform init"' "$lock_file" || return 0
-  ! contains "${place%%/*}" : && link=$data/providers/${place%%/*}:443/${place#*/}
+# Whether $lock_file is OpenTofu's. Without the comment that init writes at its top, the registry decides.
+is_for_tofu() {
+  ! grep -q '"terraform init"' "$lock_file" && grep -q -e '"tofu init"' -e '^provider "registry.opentofu.org/' "$lock_file"
 }
+
+# Sets $link to the path for the link to $place, or fails when no path is safe.
+#
+# OpenTofu reads only the usual path, and leaves correct files there alone. Terraform unpacks through a link at the usual
+# path when it installs a provider again, and so overwrites files that other jobs run. Its links go below HOSTNAME:443,
+# which it reads but never writes to.
+#
+# A hostname with a port has no such second name that is safe. Terraform would read any other spelling before the usual
+# one, prefer a changed copy to its own download, and add that copy's hash to the lock file.
+choose_link() {
+  if is_for_tofu; then link=$data/providers/$place
+  elif contains "${place%%/*}" :; then return 1
+  else link=$data/providers/${place%%/*}:443/${place#*/}; fi
+}
+
+# Whether a path has a provider that this script has not linked.
+is_installed() { [ -e "$1" ] && ! is_own_link "$1"; }
 
 plan_link() {
   case $h1 in '' | *[!0-9a-f]*) fail "$URL/setup/providers has sent a line that this script cannot read" ;; esac
   choose_link || { say "note: $place is left to init, because Terraform cannot safely share a provider of a registry with a port"; return; }
-  # What init has installed, or has linked from its plugin cache, stays.
-  if [ -e "$data/providers/$place" ] && ! is_own_link "$data/providers/$place"; then
+  # What init has installed stays. So does a link that has become a directory, as it does in the artifact of a CI job.
+  if is_installed "$data/providers/$place" || is_installed "$link"; then
     installed_count=$((installed_count + 1))
-    [ -d "$store/$h1" ] || return 0 # init may have refused the cached copy, so that is still checked
+    [ -d "$store/$h1" ] || return 0 # otherwise check the cached copy, which init may have refused
   elif mkdir -p "$boundary" && ! leads_out "$link" "$boundary"; then
     links=$links$h1\ $path\ $link$NEWLINE kept=$kept$link$NEWLINE
   else

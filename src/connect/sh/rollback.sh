@@ -26,7 +26,6 @@ roll_back() {
     esac || unrestored=$unrestored$path$NEWLINE
   done
   rollback=
-  [ -z "$has_linked" ] || say 'note: the linked providers stay; init can use them without the set-up'
   if [ -z "$unrestored" ]; then say 'The set-up has failed, and has taken back all its changes.'; return; fi
   say "The set-up has failed, and has taken back its changes, except:$NEWLINE$(indent "$unrestored")"
 }

@@ -51,7 +51,7 @@ print_without_secrets() {
       if (path ~ /^\nplugin(\n[^\n]*(\nsource(\n[^@\n]*)?|\n(version|enabled)(\n[^\n]*)?)?)?$/) return token
       return path ~ /^\n(config(\nplugin_dir(\n[^\n]*)?)?|tflint(\nrequired_version(\n[^\n]*)?)?)$/ ? token : placeholder
     }
-    NR == 1 && format != ".tflint.json" && /\r[^\r]/ { print "\r "; exit } # the mirror explains such line ends
+    NR == 1 && format != ".tflint.json" && /\r[^\r]/ { print "\r "; exit } # send only a CR, for which the mirror has an error message
     { gsub(/\r/, "") }
     NR == 1 { sub(/^[^ -~]+/, "") }
     heredoc { if (NF == 1 && $1 == heredoc) heredoc = ""; print (heredoc ? "" : "EOT"); next }

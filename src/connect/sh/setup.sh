@@ -82,7 +82,7 @@ action=setup is_dry='' is_job='' is_github='' skips_check='' install='' download
 rollback='' saved_paths='' saved_count=0 causes=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
-provider_folders='' has_linked='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
+provider_folders='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
 provider_cache=${LARDER_PROVIDER_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/larder/providers}
 while [ $# -gt 0 ]; do
   case $1 in --job | --install | --direct | --providers | --provider-cache | --provider-cache-size) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
@@ -159,7 +159,6 @@ fi
 variables=$(list_variables)
 if [ -n "$is_job" ]; then set_up_job; else set_up_home; fi
 install_downloads
-if [ -n "$provider_folders" ]; then link_providers; has_linked=yes; fi
 for registry in $UNKNOWN_REGISTRIES; do
   say "warning: the mirror could not ask $registry for its other services. If a cloud block uses it, run this again later."
 done
@@ -170,14 +169,15 @@ fi
 if has mise && sets_variable MISE_AQUA_COSIGN; then
   say "note: mise no longer checks attestations and signatures by Sigstore for any tool, because the mirror has tools.miseVerifies: false. It still compares checksums."
 fi
-[ -z "$is_dry" ] || exit 0
 
-if [ -z "$skips_check" ]; then
+if [ -z "$is_dry$skips_check" ]; then
   # shellcheck source=/dev/null
   . "$directory/env"
   check
 fi
 [ "$problems" = 0 ] || exit 1
+[ -z "$provider_folders" ] || link_providers # after the check, because a rollback does not remove links
+[ -z "$is_dry" ] || exit 0
 [ -z "$is_job" ] || hand_over_variables
 rollback=
 [ -n "$is_job" ] || say "Open a new shell, or run: . $env_file${NEWLINE}To take it all back: sh $(quote_for_sh "$directory/setup.sh") --undo"

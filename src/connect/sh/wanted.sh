@@ -73,7 +73,7 @@ print_required_versions() (
 
 # Prints the path of the lock file that belongs to a configuration file of mise.
 print_lock_path() {
-  case $1 in */conf.d/*.toml) printf '%s\n' "${1%/conf.d/*}/mise.lock"; return ;; esac
+  case ${1%/*} in */conf.d) printf '%s\n' "${1%/conf.d/*}/mise.lock"; return ;; esac
   printf '%s/mise%s.lock\n' "${1%/*}" "$(printf '%s\n' "${1##*/}" | sed 's/\.toml$//; s/^\.*[^.]*//')"
 }
 

@@ -248,7 +248,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /** Reads the hash file of an archive. Returns undefined for a damaged one, or clients would write it into their lock files. */
-  private async readH1(version: Version, build: Build): Promise<string | undefined> {
+  /** Returns the `h1:` hash that the mirror has computed from a stored archive. */
+  async readH1(version: Version, build: Build): Promise<string | undefined> {
     const text = await this.parts.catalog.readText(this.records.placeOfArchive(version, build).hashPath);
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];
   }

@@ -33,6 +33,8 @@ export function setupProviders(
   openFor: (client: Client, provider: Provider) => MirroredProvider,
 ): Router {
   const readBody = express.raw({ type: () => true, limit: '1mb' });
+  const { hosts } = config.upstreams;
+  const forwarded = Object.keys(hosts).filter((hostname) => hosts[hostname]?.credentials.forward);
 
   return Router().post('/', admitToSetup(policy), readBody, async (req, res) => {
     const platform = parsePlatform(`${req.query['platform']}`);
@@ -43,10 +45,9 @@ export function setupProviders(
       const { provider, version } = entry;
       const skip = (reason: string): string => `skip ${provider} ${version} is left to init: ${reason}`;
       // The script has only the token for the mirror, which must not be forwarded.
-      if (config.upstreams.hosts[provider.hostname]?.credentials.forward)
-        return skip(`${provider.hostname} needs your own token`);
+      if (forwarded.includes(provider.hostname)) return skip(`${provider.hostname} needs your own token`);
       try {
-        return await describeEntry(entry, platform, () => openFor(clientOf(res), provider));
+        return await describeEntry(entry, platform, openFor(clientOf(res), provider));
       } catch (error) {
         if (!(error instanceof LarderError)) throw error;
         return skip(explain(error));
@@ -60,21 +61,23 @@ export function setupProviders(
 }
 
 /**
- * Returns the line for one provider. Caches its archive first, because most registries do not publish the `h1:`.
- * @param open is called again after the download, which may have used up the provider's deadline
+ * Returns the line for one provider. Stores its archive first, to learn the `h1:` hash from its bytes. The script names
+ * the unpacked files by that hash, so with the registry's unsigned claim one provider could take the place of another.
  */
-async function describeEntry(entry: LockEntry, platform: Platform, open: () => MirroredProvider): Promise<string> {
+async function describeEntry(entry: LockEntry, platform: Platform, mirrored: MirroredProvider): Promise<string> {
   const { provider, version, hashes } = entry;
-  const mirrored = open();
   await mirrored.confirmAccess();
-  await mirrored.release(version, platform); // applies the rules, blocks and the cooldown
+  const release = await mirrored.release(version, platform); // applies the rules, blocks and the cooldown
   const unhashed = `unhashed ${provider} ${version}`;
-  if (!hashes.some(isH1)) return unhashed;
+  if (!hashes.some((hash) => hash.startsWith('h1:'))) return unhashed;
 
   const archive = await mirrored.findArchive(version, platform);
   await archive.store();
-  const h1 = (await open().hashes(version)).value[platform]?.find(isH1);
+  const h1 = await mirrored.readH1(version, platform);
   if (!h1) throw new LarderError('STORAGE', 'the mirror cannot read the h1: hash of its archive');
+  const published = release.value.packages[platform]?.h1 ?? h1;
+  if (published !== h1)
+    throw new LarderError('INTEGRITY', `its registry publishes the hash ${published}, but its archive has ${h1}`);
   if (!hashes.includes(h1)) return unhashed;
 
   const digest = Buffer.from(h1.slice('h1:'.length), 'base64').toString('hex');
@@ -82,8 +85,4 @@ async function describeEntry(entry: LockEntry, platform: Platform, open: () => M
   // The CLIs name the directory by the hostname's Unicode form.
   const hostname = provider.hostname.replace(/^[\w.-]+/, (name) => domainToUnicode(name));
   return `link ${digest} ${archive.sha256} ${url} ${hostname}/${provider.path}/${version}/${platform}`;
-}
-
-function isH1(hash: string): boolean {
-  return hash.startsWith('h1:');
 }

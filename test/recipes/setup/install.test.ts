@@ -258,6 +258,15 @@ describe.for(['dash', 'pwsh'])('with %s', (shell) => {
     expect(machine.uploaded()).not.toContain('SECRET');
   });
 
+  test('a project below a directory named conf.d has its own lock file of mise', async () => {
+    const machine = await create(shell, {
+      'conf.d/live/mise.toml': '[tools]\nterragrunt = "latest"',
+      'conf.d/live/mise.lock': '[[tools.terragrunt]]\nversion = "0.99.0"\n',
+    });
+    const { output } = await machine.run(['setup --dry-run --install ./conf.d/live']);
+    expect(output).toContain('would install terragrunt 0.99.0');
+  });
+
   test('min-required follows the required_version of the directory, and nothing else of it is sent', async () => {
     const machine = await create(shell, {
       '.opentofu-version': asOnWindows('min-required\n'),

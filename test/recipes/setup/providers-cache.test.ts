@@ -148,6 +148,46 @@ test('a dry run, a wrong option and a link out of the project change nothing', a
   expect(snapshot(outside)).toEqual({});
 });
 
+test('a lock file that is a link is read only if it locks a provider', async () => {
+  const files = await rootOf(publish('registry.opentofu.org/acme/shared-lock'));
+  const runner = await createRunner(larder, { 'shared.hcl': files['./.terraform.lock.hcl'], 'leak/main.tf': '' });
+  writeFiles(runner.home, { token: 'SECRET\n' });
+  symlinkSync('shared.hcl', join(runner.project, '.terraform.lock.hcl'));
+  symlinkSync(join(runner.home, 'token'), join(runner.project, 'leak/.terraform.lock.hcl'));
+  const job = await runner.job('--providers .');
+  expect(job).toEqual(succeeds(/leak.*locks no provider.*linked from .*: 1\n/s));
+  expect(job.output).not.toContain('SECRET');
+});
+
+test('a copy of .terraform in which the links have become directories stays usable', async () => {
+  const runner = await createRunner(larder, await rootOf(publish('registry.terraform.io/acme/artifact')));
+  await runner.job('--providers .', 'cp -rL .terraform copy; rm -r .terraform; mv copy .terraform');
+  expect(await runner.job('--providers .', 'terraform plan')).toEqual(succeeds(/installed already: 1.*No changes/s));
+});
+
+test('a lock file without its comment gets the link that Terraform does not write through', async () => {
+  const roots = await Promise.all(CLIS.map((at) => rootOf(publish(`${REGISTRY_OF[at]}/acme/bare`), { at })));
+  const files = roots.flatMap(Object.entries).map(([path, text]) => [path, text.replace(/^#.*/, '')]);
+  const runner = await createRunner(larder, Object.fromEntries(files));
+  await runner.job('--providers .');
+  expect(runner.links().sort()).toEqual([
+    expect.stringContaining('/registry.terraform.io:443/acme/bare/'),
+    expect.stringContaining('/registry.opentofu.org/acme/bare/'),
+  ]);
+});
+
+test('a set-up whose check fails links nothing', async () => {
+  const files = await rootOf(publish('registry.opentofu.org/acme/unchecked'));
+  const unit = 'terraform {\n  source = "tfr://registry.opentofu.org/acme/net/aws"\n}\n';
+  const PATH = createBusyBoxPath(['curl', 'bash']);
+  const runner = await createRunner(larder, { ...files, 'unit/terragrunt.hcl': unit }, { PATH });
+  expect(await runner.run('sh "$SETUP" --job ../job --providers .')).toEqual({
+    exitCode: 1,
+    output: expect.stringContaining('has taken back all its changes'),
+  });
+  expect(runner.links()).toEqual([]);
+});
+
 test('--undo keeps the providers that projects link to, and says so', async () => {
   const runner = await createRunner(larder, await rootOf(publish('registry.opentofu.org/acme/kept')));
   expect(await runner.run('sh "$SETUP" --no-check --providers .; sh "$SETUP" --undo; tofu plan')).toEqual(

@@ -1,0 +1,47 @@
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { startChain, TOKEN } from '../../support/chain.ts';
+import { type LarderOptions, startLarder } from '../../support/larder.ts';
+import { startNginx } from '../../support/nginx.ts';
+import { freePort, testWith } from '../../support/resources.ts';
+import { startS3 } from '../../support/s3.ts';
+import { createRunner, OTHER_PLATFORM, PLATFORM, REUSED, rootOf, succeeds } from './providers-world.ts';
+import { ca } from './world.ts';
+
+const test = testWith('tofu', 'curl', 'nginx', 'minio');
+
+test('--providers works at a path and through a chain, and the token does not follow a link to the bucket', async () => {
+  const [s3, port, innerPort] = [await startS3(), await freePort(), await freePort()];
+  const settings = {
+    publicUrl: `https://localhost:${port}/tools/larder`,
+    tls: { mode: 'off', cert: undefined, key: undefined },
+    s3: { ...s3.settings, redirect: true },
+  };
+  const asInner = (options: LarderOptions) => ({
+    ...options,
+    port: innerPort,
+    env: { ...options.env, ...s3.env },
+    config: { ...options.config, ...settings },
+  });
+  let started = 0;
+  const { registry, inner } = await startChain((options) => startLarder(started++ ? asInner(options) : options));
+  await startNginx(
+    port,
+    `proxy_temp_path temporary; server { listen 127.0.0.1:${port} ssl;
+    ssl_certificate ${join(ca, '../server.pem')}; ssl_certificate_key ${join(ca, '../server.key')};
+    location /tools/larder/ { proxy_pass http://127.0.0.1:${innerPort}/; proxy_set_header Host $host; } }`,
+  );
+  const tokensAtBucket: unknown[] = [];
+  s3.on(/^GET .*\.zip$/, (req, _res, next) => {
+    if (req.headers['user-agent']?.startsWith('curl/')) tokensAtBucket.push(req.headers.authorization);
+    next();
+  });
+
+  const provider = registry.provider('registry.opentofu.org/acme/far', { platforms: [PLATFORM, OTHER_PLATFORM] });
+  const runner = await createRunner(inner, await rootOf(provider), { LARDER_TOKEN: TOKEN });
+  const first = await runner.job('--providers .', 'tofu init');
+  expect(first).toEqual(succeeds(REUSED));
+  expect(first.output).not.toMatch(new RegExp(`${TOKEN}|X-Amz`));
+  expect(await runner.job('--providers .')).toEqual(succeeds(/linked from .*: 1\n/));
+  expect(tokensAtBucket).toEqual([undefined]);
+});
