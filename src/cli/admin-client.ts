@@ -132,7 +132,10 @@ function explainRefusal({ code, message }: LarderError, url: string, credential:
     login: `run ${login} again, or set LARDER_TOKEN`,
     input: undefined,
   };
-  return new LarderError(code, message, { hint: hints[credential.source] });
+  const [, role] = /does not have the role (\w+)$/.exec(message) ?? [];
+  const creation = role && `an operator can run larder create-token NAME${role === 'read' ? '' : ` --${role}`}`;
+  const hint = [creation, hints[credential.source]].filter(Boolean).join('; then ');
+  return new LarderError(code, message, { hint: hint || undefined });
 }
 
 /**

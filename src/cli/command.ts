@@ -8,6 +8,7 @@ import { type Credential, type Server, type ServerOptions, withServer } from './
 import { type About, SHARED_OPTIONS, Subcommand } from './help.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
+import { checkQuotes } from './quotes.ts';
 import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
 
 /** The command `larder`, from which its subcommands get the environment. */
@@ -37,16 +38,21 @@ export interface Report {
   readonly isChanged?: boolean | undefined;
 }
 
+interface Preparation<Options, Input> {
+  /** Makes the input of the command from its arguments. It runs before a store is created, so a refusal leaves none. */
+  readonly prepare?: (args: string[], options: Options & ServerOptions) => Promise<Input>;
+}
+
 /**
  * Creates a command that works on a mirror or a store.
  * @param usage its name and its arguments, such as `ls [patterns...]`
  * @param about its role is `admin` by default
  * @param workAlone is called without `--server`; by default a server runs in this process meanwhile
  */
-export function serverCommand<Options>(
+export function serverCommand<Options, Input = string[]>(
   usage: string,
-  { role = 'admin', ...about }: About,
-  ask: (server: Server, args: string[], options: Options & ServerOptions) => Promise<Report>,
+  { role = 'admin', prepare, ...about }: About & Preparation<Options, Input>,
+  ask: (server: Server, input: Input, options: Options & ServerOptions) => Promise<Report>,
   workAlone?: (
     args: string[],
     options: ServerOptions,
@@ -57,6 +63,7 @@ export function serverCommand<Options>(
   for (const option of sharedOptions(role)) command.addOption(option.helpGroup(SHARED_OPTIONS));
   return command.action(async (...parameters) => {
     const command: Command = parameters.at(-1);
+    checkQuotes(command);
     // The command line wins over the environment: --config must not reach the mirror in LARDER_SERVER.
     const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
     if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
@@ -67,12 +74,13 @@ export function serverCommand<Options>(
     const { environment } = command.parent as Program;
     const isStoring = ['warm', 'import'].includes(command.name());
     const withoutStore = isStoring ? (command.getOptionValue('dryRun') ? 'simulate' : 'create') : 'refuse';
+    const input = prepare ? await prepare(command.args, options) : (command.args as Input);
     const asked: Promise<Report & { target: Target }> =
       workAlone && !options.server
         ? workAlone(command.args, options, environment)
         : withServer(options, credential, environment, withoutStore, async (server, target) => {
             announceTarget(target, options);
-            return { ...(await ask(server, command.args, options)), target };
+            return { ...(await ask(server, input, options)), target };
           });
     printReport(await asked.finally(() => showProgress()), options.json);
   });
@@ -81,9 +89,10 @@ export function serverCommand<Options>(
 /** @param role what the help says that the token needs */
 export function sharedOptions(role: string): Option[] {
   return [
-    new Option('--server <url>', 'the mirror to use; by default your larder login, or else the local store').env(
-      'LARDER_SERVER',
-    ),
+    new Option(
+      '--server <url>',
+      'the mirror to use; by default your larder login, but --config, LARDER_DATA or a store in ./data goes first',
+    ).env('LARDER_SERVER'),
     new Option('--token <token>', `a token with the role ${role}; by default your larder login`).env('LARDER_TOKEN'),
     new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'),
     new Option('-c, --config <file>', 'work directly on the store that this configuration file names').env(

@@ -19,16 +19,16 @@ interface ImportOptions {
   readonly dryRun?: true;
 }
 
-export const importCommand = serverCommand<ImportOptions>(
+export const importCommand = serverCommand<ImportOptions, ExportReader>(
   'import <directory>',
   {
     summary: 'Add the releases in a directory to the cache.',
     arguments: { directory: 'written by larder export, tofu providers mirror or terraform providers mirror' },
     examples: ['larder import ./transfer'],
     exitsWith1: 'an item could not be imported',
+    prepare: ([directory = ''], { sha256 }) => openExport(directory, sha256),
   },
-  async (server, [directory = ''], options) => {
-    const reader = await openExport(directory, options.sha256);
+  async (server, reader, options) => {
     // First, because a version whose block has been lifted may come with the same export.
     let blocks = await importBlocks(server, reader.manifest, options.dryRun);
     const preview = options.dryRun && (await previewBlocks(server, blocks.changes));
@@ -36,8 +36,7 @@ export const importCommand = serverCommand<ImportOptions>(
     if (!options.dryRun) blocks = await completeBlocks(server, reader.manifest, blocks);
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
-    if (items.length === 0 && !reader.manifest.blocks)
-      throw new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
+    if (items.length === 0 && !reader.manifest.blocks) throw holdsNothing(reader.root);
     const report = reportCarried('import', items, blocks.problems, options.dryRun);
     return {
       ...report,
@@ -59,7 +58,12 @@ async function openExport(root: string, sha256: string | undefined): Promise<Exp
     throw new LarderError('INTEGRITY', `${root} has no ${MANIFEST_FILE} with the SHA-256 ${sha256}`);
   const manifest = (await upgradeManifest(root, bytes, found)) ?? parseManifest(root, bytes);
   const expected = bytes ? Object.keys(manifest.files) : await listPromised(root, found);
+  if (!bytes && found.length === 0 && !manifest.blocks) throw holdsNothing(root);
   return new ExportReader(root, manifest, new Set([...found, ...expected].sort()), sha256 !== undefined);
+}
+
+function holdsNothing(directory: string): LarderError {
+  return new LarderError('NOT_FOUND', `${directory} holds no providers, modules or repositories`);
 }
 
 /** One run of `import`. */

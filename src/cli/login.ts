@@ -10,6 +10,10 @@ import { loginInBrowser } from './browser-login.ts';
 import { Subcommand } from './help.ts';
 import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from './logins.ts';
 import { print, printError, printPrompt } from './print.ts';
+import { hasStore } from './target.ts';
+
+const WHERE_TO_GET_A_TOKEN =
+  "an operator can create a token for you with larder create-token; the operator's own is LARDER_ADMIN_TOKEN, or the one that larder serve printed at its first start";
 
 interface LoginOptions {
   readonly withToken?: true;
@@ -18,7 +22,8 @@ interface LoginOptions {
 
 export const loginCommand: Command = new Subcommand('login [url]', {
   summary: 'Sign in to a mirror.',
-  details: 'Afterwards, the other commands need neither --server nor --token.',
+  details:
+    'Afterwards, the other commands need neither --server nor --token. But --config, LARDER_DATA or a store in ./data goes first.',
   arguments: { url: 'the address of the mirror; by default LARDER_SERVER, or your last login' },
   examples: ['larder login https://larder.corp.example'],
 })
@@ -55,6 +60,9 @@ async function logIn(argument: string | undefined, options: LoginOptions): Promi
   if (LARDER_TOKEN) printError(['larder: LARDER_TOKEN is set, and commands use it instead; unset it']);
   if (LARDER_SERVER && URL.parse(LARDER_SERVER)?.href.replace(/\/+$/, '') !== url)
     printError(['larder: LARDER_SERVER names another mirror, and commands use that mirror; unset it']);
+  const variable = ['LARDER_CONFIG', 'LARDER_DATA'].find((name) => process.env[name]);
+  const store = variable ? `the store that ${variable} names` : hasStore('data') && `the store in ${resolve('data')}`;
+  if (store && !LARDER_SERVER) printError([`larder: commands work on ${store}, unless you add --server ${url}`]);
 }
 
 async function logOut(argument: string | undefined): Promise<void> {
@@ -99,6 +107,7 @@ async function askForToken(url: string): Promise<{ token: string; expiresAt?: st
   const { isTTY: terminal = false } = process.stdin;
   const hidden = new Writable({ write: (_chunk, _encoding, done) => done() });
   const lines = createInterface({ input: process.stdin, output: hidden, terminal });
+  if (terminal) printError([`larder: ${WHERE_TO_GET_A_TOKEN}`]);
   if (terminal) printPrompt(`Token for ${url}: `);
   const { value: line = '' } = await lines[Symbol.asyncIterator]().next();
   lines.close();
@@ -106,6 +115,6 @@ async function askForToken(url: string): Promise<{ token: string; expiresAt?: st
   const token = line.trim();
   if (/^[!-~]+$/.test(token)) return { token };
   throw new LarderError('INVALID_REQUEST', token ? 'that is not a token' : 'no token was given', {
-    hint: 'paste it alone, or send it to standard input: larder login URL < FILE',
+    hint: `paste it alone, or send it to standard input: larder login URL < FILE${terminal ? '' : `; ${WHERE_TO_GET_A_TOKEN}`}`,
   });
 }

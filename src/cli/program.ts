@@ -10,6 +10,7 @@ import { upgradeCommands } from './earlier-flags.ts';
 import { exportCommand } from './export.ts';
 import { describeFileError } from './file-errors.ts';
 import { gapsCommand } from './gaps.ts';
+import { answerGuess, SETUP_LINE } from './guesses.ts';
 import { hashCommand } from './hash.ts';
 import { HELP_LAYOUT, section } from './help.ts';
 import { importCommand } from './import.ts';
@@ -48,9 +49,10 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
 };
 
 const FIRST_STEPS = [
-  'larder serve      Start a mirror. It prints how to connect your machine.',
-  'larder login URL  Sign in to a running mirror, for all other commands.',
-  'larder warm .     Cache what the project in this directory needs.',
+  'larder serve                 Start a mirror. It prints its URL and the next line.',
+  `${SETUP_LINE}  Connect OpenTofu and Terraform on this machine.`,
+  'larder login URL             Sign in to a running mirror, for all other commands.',
+  'larder warm .                Cache what the project in this directory needs.',
 ];
 
 const LEARN_MORE = [
@@ -65,6 +67,7 @@ export function createProgram(environment: Environment): Command {
     .version(environment.version, '-V, --version', 'print the version of Larder')
     .helpOption('-h, --help', 'show this help')
     .configureHelp(HELP_LAYOUT)
+    .configureOutput({ outputError: (error, write) => write(answerGuess(error, process.argv.slice(2))) })
     .addHelpText('after', section('First steps:', FIRST_STEPS))
     .addHelpText('after', section('Learn more:', LEARN_MORE))
     .exitOverride();

@@ -75,11 +75,14 @@ function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminTo
     ...connectionTo(url, config),
     authoritySha256: authority ? hash('sha256', authority) : undefined,
   };
+  const tokenNote = connection.needsToken
+    ? '\nIt needs a token, which larder create-token prints. A terminal asks for it; elsewhere, export LARDER_TOKEN first.'
+    : '';
   return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
 ${proxy}${place}
 ${summarize(config, variables).join('\n')}
 
-This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs:
+This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs.${tokenNote}
 
 ${setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux')}`;
 }

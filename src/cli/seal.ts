@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { SealStatus } from '../policy/seal.ts';
-import type { Server } from './admin-client.ts';
+import type { Server, ServerOptions } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 
 export const sealCommand = serverCommand<{ off?: true; status?: true }>(
@@ -11,8 +11,8 @@ export const sealCommand = serverCommand<{ off?: true; status?: true }>(
     examples: ['larder seal', 'larder seal --status'],
     exitsWith1: 'with --status, the mirror is not sealed',
   },
-  async (server, _args, { off, status }) => {
-    if (!status) return setSeal(server, !off);
+  async (server, _args, { off, status, ...options }) => {
+    if (!status) return setSeal(server, !off, options);
     const value = await server.json<SealStatus>('/admin/seal');
     return { value, rows: [[value.sealed ? 'sealed' : 'not sealed']], isBad: !value.sealed };
   },
@@ -23,13 +23,22 @@ export const sealCommand = serverCommand<{ off?: true; status?: true }>(
 export const unsealCommand = serverCommand(
   'unseal',
   { summary: 'Let a sealed mirror send requests to registries again.', examples: ['larder unseal'] },
-  (server) => setSeal(server, false),
+  (server, _args, options) => setSeal(server, false, options),
 );
 
-async function setSeal(server: Server, sealed: boolean): Promise<Report> {
+const OUTCOMES = {
+  mirror: {
+    sealed: 'sealed: the mirror serves only from its cache',
+    unsealed: 'unsealed: the mirror sends requests to registries again',
+  },
+  store: {
+    sealed: 'sealed: the store gets nothing more from registries',
+    unsealed: 'unsealed: the store gets releases from registries again',
+  },
+};
+
+async function setSeal(server: Server, sealed: boolean, options: ServerOptions): Promise<Report> {
   const value = await server.json<SealStatus>('/admin/seal', 'PUT', { sealed });
-  const outcome = value.sealed
-    ? 'sealed: the mirror serves only from its cache'
-    : 'unsealed: the mirror sends requests to registries again';
+  const outcome = OUTCOMES[options.server ? 'mirror' : 'store'][value.sealed ? 'sealed' : 'unsealed'];
   return { value, rows: [[outcome]], isChanged: true };
 }

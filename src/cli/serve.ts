@@ -1,6 +1,8 @@
+import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import type { Program } from './command.ts';
 import { Subcommand } from './help.ts';
+import { printError } from './print.ts';
 
 export const serveCommand = new Subcommand('serve', {
   summary: 'Run the mirror.',
@@ -12,6 +14,8 @@ export const serveCommand = new Subcommand('serve', {
   .option('--check', 'check the configuration and exit; writes nothing, and works without the secrets')
   .action(async ({ config, check }: { config?: string; check?: true }, command: Command) => {
     const { environment } = command.parent as Program;
+    const unread = config ? undefined : ['larder.yaml', 'larder.yml'].find((name) => existsSync(name));
+    if (unread) printError([`larder: warning: ./${unread} is not read; to use it, add --config ${unread}`]);
     // Both are loaded late, so that commands with --server start without the mirror's code.
     if (check) {
       const { checkConfig } = await import('./check-config.ts');

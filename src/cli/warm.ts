@@ -1,12 +1,16 @@
+import { parsePlatform } from '../address/address.ts';
 import type { StartedJob } from '../admin/jobs.ts';
 import { LarderError } from '../errors.ts';
+import type { ServerOptions } from './admin-client.ts';
 import { serverCommand } from './command.ts';
 import { fitToServer } from './earlier-server.ts';
 import { runJob } from './jobs.ts';
-import { type NeedOptions, readNeeds, withNeeds } from './needs.ts';
+import { type NeedOptions, type NeedsRequest, readNeeds, withNeeds } from './needs.ts';
+
+type WarmOptions = NeedOptions & { readonly detach?: true };
 
 export const warmCommand = withNeeds(
-  serverCommand<NeedOptions & { detach?: true }>(
+  serverCommand<WarmOptions, NeedsRequest>(
     'warm [paths...]',
     {
       summary: 'Download what your projects need into the cache.',
@@ -19,11 +23,10 @@ export const warmCommand = withNeeds(
       ],
       exitsWith1: 'an item failed, a file could not be checked, or the job was cancelled',
       role: 'warm',
+      prepare: readRequest,
     },
-    async (server, paths, options) => {
-      if (options.detach && !options.server)
-        throw new LarderError('INVALID_REQUEST', '--detach needs --server, or the job would end with this command');
-      const { needs, notes } = await fitToServer(server, await readNeeds(paths, options));
+    async (server, request, options) => {
+      const { needs, notes } = await fitToServer(server, request);
       if (!options.detach) return { ...(await runJob(server, '/admin/warm', needs, options)), notes };
       const value = await server.json<StartedJob>('/admin/warm', 'POST', needs);
       if (process.stdout.isTTY) notes.push(`to follow the job, run larder jobs ${value.job} --wait`);
@@ -31,3 +34,17 @@ export const warmCommand = withNeeds(
     },
   ),
 ).option('--detach', 'start the job, print its ID and return; follow it with larder jobs');
+
+/** @throws INVALID_REQUEST, INVALID_ADDRESS */
+async function readRequest(paths: string[], options: WarmOptions & ServerOptions): Promise<NeedsRequest> {
+  if (options.detach && !options.server)
+    throw new LarderError(
+      'INVALID_REQUEST',
+      '--detach needs a running mirror, or the job would end with this command',
+      {
+        hint: 'add --server, or run larder login',
+      },
+    );
+  for (const platform of options.platform ?? []) parsePlatform(platform);
+  return readNeeds(paths, options);
+}

@@ -16,6 +16,8 @@ export type AnyMirrored = ReturnType<NonNullable<Kinds[keyof Kinds]['versioned']
 
 /** What one client can have, of all kinds. These methods, and those of what they return, throw the refusals of the policy. */
 export interface Mirror {
+  /** Whether the lists of versions have only what is stored. */
+  isSealed(): boolean;
   /** Opens a provider or a CLI. */
   openProvider(program: Program): MirroredProvider;
   openModule(module: Module): MirroredModule;
@@ -57,6 +59,7 @@ export class Mirrors {
   private create(view: View): Mirror {
     const { kinds } = this;
     return {
+      isSealed: view.isSealed,
       openProvider: (program) => kinds.provider.open(program, view),
       openModule: (module) => kinds.module.open(module, view),
       openRepository: (url) => kinds.repository.open(url, view),

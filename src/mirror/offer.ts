@@ -74,8 +74,13 @@ export function makeOffer(
 }
 
 /** Whether a list is that of another Larder, which says that it has left out versions that its origin has. */
-export function isPartial({ warnings }: VersionList): boolean {
-  return warnings.some((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
+export function isPartial(list: VersionList): boolean {
+  return findOmission(list) !== undefined;
+}
+
+/** Returns the warning by which a list says that versions are left out. */
+export function findOmission({ warnings }: VersionList): string | undefined {
+  return warnings.find((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
 }
 
 interface Hosts {

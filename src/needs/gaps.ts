@@ -6,6 +6,7 @@ import type { Infer } from '../schemas.ts';
 import { coverageSchema, itemSchema, type NamedItem, type Needs } from '../terraform/needs.ts';
 import type { Item } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
+import { NotCachedError } from './resolver.ts';
 
 const gapSchema = itemSchema.extend({
   reason: z.string(),
@@ -61,6 +62,7 @@ async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> |
     return (await find()).size === undefined ? notStored : undefined;
   } catch (error) {
     if (hasCode(error, 'SEALED')) return error.isPartMissing ? { ...notStored, reason: error.message } : notStored;
+    if (error instanceof NotCachedError) return { ...notStored, reason: error.message }; // the seal is only simulated
     // A sealed mirror knows only what is stored, so the upstream may still have the item.
     if (hasCode(error, 'NOT_FOUND')) return { ...notStored, reason: `in the store, ${explain(error)}` };
     if (error instanceof LarderError) return { reason: explain(error), code: error.code };

@@ -9,6 +9,7 @@ const refuse = (): never => {
 };
 /** With it, a plan ends at each remote module, and so finds only what the request itself names. */
 const NO_MIRROR: Mirror = {
+  isSealed: () => false,
   openProvider: refuse,
   openModule: refuse,
   openRepository: refuse,

@@ -6,7 +6,7 @@ import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { Download } from '../mirror/download.ts';
-import type { Offer } from '../mirror/offer.ts';
+import { findOmission, type Offer } from '../mirror/offer.ts';
 import { remember } from '../remember.ts';
 import { FileTree } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
@@ -35,6 +35,14 @@ interface Hashes {
   readonly known: Record<Platform, string[]>;
   /** The `zh:` hashes of all platforms. */
   readonly published: readonly string[];
+}
+
+/** A sealed mirror has no version that fits. Its registry may have one. */
+export class NotCachedError extends LarderError {
+  constructor(wanted: string) {
+    const hint = 'the mirror is sealed, so run larder unseal first, or import it';
+    super('NOT_FOUND', `there is no cached ${wanted}`, { hint });
+  }
 }
 
 /** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
@@ -198,18 +206,22 @@ export class Resolver {
       const known = (await remember(this.offers, listKey, () => list())).value;
       const hasFit = suffices([...known.versions, ...known.withheld].map(({ version }) => version));
       // The release may be newer than the cached list.
-      const { versions, withheld } = hasFit ? known : (await list(suffices)).value;
+      const offer = hasFit ? known : (await list(suffices)).value;
+      const { versions, withheld } = offer;
       const chosen = pick(versions.map(({ version }) => version));
       if (chosen !== undefined) return chosen;
       const refused = pick(withheld.map(({ version }) => version));
-      throw (
-        withheld.find(({ version }) => version === refused)?.refusal ??
-        new LarderError(
-          'NOT_FOUND',
-          `there is no version of ${address}${constraints && ` that satisfies ${constraints}`}`,
-        )
-      );
+      const wanted = `version of ${address}${constraints && ` that satisfies ${constraints}`}`;
+      throw withheld.find(({ version }) => version === refused)?.refusal ?? this.explainAbsence(wanted, offer);
     });
+  }
+
+  /** Says that a version does not exist only if the list is complete. */
+  private explainAbsence(wanted: string, offer: Offer): LarderError {
+    if (this.mirror.isSealed()) return new NotCachedError(wanted);
+    const omission = findOmission(offer);
+    if (!omission) return new LarderError('NOT_FOUND', `there is no ${wanted}`);
+    return new LarderError('NOT_FOUND', `no ${wanted} is offered now`, { hint: `the list says: ${omission}` });
   }
 
   /** Stores a package, so that its files can be read. @param id the same for all modules that share the package */

@@ -30,6 +30,12 @@ export interface Unseen {
   readonly message: string;
 }
 
+/** Problems without a line in the file come last. */
+const NO_LINE = Number.MAX_SAFE_INTEGER;
+
+/** Where the schema puts a value that stands alone, as in `cooldown: 7d`. */
+const SHORT_FORM_KEYS: readonly unknown[] = ['default', 'host', 'repository', 0];
+
 /**
  * Merges the defaults, the user's file and the environment, in this order.
  * @param onWarning is told what is accepted, but may not do what the user expects
@@ -51,14 +57,18 @@ export function loadSettings(
     const variable = SHORTCUTS[key];
     const line = user?.findLine(path);
     const inFile = line ? `${file}:${line}` : file;
-    return [variable && env[variable] ? variable : inFile, key, message].filter(Boolean).join(': ');
+    return [variable && env[variable] ? variable : inFile, asWritten(path, user?.value).join('.'), message]
+      .filter(Boolean)
+      .join(': ');
   };
-  const problems: string[] = [];
+  const problems: { readonly line: number; readonly text: string }[] = [];
+  const addProblem = (path: readonly PropertyKey[], message: string): number =>
+    problems.push({ line: user?.findLine(path) ?? NO_LINE, text: describe(path, message) });
   // The settings that `normalize` has reported. Later messages about them would only describe their made-up values.
   const reported: (readonly PropertyKey[])[] = [];
   const isReported = (path: readonly PropertyKey[]): boolean =>
     reported.some((start) => start.every((key, index) => key === path[index]));
-  const fail: Report = (path, message) => isReported(path) || problems.push(describe(path, message));
+  const fail: Report = (path, message) => isReported(path) || addProblem(path, message);
   const warn: Report = (path, message) => isReported(path) || onWarning(describe(path, message));
   const skip: Report = (path, message) =>
     isReported(path) || onUnseen?.({ setting: path.join('.'), message: describe(path, message) });
@@ -71,7 +81,7 @@ export function loadSettings(
     env,
     warn,
     fail: (path, message) => {
-      problems.push(describe(path, message));
+      addProblem(path, message);
       reported.push(path);
     },
     skip:
@@ -88,15 +98,18 @@ export function loadSettings(
   });
   for (const issue of error?.issues ?? []) reportIssue(issue, fail);
   if (error && problems.length === 0)
-    problems.push(...error.issues.map(({ path }) => describe(path, 'the check needs this value; set its variable')));
+    for (const { path } of error.issues) addProblem(path, 'the check needs this value; set its variable');
   if (config?.publicUrl) config.modules.hostname ??= new URL(config.publicUrl).host;
   if (config) check(config, { fail, warn, skip });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back; add publicUrl');
   // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.
   if (findPlaceholder(env['LARDER_ADMIN_TOKEN'] ?? ''))
-    problems.push('LARDER_ADMIN_TOKEN: it holds a variable that nothing has replaced; set it to the secret itself');
-  if (!config || problems.length > 0) throw unusable(problems);
+    problems.push({
+      line: NO_LINE,
+      text: 'LARDER_ADMIN_TOKEN: it holds a variable that nothing has replaced; set it to the secret itself',
+    });
+  if (!config || problems.length > 0) throw unusable(problems.sort((a, b) => a.line - b.line).map(({ text }) => text));
 
   removeSecretsFromUrls(config, warn);
   if (config.tls.mode === 'off' && config.publicUrl === null) {
@@ -104,6 +117,14 @@ export function loadSettings(
   }
   addTokens(config, env, onWarning);
   return config;
+}
+
+/** Leaves out the last key of a path if the user has written the short form, which lacks that key. */
+function asWritten(path: readonly PropertyKey[], written: unknown): readonly PropertyKey[] {
+  const parent = path.slice(0, -1);
+  const value = parent.reduce((node, key) => (node as Record<PropertyKey, unknown> | undefined)?.[key], written);
+  const isShort = value !== undefined && typeof value !== 'object' && SHORT_FORM_KEYS.includes(path.at(-1));
+  return isShort ? parent : path;
 }
 
 function read(path: string): YamlFile {

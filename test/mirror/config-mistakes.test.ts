@@ -137,7 +137,8 @@ test.for([
     '1: listen: must be a map; write each setting under it as "NAME: VALUE", with a space after the colon',
   ],
   ['limits:\n  disk: 80', '2: limits.disk: write it like 500GB or 2TiB'],
-  ['cooldown: 1M', '1: cooldown.default: write it like 30s, 5m or 7d'],
+  ['cooldown: 1M', '1: cooldown: write it like 30s, 5m or 7d'],
+  ['cooldown:\n  default: 1M', '2: cooldown.default: write it like 30s, 5m or 7d'],
   ['trustedProxies: 10.0.0.7', '1: trustedProxies: must be a list, such as [a, b]'],
   ['access:\n  tokens:\n    name: ci', '2: access.tokens: must be a list; begin each entry with "- "'],
   [
@@ -291,4 +292,9 @@ test.for([
   const result = await check(text);
   expect(result).toEqual({ exitCode, output: expect.stringContaining(message) });
   expect(result.output).not.toContain('hunter2');
+});
+
+test('mistakes are listed in the order of their lines', async () => {
+  const { output } = await check('cooldown: 7\ncolour: true\nlisten:\n  port: many\n');
+  expect(output.match(/(?<=larder\.yaml:)\d+: [\w.]+/g)).toEqual(['1: cooldown', '2: colour', '4: listen.port']);
 });

@@ -32,3 +32,7 @@ test('doctor lists failures last, each with a fix, and then counts the checks', 
   expect(output).toMatch(/did not answer with versions of terraform; check the URL/);
   expect(summary).toMatch(new RegExp(`^${lines.length} checks: \\d+ ok, .*, ${failed.length} failed$`));
 });
+
+test('the start says that the set-up needs a token', () => {
+  expect(larder.output()).toMatch(/export LARDER_TOKEN first\.\n\ncurl /);
+});

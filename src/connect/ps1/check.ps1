@@ -181,7 +181,9 @@ function Test-Setup {
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if ($WithoutToken.Count -and (-not $HasLogin -or $Token -or $Job -or $Check)) {
     $requests = Format-Indented ($WithoutToken -join "`n")
-    Add-Problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/, or sign in with: tofu login REGISTRY" }).`n$requests"
+    $remedy = "Run the set-up with LARDER_TOKEN$(if ($HasLogin) { ", which you get at $Url/, or sign in with: tofu login REGISTRY" })."
+    if (-not $Token -and -not $Check) { Add-Problem "the mirror serves nobody without a valid token. $remedy" }
+    else { Add-Problem "these requests reached the mirror without a valid token. $remedy`n$requests" }
   }
   if ($Problems.Count -and $Rollback.Count) { Write-Line 'note: with -NoCheck, the set-up keeps its changes despite these problems' }
   if ($Problems.Count) { throw "the check has found problems: $($Problems.Count)" }

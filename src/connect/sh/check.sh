@@ -200,7 +200,9 @@ check() {
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then
-    problem "these requests reached the mirror without a valid token. Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/, or sign in with: tofu login REGISTRY}.$NEWLINE$(indent "$without_token")"
+    remedy="Run the set-up with LARDER_TOKEN${HAS_LOGIN:+, which you get at $URL/, or sign in with: tofu login REGISTRY}."
+    if [ -z "$token" ] && [ "$action" != check ]; then problem "the mirror serves nobody without a valid token. $remedy"
+    else problem "these requests reached the mirror without a valid token. $remedy$NEWLINE$(indent "$without_token")"; fi
   fi
   if [ "$problems" != 0 ]; then
     [ -z "$rollback" ] || say 'note: with --no-check, the set-up keeps its changes despite these problems'

@@ -187,7 +187,7 @@ describe('setup.sh', () => {
     expect(await machine.run('sh ../setup.sh')).toEqual({
       exitCode: 1,
       output: expect.stringMatching(
-        /without a valid token\. Run the set-up with LARDER_TOKEN\.\n {4}tofu's.*problems: 1\n$/s,
+        /without a valid token\. Run the set-up with LARDER_TOKEN\.\n(?!.*'s request).*problems: 1\n$/s,
       ),
     });
     const bare = {
@@ -382,7 +382,7 @@ describe('setup.ps1', () => {
     const machine = create({});
     writeFileSync(join(machine.root, 'setup.ps1'), (await larder.get('/setup.ps1')).body);
     const { output } = await machine.run('try { ../setup.ps1 -Job ../job } catch { "thrown: $_" }');
-    expect(output).toMatch(/Run the set-up with LARDER_TOKEN\.\s+tofu's request.*found problems: 1\s*$/s);
+    expect(output).toMatch(/Run the set-up with LARDER_TOKEN\.(?!.*'s request).*found problems: 1\s*$/s);
   });
 
   test('a dry run, a cut download and a job leave the home alone; -Check names what is wrong', async () => {
