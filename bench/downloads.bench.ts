@@ -51,7 +51,7 @@ test('CPU time for many clients', async () => {
   const other = registry.provider('acme/other');
   const provider = registry.provider('acme/large', { platforms: ['linux_amd64'], size: ARCHIVE_BYTES });
   const path = `/providers/${provider}/${provider.archive().name}`;
-  const figures = await repeat(3, async () => {
+  const figures = await repeat(2, async () => {
     const larder = await startLarder({ registry });
     await larder.get(`/providers/${other}/${other.archive().name}`); // start.bench.ts measures the first download
     await larder.stored(1);

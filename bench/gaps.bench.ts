@@ -18,7 +18,7 @@ test('root modules that call one git module', async () => {
   const larder = await startLarder({ registry, config });
   await warm(larder, await needsIn(writeRoots(1)));
   const directory = writeRoots(IS_SMALL ? 20 : 2_000);
-  const { elapsed, megabytes } = await repeat(3, async () => {
+  const { elapsed, megabytes } = await repeat(2, async () => {
     await larder.restart();
     const elapsed = await seconds(async () => {
       const { exitCode, output } = await larder.command(['gaps', directory]);

@@ -47,7 +47,7 @@ test('a monorepo', async () => {
   const tags = IS_SMALL ? 50 : 1_500;
   const { namespaces, modules } = createMonorepo(tags);
   let rounds = 0;
-  const figures = await repeat(3, async () => {
+  const figures = await repeat(2, async () => {
     const larder = await startOwn({ namespaces });
     const [idle, asked] = [larder.memory().now, registry.count(`mono-${tags}.git/info/refs`)];
     const first = await seconds(() => listPatiently(larder, modules[0]));

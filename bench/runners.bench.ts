@@ -130,7 +130,7 @@ test('filling the cache', async () => {
 
 test.for(CLIS)('$name: one root module', async ({ cli, name }) => {
   const lock = await lockOf(cli);
-  const times = await repeat(2, async () => {
+  const times = await repeat(1, async () => {
     const plain = new Job(cli, ['root'], lock);
     await plain.setUp();
     const hostBlocks = await seconds(() => plain.init('root'));

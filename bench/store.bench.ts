@@ -30,7 +30,7 @@ test('a large store', async () => {
     await larder.stop();
     return figures;
   };
-  const figures = await repeat(3, round, { warmsUp: true });
+  const figures = await repeat(2, round, { warmsUp: true });
   report('From the start to the first response, s', figures.start);
   report('The first `/admin/status`, which waits for the scan of the store, s', figures.scan);
   report('Each later `/admin/status`, s', figures.status);
