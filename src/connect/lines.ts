@@ -39,10 +39,13 @@ if ((Get-FileHash larder-ca.pem).Hash -eq '${authoritySha256}') {
 } else { throw 'larder-ca.pem is not the CA of this mirror' }\n`;
 }
 
-/** Returns the commands that connect a job of any CI system, and install a CLI. */
+/**
+ * Returns the commands that connect a job of any CI system, and install a CLI. If the download or the script fails, the
+ * file `env` is missing, and `set -e` stops the job before `init` can bypass the mirror.
+ */
 export function jobLines(connection: Connection, cli: string): string {
   const line = lineForSh({ ...connection, token: undefined }, 'Linux', '$larder/mirror-ca.pem');
-  return `larder=$(mktemp -d)\n${line} -s -- --job "$larder" --install ${cli}\n. "$larder/env"\n`;
+  return `set -e\nlarder=$(mktemp -d)\n${line} -s -- --job "$larder" --install ${cli}\n. "$larder/env"\n`;
 }
 
 /** Where a company keeps its copy of Larder's repository. */
