@@ -45,6 +45,12 @@ test("names a provider without the platform's h1:, and downloads nothing for a l
   expect(registry.count(provider.archive('2.0.0').name)).toBe(0);
 });
 
+test('warns that init will refuse a provider whose lock file has no hash for the platform', async () => {
+  expect(await linesFor(entry(provider))).toBe(
+    `skip ${provider} 1.0.0 will fail in init: none of its hashes in the lock file is for linux_amd64\nunhashed ${provider} 1.0.0\n`,
+  );
+});
+
 test.for([
   ['a host that is not mirrored', entry('other.test:8443/a/b'), /other\.test:8443\/a\/b 1\.0\.0 is left to init: /],
   ['a host that gets the token', entry('registry.example.test/a/b'), /registry\.example\.test needs your own token/],

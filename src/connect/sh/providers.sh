@@ -151,7 +151,7 @@ create_links() {
 name_slow_roots() {
   if [ -n "$unhashed" ]; then
     files=$(for file in $unhashed; do printf ' %s' "$(quote_for_sh "${file#"$PWD"/}")"; done)
-    say "note: some providers have no h1: hash for $platform in their lock file, so they cannot be linked, and init downloads them as usual. To make init fast, run this and commit the result:
+    say "note: some providers have no h1: hash for $platform in their lock file, so they cannot be linked. To make init fast, run this with an admin token and commit the result:
     larder lock --server $(quote_for_sh "$URL") --fetch --platform $platform$files"
   fi
   [ -z "$units" ] ||

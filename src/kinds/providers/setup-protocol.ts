@@ -41,7 +41,7 @@ export function setupProviders(
     const { entries, problems } = readLockFile(decodeText(req.body ?? Buffer.alloc(0)));
     if (entries.length > MAX_ENTRIES)
       throw new LarderError('INVALID_REQUEST', `the lock file is over the limit of ${MAX_ENTRIES} providers`);
-    const describe = async (entry: LockEntry): Promise<string> => {
+    const describe = async (entry: LockEntry): Promise<string | string[]> => {
       const { provider, version } = entry;
       const skip = (reason: string): string => `skip ${provider} ${version} is left to init: ${reason}`;
       // The script has only the token for the mirror, which must not be forwarded.
@@ -55,16 +55,20 @@ export function setupProviders(
     };
     sendLines(res, [
       ...problems.slice(0, LISTED_PROBLEMS).map(({ line, message }) => `skip line ${line}: ${message}`),
-      ...(await Promise.all(entries.map(describe))),
+      ...(await Promise.all(entries.map(describe))).flat(),
     ]);
   });
 }
 
 /**
- * Returns the line for one provider. Stores its archive first, to learn the `h1:` hash from its bytes. The script names
+ * Returns the lines for one provider. Stores its archive first, to learn the `h1:` hash from its bytes. The script names
  * the unpacked files by that hash, so with the registry's unsigned claim one provider could take the place of another.
  */
-async function describeEntry(entry: LockEntry, platform: Platform, mirrored: MirroredProvider): Promise<string> {
+async function describeEntry(
+  entry: LockEntry,
+  platform: Platform,
+  mirrored: MirroredProvider,
+): Promise<string | string[]> {
   const { provider, version, hashes } = entry;
   await mirrored.confirmAccess();
   const release = await mirrored.release(version, platform); // applies the rules, blocks and the cooldown
@@ -78,7 +82,13 @@ async function describeEntry(entry: LockEntry, platform: Platform, mirrored: Mir
   const published = release.value.packages[platform]?.h1 ?? h1;
   if (published !== h1)
     throw new LarderError('INTEGRITY', `its registry publishes the hash ${published}, but its archive has ${h1}`);
-  if (!hashes.includes(h1)) return unhashed;
+  if (!hashes.includes(h1)) {
+    if (hashes.includes(`zh:${archive.sha256}`)) return unhashed;
+    return [
+      `skip ${provider} ${version} will fail in init: none of its hashes in the lock file is for ${platform}`,
+      unhashed,
+    ];
+  }
 
   const digest = Buffer.from(h1.slice('h1:'.length), 'base64').toString('hex');
   const url = encodeURI(`/providers/${provider}/${archiveName({ program: provider, version, build: platform })}`);
