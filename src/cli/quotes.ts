@@ -8,10 +8,10 @@ import { printError } from './print.ts';
 /** A version, or the start of constraints. An IP address has four parts. */
 const VERSION = /^(?:[<>=!~]|v?\d+(?:\.\d+)?$|v?\d+\.\d+\.\d+(?:$|[-+]))/;
 
-/** The other commands accept a pattern for any hostname, and scripts rely on their exit codes. */
-const REFUSING_COMMANDS = ['block', 'unblock', 'allow'];
+/** These would act on all versions. The other commands only warn, because scripts rely on their exit codes. */
+const REFUSING_COMMANDS = ['block', 'unblock', 'allow', 'purge'];
 
-/** Warns of a version that follows a pattern as an argument of its own. @throws INVALID_ADDRESS for a rule */
+/** Warns of a version that follows a pattern as an argument of its own. @throws INVALID_ADDRESS */
 export function checkQuotes(command: Command): void {
   const start = command.registeredArguments.findIndex((argument) => argument.name() === 'patterns');
   const patterns = start < 0 ? [] : command.args.slice(start);

@@ -80,6 +80,13 @@ test.for([
   });
 });
 
+test('purge refuses a version range outside the quotes, instead of removing all versions', async () => {
+  expect(await larder.command(['purge', 'hashicorp/aws', '5.1'])).toEqual({
+    exitCode: 2,
+    output: expect.stringContaining("put them in quotes: 'hashicorp/aws 5.1'"),
+  });
+});
+
 test.for([
   ['check', 'serve --check'],
   ['config check', 'serve --check'],
