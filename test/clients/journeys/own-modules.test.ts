@@ -13,7 +13,8 @@ test('a range picks the newest tag, and a new one after the refresh request', as
 
   release('1.2.0');
   const [create, request] = readRecipe('Release', { 'larder.corp.example': larder.name });
-  const env = { LARDER_TOKEN: (await larder.command(create.trim().split(' ').slice(1))).output.trim() };
+  const created = await larder.command(create.trim().split(' ').slice(1));
+  const env = { LARDER_TOKEN: /^larder_\S+/m.exec(created.output)?.[0] };
   await run(['sh', '-c', request], directories[0], larder.name, { env });
   expect(await install(CLIS.at(-1), directories.at(-1))).toBe('network 1.2.0, queue 1.1.0');
   expect(await larder.command(['refresh', 'infra/queue/aws'], larder.url, env)).toMatchObject({ exitCode: 0 });
