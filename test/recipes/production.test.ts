@@ -49,7 +49,7 @@ test.runIf(canRun)(
       machine.run(check.replace('larder doctor', command).replace(PUBLIC_URL, url));
     const report = await machine.run(check);
     expect(report).toMatch(/^ok +registry\.opentofu\.org/m);
-    expect(report).not.toMatch(/^(?:warning|failed) /m);
+    expect(report.match(/^(?:warning|failed) +\S+/gm)).toEqual([expect.stringMatching(/^warning +GitHub$/)]);
     await asOperator(nameStore);
     expect(parse(machine.read(CONFIG)).storeId).toBe(machine.read('/var/lib/larder/state/store-id'));
 

@@ -23,7 +23,10 @@ test.for([
   ['the template', gitlabInclude(closed, 'tofu@1.11.5')],
   ['any other job', jobLines(closed, 'tofu@1.11.5')],
   ['host blocks', snippets.hostBlocks(open)],
-  ['network_mirror', snippets.networkMirror({ ...open, registries: ['registry.opentofu.org', 'registry.terraform.io'] })],
+  [
+    'network_mirror',
+    snippets.networkMirror({ ...open, registries: ['registry.opentofu.org', 'registry.terraform.io'] }),
+  ],
   ['oci_mirror', snippets.ociMirror(open)],
   ['git', snippets.gitConfig(closed)],
   ["Terragrunt's variable", snippets.terragrunt(closed)],

@@ -78,10 +78,10 @@ describe('templates', () => {
   });
 
   test.for([
-    ['{name}.corp.example/a/{system}', 'repository: write it like'],
-    ['https://me:secret@git.corp.example/{system}-{name}', 'repository: write it like'],
+    ['{name}.corp.example/a/{system}', 'namespaces.platform: write it like'],
+    ['https://me:secret@git.corp.example/{system}-{name}', 'namespaces.platform: write it like'],
     ['git@git.corp.example:a/{system}-{name}.git', 'logins and ssh keys belong under git'],
-    ['http://git.corp.example/{system}-{name}', 'repository: write it like'],
+    ['http://git.corp.example/{system}-{name}', 'namespaces.platform: write it like'],
     ['git.corp.example/{provider}-{name}', 'its only placeholders are {name}, {system}'],
     ['git.corp.example/{system}{name}', 'put a separator'],
     ['git.corp.example/{name}', 'system: no template has {system}'],
