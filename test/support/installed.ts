@@ -29,5 +29,6 @@ export async function expectToServe(main: string): Promise<void> {
     modules,
   });
   expect(exitCode, output + larder.output()).toBe(0);
-  for (const path of ['/application.js', '/manual/docs/clients.md']) expect((await larder.get(path)).status).toBe(200);
+  for (const path of ['/application.js', '/manual/docs/clients.md', '/manual/SECURITY.md'])
+    expect((await larder.get(path)).status).toBe(200);
 }

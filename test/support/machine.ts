@@ -62,8 +62,8 @@ export async function startMachine(): Promise<Machine> {
   return machine;
 }
 
-/** Creates the group below our own that the machine's systemd manages. */
-function createControlGroup(name: string): string {
+/** Creates a control group below our own, which a machine's systemd or a container engine may manage. */
+export function createControlGroup(name: string): string {
   const [, hierarchy = ''] = /^\S+ (\S+) cgroup2 /m.exec(readFileSync('/proc/mounts', 'utf8')) ?? [];
   const [, own = ''] = /^0::(.*)/m.exec(readFileSync('/proc/self/cgroup', 'utf8')) ?? [];
   const group = join(hierarchy, own, name);

@@ -4,6 +4,7 @@ const conda = (name: string): string => `micromamba install -c conda-forge ${nam
 /** What the tests in `clients/` and `recipes/` run besides Node.js and git, each with the command that installs it. */
 export const PROGRAMS = {
   actionlint: conda('actionlint'),
+  buildah: apt('buildah'),
   busybox: apt('busybox'),
   bzip2: apt('bzip2'),
   chromium: apt('chromium'),
@@ -11,6 +12,7 @@ export const PROGRAMS = {
   dash: apt('dash'),
   'dbus-daemon': apt('dbus'),
   'docker-compose': conda('docker-compose'),
+  'docker-registry': apt('docker-registry'),
   etcd: conda('etcd'),
   fish: apt('fish'),
   'git-lfs': apt('git-lfs'),
@@ -22,9 +24,11 @@ export const PROGRAMS = {
   kubectl: conda('kubernetes-client'),
   minio: conda('minio-server'),
   mise: conda('mise'),
+  mmdebstrap: apt('mmdebstrap'),
   nginx: apt('nginx-light'),
   openssl: apt('openssl'),
   'original-awk': apt('original-awk'),
+  podman: apt('podman runc netavark aardvark-dns iptables'),
   promtool: apt('prometheus'),
   pwsh: conda('powershell'),
   'redis-server': apt('redis-server'),
