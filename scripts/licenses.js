@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const LICENSES_FILE = 'dist/THIRD-PARTY-LICENSES.txt';
-/** The same packages without their license texts. The release reads it to make the SBOM. */
+/** The same packages as a list of `NAME@VERSION`. The release reads it to make the SBOM. */
 export const PACKAGES_FILE = 'dist/third-party.json';
 
 const INTRODUCTION = `Larder is licensed under Apache-2.0 (see LICENSE). It ships with the packages below, either compiled
@@ -18,12 +18,13 @@ const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 export function writeLicenses(metafiles) {
   const directories = [...metafiles.flatMap(findCompiledPackages), ...findRuntimePackages()];
   const byId = new Map([...new Set(directories)].map(readPackage).map((entry) => [entry.id, entry]));
-  const packages = [...byId.keys()].sort().map((id) => byId.get(id));
+  const ids = [...byId.keys()].sort();
+  const packages = ids.map((id) => byId.get(id));
 
   const headings = packages.map(({ id, license }) => `${id} (${license})`);
   const sections = packages.map(({ text }, index) => `${'='.repeat(80)}\n${headings[index]}\n\n${text}`);
   writeFileSync(LICENSES_FILE, `${[INTRODUCTION, headings.join('\n'), ...sections].join('\n\n')}\n`);
-  writeFileSync(PACKAGES_FILE, JSON.stringify(Object.fromEntries(packages.map(({ id, license }) => [id, license]))));
+  writeFileSync(PACKAGES_FILE, JSON.stringify(ids));
 }
 
 /** Returns the directory of the package of each file that esbuild has read. */

@@ -46,10 +46,8 @@ async function release({ builder = BUILDERS.find(isInstalled), ca = env.NODE_EXT
   fs.rmSync(OUTPUT, { recursive: true, force: true });
   fs.mkdirSync(OUTPUT);
   await makeChart(); // first, because helm gives it the file name that the npm package has
-  // Both builds run to their end, so that none is left running when the other fails.
-  const builds = await Promise.allSettled([makePackage(), makeImage(builder, ca)]);
-  const failed = builds.find(({ status }) => status === 'rejected');
-  if (failed) throw failed.reason;
+  await makePackage();
+  await makeImage(builder, ca);
   await writeChecksums();
 
   console.log(`\nLarder ${version} is in ${OUTPUT}/:`);
@@ -89,6 +87,8 @@ async function makeImage(builder, ca) {
   // With its full name, the image loads as larder:VERSION, whichever program has built it.
   const image = `docker.io/library/larder:${version}`;
   const archive = join(OUTPUT, `larder-image-${version}.tar`);
+  // apt reads only the lowercase names.
+  for (const name of PROXY_VARIABLES) if (env[name]) env[name.toLowerCase()] ||= env[name];
   // Each argument takes its value from the environment, so that a proxy's password is not on the command line.
   const variables = ['NODE_IMAGE', 'NPM_CONFIG_REGISTRY', ...PROXY_VARIABLES].filter((name) => env[name]);
   await run(builder, [

@@ -10,7 +10,7 @@ import { PACKAGES_FILE } from './licenses.js';
 export function createSbom() {
   const args = ['sbom', '--sbom-format', 'cyclonedx', '--sbom-type', 'application', '--package-lock-only'];
   const sbom = JSON.parse(execFileSync('npm', args, { maxBuffer: Infinity, timeout: 300_000 }));
-  const shipped = Object.keys(JSON.parse(readFileSync(PACKAGES_FILE, 'utf8')));
+  const shipped = JSON.parse(readFileSync(PACKAGES_FILE, 'utf8'));
 
   const locked = new Map(sbom.components.map((component) => [component['bom-ref'], component]));
   const unknown = shipped.filter((id) => !locked.has(id));

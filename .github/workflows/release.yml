@@ -19,12 +19,12 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
-      - run: npm ci --no-audit --no-fund
+      - run: npm ci --ignore-scripts --no-audit --no-fund
       - run: npm run release -- --tag "$GITHUB_REF_NAME"
       - name: Start the image once
         run: |
           docker run --detach --publish 127.0.0.1:8443:8443 "larder:${GITHUB_REF_NAME#v}"
-          curl --fail --insecure --retry 30 --retry-delay 1 --retry-all-errors https://127.0.0.1:8443/readyz
+          curl --fail --insecure --max-time 5 --retry 30 --retry-delay 1 --retry-all-errors https://127.0.0.1:8443/readyz
       - name: Create a draft release
         run: gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes 'See CHANGELOG.md for the changes.'
         env:
