@@ -196,8 +196,8 @@ tools:
 # Who may use the mirror. If you give the role `admin` to no token and no sign-in rule, Larder creates an admin token at
 # its first start, and keeps it in `state/admin-token` in the store. See docs/access.md.
 access:
-  # `read` lets clients download without a token. With `none`, every request needs a token, except for `/healthz`,
-  # `/readyz` and `/metrics`.
+  # `read` lets clients download without a token. With `none`, all content needs a token. The health checks, `/metrics`
+  # and the files that set a client up never need one.
   anonymous: read
   # Static tokens. The variable `LARDER_ADMIN_TOKEN` adds one with the roles `read` and `admin`.
   tokens: []
@@ -253,7 +253,7 @@ access:
     # How long a download link is valid. The CLIs send no token with downloads, so clients with a token get signed links.
     lifetime: 15m
   jobTokens:
-    # `setup.sh` exchanges a CI job's OIDC token for a read-only token. This sets how long that token is valid.
+    # `setup.sh` exchanges a CI job's OIDC token for a job token. This sets how long the job token is valid.
     lifetime: 6h
 
 # How long Larder serves a cached response before it checks the upstream again. See docs/caching.md.
