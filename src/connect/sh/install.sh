@@ -5,7 +5,10 @@ print_platform() {
   printf '%s_%s' "$system" "$processor"
 }
 
-print_sha256() { if has sha256sum; then sha256sum; else shasum -a 256; fi <"$1" | cut -d' ' -f1; }
+# OpenSSL goes first: it uses the processor's SHA instructions, and hashes a large provider several times faster.
+print_sha256() {
+  { openssl dgst -sha256 -r <"$1" 2>/dev/null || if has sha256sum; then sha256sum; else shasum -a 256; fi <"$1"; } | cut -d' ' -f1
+}
 
 # These two set $located to VERSION SHA256 URL_PATH. Arguments: the name or address, and the version.
 locate_cli() {
@@ -41,7 +44,7 @@ find_member() {
 unpack_zip() {
   if has unzip; then unzip -q "$1" -d "$2"
   elif has busybox; then busybox unzip -q "$1" -d "$2"
-  elif has python3; then python3 -m zipfile -e "$1" "$2"
+  elif has python3; then python3 -I -m zipfile -e "$1" "$2" # -I: import nothing from the working directory
   else say 'unpacking a zip needs unzip, busybox or python3'; return 1; fi >&2
 }
 
