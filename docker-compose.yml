@@ -1,4 +1,4 @@
-# For a first try: `docker compose up` runs Larder on https://localhost:8443, with Redis. For production, use deploy/compose.yaml.
+# For a first try: `docker compose up` runs Larder with Redis, on port 8443 of all interfaces. For production, use deploy/compose.yaml.
 # To trust Larder's certificate, get its CA with `docker compose cp larder:/data/tls/ca.pem .`
 # docs/installing.md explains the variables, all of which are optional.
 x-proxy: &proxy

@@ -33,7 +33,9 @@ const provider = registry.provider('hashicorp/aws', {
   ...content,
 });
 const archive = provider.archive();
-const larder = await startLarder({ registry });
+// Only the two default registries, because the check of setup.sh runs each CLI for each registry.
+const hosts = { 'registry.example.test': undefined, [registry.host]: undefined };
+const larder = await startLarder({ registry, config: { upstreams: { hosts } } });
 const ca = join(inject('identity'), 'ca.pem');
 const commonVariables = {
   PATH: process.env['PATH'],

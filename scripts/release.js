@@ -118,8 +118,10 @@ function isInstalled(program) {
 }
 
 async function run(program, args) {
-  const [status, signal] = await once(spawn(program, args, { stdio: 'inherit', timeout: STEP_TIMEOUT }), 'exit');
+  const child = spawn(program, args, { stdio: 'inherit', timeout: STEP_TIMEOUT });
+  const [status, signal] = await once(child, 'exit');
   if (status === 0) return;
+  if (child.killed) throw new Error(`${program} ${args[0]} did not finish in ${STEP_TIMEOUT / 60_000} minutes.`);
   const reason = signal ?? `exit code ${status}`;
   throw new Error(`${program} ${args[0]} failed (${reason}). Its output is above. For options, add -- --help.`);
 }
