@@ -7,7 +7,7 @@ import { SHORTCUTS } from './environment.ts';
 import type { Config } from './schema.ts';
 
 const TLS = {
-  selfsigned: 'HTTPS with a self-signed certificate',
+  selfsigned: 'HTTPS with a certificate from its own CA',
   files: 'HTTPS with your certificate',
   off: 'plain HTTP',
 };

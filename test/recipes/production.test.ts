@@ -69,7 +69,8 @@ test.runIf(canRun)(
 
     // Single sign-on.
     await addSignIn(machine);
-    await machine.run('larder serve --check --config /etc/larder/larder.yaml && systemctl restart larder');
+    await machine.run(`LARDER_DATA=/var/lib/larder larder serve --check --config ${CONFIG}`);
+    await machine.run('systemctl restart larder');
     await waitForService(machine);
     await connect(machine, '/home/first', script.text, PUBLIC_URL);
     await company.init('/home/first');
