@@ -31,6 +31,7 @@ export const PROGRAMS = {
   podman: apt('podman runc netavark aardvark-dns iptables'),
   promtool: apt('prometheus'),
   pwsh: conda('powershell'),
+  python3: apt('python3'),
   'redis-server': apt('redis-server'),
   renovate: 'npm install --global renovate',
   shellcheck: apt('shellcheck'),

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -271,25 +272,41 @@ test("GitLab's template connects the job's script, also after the ID token has e
   expect([installedIn(join(machine.project, 'second')), takeLeaks()]).toEqual([EVERYTHING, []]);
 });
 
+const BASIC_PROGRAMS = [
+  'bash',
+  'sh',
+  'curl',
+  'cat',
+  'sed',
+  'tr',
+  'cut',
+  'sort',
+  'uname',
+  'mktemp',
+  'mkdir',
+  'rm',
+  'mv',
+  'chmod',
+  'sha256sum',
+];
+
+testWith('curl', 'python3')(
+  'a job can install with Python and a broken openssl, and runs no file of the project',
+  async () => {
+    // python3 on the PATH may be the script of a version manager, which needs more programs than this machine has.
+    const python = execFileSync('python3', ['-c', 'import sys; print(sys.executable)'], { encoding: 'utf8' }).trim();
+    // -S skips the start-up hooks of installed packages, which may import the real zipfile first and so hide the fault.
+    const PATH = createPath(BASIC_PROGRAMS, { python3: `exec ${python} -S "$@"`, openssl: 'exit 1' });
+    const machine = createMachine({}, { PATH, LARDER_TOKEN: TOKEN });
+    writeFiles(machine.project, { 'zipfile.py': 'raise SystemExit("the project has replaced zipfile")' });
+    const { exitCode, output } = await machine.run(`${jobLines(connection, 'terraform@1.11.4 --no-check')}terraform`);
+    expect(exitCode, output).toBe(0);
+    expect(output).toMatch(/^terraform 1\.11\.4$/m);
+  },
+);
+
 test("any other job installs a CLI with BusyBox's unzip, and gets the variables printed", async () => {
-  const programs = [
-    'bash',
-    'sh',
-    'curl',
-    'busybox',
-    'cat',
-    'sed',
-    'tr',
-    'cut',
-    'sort',
-    'uname',
-    'mktemp',
-    'mkdir',
-    'rm',
-    'mv',
-    'chmod',
-    'sha256sum',
-  ];
+  const programs = [...BASIC_PROGRAMS, 'busybox'];
   const machine = createMachine({}, { PATH: createPath(programs), LARDER_TOKEN: TOKEN });
   const { exitCode, output } = await machine.run(`${jobLines(connection, 'terraform@1.11.4 --no-check')}terraform`);
   expect([exitCode, output]).toEqual([
