@@ -13,6 +13,7 @@ import { clientOf, tokenIn } from './access.ts';
 import type { Audit } from './audit.ts';
 import { findDoor } from './door.ts';
 import type { Rendered } from './rendered.ts';
+import { isOpenTofuBefore112 } from './user-agent.ts';
 
 /** So that the store learns that a small file is still in use. */
 const LONGEST_MS = 600_000;
@@ -42,7 +43,7 @@ interface Entry {
  * client, asks the policy once for each client, and sends; it needs no router, and the store only to replace an expired listing.
  */
 export class AnswerCache {
-  /** By URL. An answer that is for one client only has the client's ID before it. */
+  /** By `keyOf`. An answer that is for one client only has the client's ID before it. */
   private readonly entries = new LRUCache<string, Entry>({
     maxSize: 32 * 1024 * 1024,
     sizeCalculation: ({ rendered }, key) => rendered.bytes.length + key.length + 8_192, // for its other forms
@@ -66,14 +67,15 @@ export class AnswerCache {
     if (!mirrored || hasTicket) return;
     const { subject, validity, upstream, countUses } = mirrored;
     const { originalUrl: url, headers } = res.req;
+    const key = keyOf(res.req, url);
     const isDownload = kind === 'download';
     const isPersonal = hasLinks || isDownload || upstream.forwardsToken;
     validity.until(Date.now() + LONGEST_MS);
     const metrics = { door: findDoor(res.app.locals.doors, url).label, outcome: outcomeOf(res), answers: 0, bytes: 0 };
     const allowed = new WeakSet<Client>();
     const entry = { rendered, subject, validity, allowed, host: headers.host, isDownload, countUses, ...metrics };
-    this.entries.delete(url);
-    this.entries.set(isPersonal ? `${id} ${url}` : url, entry);
+    this.entries.delete(key);
+    this.entries.set(isPersonal ? `${id} ${key}` : key, entry);
   }
 
   /**
@@ -83,7 +85,8 @@ export class AnswerCache {
   answer(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
     const { method, url = '', headers } = req;
     const client = method === 'GET' && !headers.range ? this.clients.recall(tokenIn(req)) : undefined;
-    const entry = client && (this.entries.get(url) ?? this.entries.get(`${client.id} ${url}`));
+    const key = keyOf(req, url);
+    const entry = client && (this.entries.get(key) ?? this.entries.get(`${client.id} ${key}`));
     if (!client || !entry || entry.host !== headers.host || !this.isAllowed(client, entry)) route(req, res);
     else if (entry.validity.holds()) this.send(req, res, client, entry);
     else if (!mayRenew) route(req, res);
@@ -124,4 +127,8 @@ export class AnswerCache {
     }
     this.uncounted.clear();
   }
+}
+
+function keyOf(req: IncomingMessage, url: string): string {
+  return isOpenTofuBefore112(req) ? `${url} for OpenTofu before 1.12` : url;
 }

@@ -17,6 +17,7 @@ interface Encoded {
 /** An answer that is ready to be sent. A document also has a gzip form, which is made when it is first needed. */
 export class Rendered {
   private readonly plain: Encoded;
+  private readonly isCompressible: boolean;
   private compressed: Encoded | undefined;
 
   /** @param headers with names in lower case */
@@ -24,8 +25,9 @@ export class Rendered {
     headers: OutgoingHttpHeaders,
     readonly bytes: Buffer,
   ) {
-    const varies = headers['content-type'] === 'application/json' && bytes.length >= COMPRESSED_FROM_BYTES;
-    this.plain = encode({ ...headers, ...(varies && { vary: 'Accept-Encoding' }) }, bytes);
+    this.isCompressible = headers['content-type'] === 'application/json' && bytes.length >= COMPRESSED_FROM_BYTES;
+    const vary = headers.vary ? `${headers.vary}, Accept-Encoding` : 'Accept-Encoding';
+    this.plain = encode({ ...headers, ...(this.isCompressible && { vary }) }, bytes);
   }
 
   /** Sends the answer, or 304 to a client that has it. Returns the size of what was sent in bytes. */
@@ -41,7 +43,7 @@ export class Rendered {
 
   private choose(accepted: string): Encoded {
     const { headers } = this.plain;
-    if (!headers.vary || !ACCEPTS_GZIP.test(accepted)) return this.plain;
+    if (!this.isCompressible || !ACCEPTS_GZIP.test(accepted)) return this.plain;
     this.compressed ??= encode(
       { ...headers, 'content-encoding': 'gzip', etag: `W/${headers.etag}` },
       gzipSync(this.bytes),

@@ -56,3 +56,29 @@ test('after a pause, an answer is rendered again only if its directory has chang
   expect(await get(changed)).not.toContain('h1:');
   expect(await countLookups()).not.toEqual(lookups);
 });
+
+test('only OpenTofu before 1.12 gets a version without h1:, whoever has asked before', async () => {
+  const larder = await startInProcess({ registry });
+  const provider = registry.provider('acme/hashed', { platforms: ['linux_amd64'] });
+  const get = (agent: string, headers = {}) =>
+    larder.get(`/providers/${provider}/1.0.0.json`, { headers: { 'user-agent': agent, ...headers } });
+  const hashesFor = async (agent: string) => (await get(agent)).json().archives.linux_amd64.hashes;
+  await larder.get(`/providers/${provider}/${provider.archive().name}`);
+  await expect.poll(() => hashesFor('curl')).toHaveLength(2);
+
+  const [zh, h1] = await hashesFor('curl');
+  for (const older of ['OpenTofu/1.11.5', 'OpenTofu/1.6.0-rc1', 'OpenTofu/1.10.7 appended/1.0'])
+    for (const other of ['OpenTofu/1.12.0-beta1', 'OpenTofu/1.110.0', 'OpenTofu/2.1.0', 'Terraform/1.9.0', ''])
+      expect([await hashesFor(older), await hashesFor(other)]).toEqual([[zh], [zh, h1]]);
+
+  const { headers } = await get('OpenTofu/1.11.5', { 'accept-encoding': 'gzip' });
+  expect([headers.vary, headers['content-encoding']]).toEqual(['User-Agent', undefined]);
+  expect((await get('OpenTofu/1.11.5', { 'if-none-match': headers.etag })).status).toBe(304);
+  expect((await get('OpenTofu/1.12.6', { 'if-none-match': headers.etag })).status).toBe(200);
+
+  const platforms = ['linux', 'darwin', 'windows'].flatMap((os) => [`${os}_amd64`, `${os}_arm64`, `${os}_386`]);
+  const withManyPlatforms = registry.provider('acme/wide', { platforms });
+  expect((await larder.get(`/providers/${withManyPlatforms}/1.0.0.json`)).headers.vary).toBe(
+    'User-Agent, Accept-Encoding',
+  );
+});

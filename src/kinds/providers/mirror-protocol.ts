@@ -5,6 +5,7 @@ import { hasCode } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
+import { isOpenTofuBefore112 } from '../../http/user-agent.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
 import { zipHashFirst } from './release.ts';
@@ -25,11 +26,13 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   router.get<ProviderParams & WithVersion>('/:version.json', async (req, res) => {
     const program = programIn(req.params);
     const version = parseVersion(req.params.version);
+    const list = isOpenTofuBefore112(req) ? zipHashOnly : zipHashFirst;
+    res.vary('User-Agent');
     try {
       const { value, stale } = await (await open(res, program)).hashes(version);
       const archives = Object.entries(value).map(async ([build, hashes]) => {
         const path = `/providers/${program}/${archiveName({ program, version, build })}`;
-        return [build, { url: `../../../..${await access.link(res, path)}`, hashes: zipHashFirst(hashes) }];
+        return [build, { url: `../../../..${await access.link(res, path)}`, hashes: list(hashes) }];
       });
       sendJson(req, res, { archives: Object.fromEntries(await Promise.all(archives)) }, stale);
     } catch (error) {
@@ -45,4 +48,12 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   });
 
   return router;
+}
+
+/**
+ * Leaves the `h1:` out of the hashes of an archive, which always have a `zh:`. OpenTofu inflates the whole archive to
+ * check a listed `h1:`. Before 1.12 it gains nothing by that, because it computes the `h1:` of a lock file itself.
+ */
+function zipHashOnly(hashes: readonly string[]): string[] {
+  return hashes.filter((hash) => hash.startsWith('zh:'));
 }
