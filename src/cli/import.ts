@@ -1,3 +1,4 @@
+import type { Status } from '../doctor/status.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import { listPromised } from '../kinds/providers/transfer.ts';
@@ -12,6 +13,9 @@ import { hasStored, serverCommand } from './command.ts';
 import { upgradeManifest } from './export-format-1.ts';
 import { completeBlocks, importBlocks } from './import-blocks.ts';
 import { type BlockPreview, previewBlocks } from './import-preview.ts';
+
+const EVICTION_NOTE =
+  'limits.disk also evicts imported files, unless the mirror is sealed; keep what no upstream has with larder pin PATTERN';
 
 interface ImportOptions {
   readonly sha256?: string;
@@ -32,7 +36,11 @@ export const importCommand = serverCommand<ImportOptions, ExportReader>(
     // First, because a version whose block has been lifted may come with the same export.
     let blocks = await importBlocks(server, reader.manifest, options.dryRun);
     const preview = options.dryRun && (await previewBlocks(server, blocks.changes));
-    const items = await new Import(server, reader, options, preview).run();
+    const task = new Import(server, reader, options, preview);
+    const items = await task.run();
+    const notes = [...task.importer.notes];
+    const status = hasStored(items) ? await server.json<Status>('/admin/status').catch(() => undefined) : undefined;
+    if (status?.stored.limit) notes.push(EVICTION_NOTE);
     if (!options.dryRun) blocks = await completeBlocks(server, reader.manifest, blocks);
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });
@@ -40,9 +48,9 @@ export const importCommand = serverCommand<ImportOptions, ExportReader>(
     const report = reportCarried('import', items, blocks.problems, options.dryRun);
     return {
       ...report,
-      value: { ...(report.value as object), blocks: blocks.changes },
+      value: { ...(report.value as object), blocks: blocks.changes, notes },
       rows: [...blocks.rows, ...report.rows],
-      notes: [...blocks.notes, ...(blocks.leftOut ?? [])],
+      notes: [...blocks.notes, ...(blocks.leftOut ?? []), ...notes],
       isChanged: !options.dryRun && (hasStored(items) || blocks.rows.length > 0),
     };
   },
@@ -69,7 +77,7 @@ function holdsNothing(directory: string): LarderError {
 /** One run of `import`. */
 class Import {
   private readonly items: ItemProgress[] = [];
-  private readonly importer: Importer;
+  readonly importer: Importer;
 
   constructor(
     server: Server,

@@ -242,7 +242,7 @@ export class Browse {
       const refusal = this.policy.refusal(OPERATOR, { ...subject, version });
       return refusal ? { version, refusal } : [];
     });
-    return { rows: toRows({ versions: [], warnings: [], withheld }, stored), warnings: [warning], isStale: true };
+    return { rows: toRows({ versions: [], withheld }, stored), warnings: [warning], isStale: true };
   }
 
   /**

@@ -29,7 +29,10 @@ export type VersionRow = Infer<typeof versionRowSchema>;
 type AtRegistry = NonNullable<VersionRow['registries']>[number];
 
 /** Joins the offered, the cached and the withheld versions of one address, the newest first. */
-export function toRows({ versions, withheld }: Offer, stored: readonly InventoryEntry[]): VersionRow[] {
+export function toRows(
+  { versions, withheld }: Pick<Offer, 'versions' | 'withheld'>,
+  stored: readonly InventoryEntry[],
+): VersionRow[] {
   const rows = new Map<Version, VersionRow>(versions.map(({ version }) => [version, { version }]));
   for (const { version, platforms, bytes, pinned, withdrawn } of stored) {
     rows.set(version, { version, stored: { platforms, bytes, pinned, withdrawn } });

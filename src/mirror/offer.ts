@@ -15,6 +15,9 @@ const OUTAGE_WARNING = 'Not stored, and left out while';
 /** The versions that a client is told about, and those that the policy refuses. */
 export interface Offer extends VersionList {
   readonly withheld: readonly Withheld[];
+  readonly stored: readonly ListedVersion[];
+  /** The stored versions that are offered without the origin, because it does not list them or the mirror is sealed. */
+  readonly unlisted: readonly Version[];
   /** Why versions are held back although they may be old enough. */
   readonly missingDates?: LarderError | undefined;
 }
@@ -40,6 +43,7 @@ export function makeOffer(
 ): Offer & News {
   const { since, missingDates } = ages;
   const versions = new Map((isSealed ? [] : list.versions).map((listed) => [listed.version, listed]));
+  const unlisted = stored.map(({ version }) => version).filter((version) => !versions.has(version));
   for (const entry of stored) {
     const listed = versions.get(entry.version) ?? entry;
     const platforms = new Set([...listed.platforms, ...entry.platforms]);
@@ -70,7 +74,7 @@ export function makeOffer(
   if (isSealed) warnings.push(SEALED_WARNING);
   else withheld.push(...readWithheld(rules.subject.address, list).filter(({ version }) => !versions.has(version)));
   const { withdrawn } = list;
-  return { versions: [...versions.values()], warnings, withdrawn, withheld, missingDates, stored, newcomers };
+  return { versions: [...versions.values()], warnings, withdrawn, withheld, unlisted, missingDates, stored, newcomers };
 }
 
 /** Whether a list is that of another Larder, which says that it has left out versions that its origin has. */

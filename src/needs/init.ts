@@ -30,7 +30,7 @@ export interface InitContext {
   /** The registries behind the hostnames that lead to the mirror. The empty name is that of `tfr:///`. */
   readonly registriesByName: ReadonlyMap<string, string>;
   readonly ownNamespaces: OwnNamespaces;
-  /** Whether the hashes in lock files are compared with those of the stored archives. */
+  /** Whether stored archives are checked as `init` does: against the hashes in lock files, and for a signed SHA256SUMS. */
   readonly comparesHashes: boolean;
   /** Collects the directories of the modules that any run has read. */
   readonly reached: Set<string>;
@@ -154,7 +154,7 @@ export class Init {
   }
 
   private async addArchives(provider: Program, constraints: string[]): Promise<void> {
-    const { findings, parser, resolver } = this.context;
+    const { findings, parser, resolver, comparesHashes } = this.context;
     await parser.pause();
     this.recorded?.providers.push({ source: `${provider}`, constraints: constraints.join(', ') });
     const { version } = this.providers.locked.get(`${provider}`) ?? {};
@@ -164,7 +164,7 @@ export class Init {
         hint,
       });
     }
-    for (const item of await resolver.archives(provider, constraints)) findings.add(item, this.root);
+    for (const item of await resolver.archives(provider, constraints, comparesHashes)) findings.add(item, this.root);
   }
 
   /** Collects the needs of a module, and of all modules that it calls. */

@@ -2,8 +2,10 @@ import type { Module, Platform } from '../address/address.ts';
 import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
 import { Tool } from '../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../address/version.ts';
+import type { Answer } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
+import { NO_CHECKSUMS, NO_CHECKSUMS_HINT } from '../kinds/providers/signed-checksums.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { Download } from '../mirror/download.ts';
 import { findOmission, type Offer } from '../mirror/offer.ts';
@@ -47,8 +49,9 @@ export class NotCachedError extends LarderError {
 
 /** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
 export class Resolver {
-  private readonly offers = new Map<string, Promise<{ value: Offer }>>();
+  private readonly offers = new Map<string, Promise<Answer<Offer>>>();
   private readonly choices = new Map<string, Promise<Version>>();
+  private readonly withoutChecksums = new Map<string, Promise<Version[]>>();
   private readonly hashes = new Map<string, Promise<Hashes>>();
   private readonly packages = new Map<string, Promise<Package>>();
   /** The files of each package. Several modules may share a package. */
@@ -64,22 +67,34 @@ export class Resolver {
     private readonly store: StoreItem = (_item, download) => download.store(),
   ) {}
 
-  /** Returns the archive of a provider or a CLI for each platform. @throws why no version can be chosen */
-  async archives(provider: Program, constraints: readonly string[]): Promise<Item[]> {
+  /**
+   * Returns the archive of a provider or a CLI for each platform. If clients with `host` blocks cannot install the chosen
+   * version, adds the one that they choose instead.
+   * @param needsChecksums whether it is a gap when those clients have no version at all
+   * @throws why no version can be chosen
+   */
+  async archives(provider: Program, constraints: readonly string[], needsChecksums = false): Promise<Item[]> {
     // An opened provider has the deadline of one client's request, so it is opened again for each question.
     const open = () => this.mirror.openProvider(provider);
     const pick = (versions: Version[]): Version | undefined =>
       newestVersion(identifyProgram(provider), versions, constraints);
-    const version = await this.choose(
-      `${provider}`,
-      constraints.join(', '),
-      (suffices) => open().versions(suffices),
-      pick,
-    );
+    const address = `${provider}`;
+    const version = await this.choose(address, constraints.join(', '), (suffices) => open().versions(suffices), pick);
+    const items = this.archivesOf(provider, version);
+    const offer = await remember(this.offers, address, () => open().versions());
+    const lacking = await remember(this.withoutChecksums, address, () => open().selectWithoutChecksums(offer));
+    if (!lacking.includes(version)) return items;
+    const other = pick(offer.value.versions.map((each) => each.version).filter((each) => !lacking.includes(each)));
+    if (other) return [...items, ...this.archivesOf(provider, other)];
+    const error = new LarderError('INTEGRITY', NO_CHECKSUMS, { hint: NO_CHECKSUMS_HINT });
+    return needsChecksums ? [...items, unavailable({ kind: 'provider', address, version }, error)] : items;
+  }
+
+  private archivesOf(provider: Program, version: Version): Item[] {
     return this.platforms.map((platform) => ({
       fields: nameItem({ kind: 'provider', address: `${provider}`, version, platform }),
       find: async () => {
-        const mirrored = open();
+        const mirrored = this.mirror.openProvider(provider);
         await mirrored.release(version, platform); // clients ask for the release before its archive
         return mirrored.findArchive(version, platform);
       },

@@ -9,6 +9,8 @@ import type { ExportReader } from './export-reader.ts';
 export class Importer {
   /** The route at which the mirror has each item, by path. `import` looks there again when it has stored everything. */
   readonly targets = new Map<string, string>();
+  /** What the operator has to know about items that were imported. */
+  readonly notes = new Set<string>();
 
   /** @param take imports one item, and notes its outcome. An error fails only this item. */
   constructor(

@@ -30,11 +30,7 @@ export async function verifySignature(
   try {
     if (signature.length > MAX_BYTES || armoredKeys.join('').length > MAX_BYTES)
       throw new Error('it or its keys have more than 1 MiB');
-    const text = signature.toString('latin1').trimStart();
-    const isArmored = text.startsWith('-----BEGIN');
-    const { packets } = await (isArmored
-      ? readSignature({ armoredSignature: text })
-      : readSignature({ binarySignature: signature }));
+    const { packets } = await readSignature({ binarySignature: await toBinarySignature(signature) });
     const read = await Promise.allSettled(armoredKeys.map((armoredKeys) => readKeys({ armoredKeys })));
     const keys = read.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
     const [signed = {}] = (await createMessage({ binary: shasums })).packets;
@@ -64,6 +60,14 @@ export async function verifySignature(
     const { message } = cause as Error;
     throw new LarderError('INTEGRITY', `the signature of ${release} is not valid: ${message}`, { cause });
   }
+}
+
+/** Removes the ASCII armor from a signature that has one. The CLIs read only binary signatures. */
+export async function toBinarySignature(signature: Buffer): Promise<Buffer> {
+  const armoredSignature = signature.toString('latin1').trimStart();
+  if (!armoredSignature.startsWith('-----BEGIN')) return signature;
+  const { readSignature } = await import('openpgp');
+  return Buffer.from((await readSignature({ armoredSignature })).write() as Uint8Array);
 }
 
 /** Throws when a key, or the subkey that has signed, is revoked, or when the subkey does not belong to the key. */

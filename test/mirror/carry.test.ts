@@ -98,7 +98,7 @@ test('an import takes what nothing vouches for only with --trust, and never with
   const checked = await run(sealed, 1, 'import', directory, '--sha256', sha256, '--trust', '--dry-run');
   expect(checked).toMatch(/leaf.bundle +would be imported.*does not list.*does not list/s);
   expect(await run(sealed, 1, 'import', directory)).toMatch(/--trust.*--trust.*2 failed, 1 imported/s);
-  expect(await run(sealed, 0, 'import', directory, '--trust')).toBe('2 imported, 1 already cached\n');
+  expect(await run(sealed, 0, 'import', directory, '--trust')).toMatch(/^2 imported, 1 already cached\n.*SHA256SUMS/);
 });
 
 test('an import that is redirected has stored nothing, and says so', async () => {

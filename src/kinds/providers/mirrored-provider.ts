@@ -13,6 +13,7 @@ import { Mirrored } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
+import { readWithheld } from '../../mirror/withheld.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';
@@ -22,6 +23,7 @@ import type { ProviderOrigin } from './origin.ts';
 import { ProviderRecords, type RecordParts } from './records.ts';
 import type { Release } from './release.ts';
 import { releaseSchema } from './release.ts';
+import { lacksChecksums, NO_CHECKSUMS } from './signed-checksums.ts';
 
 /** An archive of a release, with its SHA-256 in hexadecimal and its size in bytes. */
 export type ArchiveFile = Readonly<{ build: Build; sha256: string; size: number }>;
@@ -49,6 +51,24 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     const answer = await super.offer();
     if (!answer.stale && !this.view.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
     return answer;
+  }
+
+  /**
+   * Returns the versions of an offer that clients with `host` blocks cannot install, also those that an outer mirror names.
+   * A version that the origin lists gets its SHA256SUMS when a client asks for it, unless the origin is in trouble.
+   */
+  async selectWithoutChecksums({ value: offer, stale }: Answer<Offer>): Promise<Version[]> {
+    const named = readWithheld(`${this.address}`, offer).filter(({ refusal }) =>
+      refusal.message.endsWith(NO_CHECKSUMS),
+    );
+    const lacking = new Set(named.map(({ version }) => version));
+    const check = async (version: Version): Promise<void> => {
+      const record = await this.records.read(version);
+      if (record && lacksChecksums(this.address, record)) lacking.add(version);
+    };
+    const doubtful = stale && !this.store.outage ? offer.stored.map(({ version }) => version) : offer.unlisted;
+    await this.store.withoutOutage(Promise.all(doubtful.map(check)));
+    return offer.versions.map(({ version }) => version).filter((version) => lacking.has(version));
   }
 
   private async beginRelease(versions: readonly ListedVersion[]): Promise<void> {
@@ -219,7 +239,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   async importRelease(version: Version, release: Release): Promise<void> {
     const known = await this.releaseAtAnyAge(version).catch(() => undefined);
     const addsPlatforms = Object.keys(release.packages).some((build) => !known?.value.packages[build]);
-    if (known && !(known.stale && addsPlatforms)) return;
+    const addsChecksums = known && lacksChecksums(this.address, known.value) && !lacksChecksums(this.address, release);
+    if (known && !(known.stale && (addsPlatforms || addsChecksums))) return;
     await this.origin.verifyImported(version, release);
     const first = await this.records.read(version);
     const packages = first?.shasums === release.shasums ? { ...first.packages, ...release.packages } : release.packages;

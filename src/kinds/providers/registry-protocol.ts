@@ -2,12 +2,16 @@ import { type Response, Router } from 'express';
 import { parsePlatform } from '../../address/address.ts';
 import { archiveName } from '../../address/archive.ts';
 import { parseVersion } from '../../address/version.ts';
+import { LarderError } from '../../errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
-import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
+import { beginEarly, isFromLarder, sendArtifact, sendJson } from '../../http/send.ts';
+import { describeWithheld } from '../../mirror/withheld.ts';
+import { toBinarySignature } from '../../upstream/signature.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
 import type { Checksums } from './release.ts';
+import { NO_CHECKSUMS } from './signed-checksums.ts';
 
 /** The URL has a platform only when that platform has a SHA256SUMS of its own. */
 type ChecksumsParams = ProviderParams & WithVersion & { platform?: string };
@@ -22,11 +26,17 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
 
   router.get<ProviderParams>('/versions', async (req, res) => {
     const provider = await open(res, programIn(req.params));
-    const { value, stale } = await provider.offer();
-    const versions = value.versions.map(({ version, protocols, platforms }) => {
-      return { version, protocols, platforms: platforms.map(split) };
-    });
-    sendJson(req, res, { versions, warnings: value.warnings }, stale);
+    const offer = await provider.offer();
+    const lacking = await provider.selectWithoutChecksums(offer);
+    // An inner mirror needs all versions for its `network_mirror` clients. The CLIs show no warning with an empty list.
+    const listsAll = isFromLarder(req) || lacking.length === offer.value.versions.length;
+    if (lacking.length > 0) provider.validity.until(0); // the response depends on who asks
+    const versions = offer.value.versions
+      .filter(({ version }) => listsAll || !lacking.includes(version))
+      .map(({ version, protocols, platforms }) => ({ version, protocols, platforms: platforms.map(split) }));
+    const leftOut = lacking.map((version) => ({ version, refusal: new LarderError('NOT_FOUND', NO_CHECKSUMS) }));
+    const warnings = [...new Set([...offer.value.warnings, ...describeWithheld(leftOut)])];
+    sendJson(req, res, { versions, warnings }, offer.stale);
   });
 
   router.get<ProviderParams & WithVersion & { os: string; arch: string }>(
@@ -70,7 +80,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
 
   router.get<ChecksumsParams>('/:version{/:platform}/SHA256SUMS.sig', async (req, res) => {
     const { signature = '' } = await readChecksums(req.params, res);
-    res.type('application/octet-stream').send(Buffer.from(signature, 'base64'));
+    res.type('application/octet-stream').send(await toBinarySignature(Buffer.from(signature, 'base64')));
   });
 
   router.get<ProviderParams & WithVersion & WithFile>('/:version/:file', async (req, res) => {

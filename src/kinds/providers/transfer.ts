@@ -20,6 +20,7 @@ import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
 import type { Release } from './release.ts';
 import { releaseSchema, zipHashFirst } from './release.ts';
+import { lacksChecksums, NO_CHECKSUMS, NO_CHECKSUMS_HINT } from './signed-checksums.ts';
 
 /** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
 const UNPACKED = /^(?:[^/]+\/){3}\d+\.\d[^/]*\/[a-z\d]+_[a-z\d]+$|^(?:[^/]+\/)?terraform-provider-[^/]+_v\d[^/]*$/;
@@ -145,15 +146,21 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
   const target = `${ROUTES}/${pathOf(archive)}`;
   const [sha256, release] = [await reader.verify(path), await findRelease(reader, path, archive)];
   importer.targets.set(path, target);
-  if (await importer.hasSame(target, sha256)) return 'present';
-  if (importer.isDryRun) return 'stored';
-  if (release) await server.json(`${ROUTES}/${archive.program}/${recordName(archive.version)}`, 'PUT', release);
-  await importer.upload(path, target).catch((error) => {
+  const state = (await importer.hasSame(target, sha256)) ? 'present' : 'stored';
+  if (importer.isDryRun) return state;
+  const { program, version } = archive;
+  const record = `${ROUTES}/${program}/${recordName(version)}`;
+  const mirrorLacksChecksums = async () => lacksChecksums(program, await server.json<Release>(record));
+  if (release && (state === 'stored' || (await mirrorLacksChecksums()))) await server.json(record, 'PUT', release);
+  const uploadUnverified = (error: LarderError): Promise<void> => {
     if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
     importer.requireTrust(error.message);
     return importer.upload(path, `/admin/archives/${pathOf(archive)}?sha256=${sha256}`);
-  });
-  return 'stored';
+  };
+  if (state === 'stored') await importer.upload(path, target).catch(uploadUnverified);
+  if ((!release || lacksChecksums(program, release)) && (await mirrorLacksChecksums()))
+    importer.notes.add(`${program} ${version}: ${NO_CHECKSUMS}; ${NO_CHECKSUMS_HINT}`);
+  return state;
 }
 
 /** Returns undefined when the directory has no release, as after `providers mirror`. @throws NOT_FOUND, INTEGRITY */
