@@ -54,7 +54,7 @@ function killLeftover(pid: number): void {
   }
 }
 
-async function writeSigningKey(directory: string): Promise<void> {
+export async function writeSigningKey(directory: string): Promise<void> {
   const userIDs = { name: 'Larder tests', email: 'tests@example.test' };
   const { publicKey, privateKey } = await generateKey({ type: 'rsa', rsaBits: 2048, userIDs, subkeys: [] });
   writeFileSync(join(directory, 'key.asc'), publicKey);
@@ -65,7 +65,7 @@ function exists(program: string): boolean {
   return (process.env['PATH'] ?? '').split(delimiter).some((directory) => existsSync(join(directory, program)));
 }
 
-async function writeCertificates(directory: string): Promise<void> {
+export async function writeCertificates(directory: string): Promise<void> {
   const options = { keyType: 'ec', algorithm: 'sha256' } as const;
   const authority = await generate([{ name: 'commonName', value: 'Larder tests' }], {
     ...options,

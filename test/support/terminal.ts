@@ -1,5 +1,7 @@
+import { execFileSync } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { onTestFinished, vi } from 'vitest';
+import { shellWord } from '../../src/text.ts';
 
 /**
  * Makes this process look as if a person sat at a terminal, until the test ends.
@@ -18,4 +20,20 @@ export function atTerminal(typed = ''): () => string {
     for (const spy of [write, stdin]) spy.mockRestore();
   });
   return () => write.mock.calls.map(([text]) => text).join('');
+}
+
+const ON_TERMINAL = `
+import contextlib, os, pty, signal, sys
+pid, terminal = pty.fork()
+if pid == 0: os.execvp("sh", ["sh", "-c", sys.argv[1]])
+signal.signal(signal.SIGINT, lambda *_: os.write(terminal, bytes([3])))
+with contextlib.suppress(OSError):
+    while text := os.read(terminal, 4096): os.write(1, text)
+os.waitpid(pid, 0)`;
+
+/** Returns a command line that runs `line` on a real terminal, and types Ctrl-C when it gets SIGINT. Needs python3. */
+export function onTerminal(line: string): string {
+  // python3 may be a version manager's shim, which would not work with the PATH of `line`.
+  const python = `${execFileSync('python3', ['-c', 'import sys; print(sys.executable)'])}`.trim();
+  return `exec ${shellWord(python)} -c ${shellWord(ON_TERMINAL)} ${shellWord(line)}`;
 }
