@@ -1,29 +1,35 @@
 # For a first try: `docker compose up` runs Larder with Redis, on port 8443 of all interfaces. For production, use deploy/compose.yaml.
 # To trust Larder's certificate, get its CA with `docker compose cp larder:/data/tls/ca.pem .`
 # docs/installing.md explains the variables, all of which are optional.
-x-proxy: &proxy
-  HTTPS_PROXY: ${HTTPS_PROXY:-${https_proxy:-}}
-  HTTP_PROXY: ${HTTP_PROXY:-${http_proxy:-}}
-  NO_PROXY: ${NO_PROXY:-${no_proxy:-}}
-
 services:
   larder:
     build:
       context: .
       args:
-        <<: *proxy
-        http_proxy: ${HTTP_PROXY:-${http_proxy:-}} # apt reads only the lowercase names
-        no_proxy: ${NO_PROXY:-${no_proxy:-}}
-        NODE_IMAGE:
-        NPM_CONFIG_REGISTRY:
+        - HTTPS_PROXY
+        - HTTP_PROXY
+        - NO_PROXY
+        # apt reads only the lowercase names.
+        - https_proxy${HTTPS_PROXY:+=$HTTPS_PROXY}
+        - http_proxy${HTTP_PROXY:+=$HTTP_PROXY}
+        - no_proxy${NO_PROXY:+=$NO_PROXY}
+        - NODE_IMAGE
+        - NPM_CONFIG_REGISTRY
       secrets: [ca]
     ports: ["8443:8443"]
     environment:
-      <<: *proxy
-      LARDER_ADMIN_TOKEN:
-      LARDER_CONFIG: /etc/larder/larder.yaml
-      NODE_EXTRA_CA_CERTS: ${LARDER_PROXY_CA:+/run/secrets/ca}
-      REDIS_URL: redis://redis
+      - LARDER_ADMIN_TOKEN
+      - LARDER_CONFIG=/etc/larder/larder.yaml
+      - NODE_EXTRA_CA_CERTS=${LARDER_PROXY_CA:+/run/secrets/ca}
+      - REDIS_URL=redis://redis
+      # Even without a value, a proxy variable would hide the one in Docker's config.json. So each of these lines
+      # becomes NAME=VALUE if your shell has the variable, and otherwise a name that nothing reads.
+      - ${HTTPS_PROXY:+HTTPS_PROXY=}${HTTPS_PROXY:-UNSET_HTTPS_PROXY}
+      - ${HTTP_PROXY:+HTTP_PROXY=}${HTTP_PROXY:-UNSET_HTTP_PROXY}
+      - ${NO_PROXY:+NO_PROXY=}${NO_PROXY:-UNSET_NO_PROXY}
+      - ${https_proxy:+https_proxy=}${https_proxy:-UNSET_https_proxy}
+      - ${http_proxy:+http_proxy=}${http_proxy:-UNSET_http_proxy}
+      - ${no_proxy:+no_proxy=}${no_proxy:-UNSET_no_proxy}
     configs: [{ source: settings, target: /etc/larder/larder.yaml }]
     secrets: [ca]
     volumes: ["data:/data"]

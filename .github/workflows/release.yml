@@ -13,10 +13,10 @@ jobs:
     runs-on: ubuntu-24.04 # has docker, helm and gh
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 24
       - run: npm ci --ignore-scripts --no-audit --no-fund

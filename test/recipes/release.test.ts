@@ -194,7 +194,7 @@ describe.runIf(canRun)('a release', { timeout: 300_000 }, () => {
       const variables = { ...sources, https_proxy: PROXY.HTTPS_PROXY, LARDER_PROXY_CA: testsCa };
       const { services, secrets } = JSON.parse(await compose('docker compose config --format json', variables));
       expect(services.larder.build).toMatchObject({
-        args: { ...sources, HTTPS_PROXY: PROXY.HTTPS_PROXY },
+        args: { ...sources, https_proxy: PROXY.HTTPS_PROXY },
         secrets: [{ source: 'ca' }],
       });
       expect(secrets.ca.file).toBe(testsCa);
