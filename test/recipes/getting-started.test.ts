@@ -1,11 +1,13 @@
 /** Runs docs/getting-started.md and the README from their own code blocks, and compares the output that they show. */
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, inject, vi } from 'vitest';
+import { expect, inject, test, vi } from 'vitest';
+import { shellWord } from '../../src/text.ts';
 import { MAIN } from '../support/larder.ts';
 import { expectOutput, readBlocks } from '../support/manual.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
+import { onTerminal } from '../support/terminal.ts';
 
 const PRIVATE_HOST = 'registry.corp.example:8443';
 const PRIVATE_TOKEN = 'YOUR TOKEN';
@@ -32,6 +34,7 @@ function createCheckout() {
 testWith(
   'curl',
   'jq',
+  'python3',
   'redis-server',
   'tofu',
 )('the five jobs work as the page shows', async () => {
@@ -47,7 +50,7 @@ testWith(
     await stopServer?.();
     const internet = { PORT: `${port}`, HTTPS_PROXY: registry.proxy, NODE_EXTRA_CA_CERTS: ca };
     const options = { cwd: stopServer ? trial : checkout, env: { ...env, ...internet }, detached: true };
-    const { child, exited, output } = start('bash', ['-ec', commands], options);
+    const { child, exited, output } = start('sh', ['-c', onTerminal(`exec bash -ec ${shellWord(commands)}`)], options);
     const stop = () => {
       if (child.exitCode === null && child.signalCode === null) process.kill(-child.pid, 'SIGINT');
       return exited;
@@ -97,7 +100,11 @@ testWith(
   expect(requests.filter(({ path }) => path.endsWith('random_3.7.2_linux_amd64.zip'))).toHaveLength(1);
 });
 
-testWith('curl', 'tofu')("the README's two commands print what it shows", async () => {
+testWith(
+  'curl',
+  'python3',
+  'tofu',
+)("the README's two commands print what it shows, and a restart no warning", async () => {
   const [registry, port, cwd] = [await startInternet(), await freePort(), temporaryDirectory()];
   const [, , banner, setup, report] = readBlocks('README.md').map(({ text }) => text.replaceAll('8443', `${port}`));
   const env = {
@@ -108,10 +115,27 @@ testWith('curl', 'tofu')("the README's two commands print what it shows", async 
   };
 
   // `npm start` builds the program, and then runs this.
-  const server = start(process.execPath, [MAIN, 'serve'], { cwd, env: { ...env, PORT: `${port}` } });
-  await vi.waitFor(() => expectOutput(server.output(), banner), 60_000);
+  const command = `exec ${shellWord(process.execPath)} ${shellWord(MAIN)} serve`;
+  const serve = (line) => start('sh', ['-c', line], { cwd, env: { ...env, PORT: `${port}` } });
+  const server = serve(onTerminal(command));
+  await vi.waitFor(() => expect(server.output()).toContain(setup.trim()), 60_000);
+  expectOutput(server.output(), banner);
 
   const client = start('sh', ['-c', setup], { cwd, env });
   expect(await client.exited, client.output()).toBe(0);
   expectOutput(client.output(), report);
+
+  server.child.kill('SIGINT');
+  await server.exited;
+  const restarted = serve(command);
+  await vi.waitFor(() => expect(restarted.output()).toContain(setup.trim()), 60_000);
+  expectOutput(restarted.output(), `Larder is ready. Open https://localhost:${port}\nThe admin token is in ...`);
 });
+
+test.for(['Warning: a lock file', '{"level":"warn"}', 'npm warn prepare', 'Error: no such host'])(
+  'the manual may not hide %s',
+  (line) => {
+    expect(() => expectOutput(`${line}\ndone`, '...\ndone')).toThrow('the manual hides');
+    expectOutput(`${line}\ndone`, `${line}\n...`);
+  },
+);

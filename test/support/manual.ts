@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import { marked } from 'marked';
 import { expect } from 'vitest';
 
 export const ROOT = join(import.meta.dirname, '../..');
+
+/** The words that begin a warning or an error. Names such as `libgpg-error0` do not count. */
+const ALARM = /(?<![\w/.-])(?:warn|warning|error)(?![\w/.-])/i;
 
 export interface Block {
   readonly heading: string;
@@ -27,9 +31,16 @@ export function readBlocks(page: string, heading?: string): Block[] {
   return blocks;
 }
 
-/** Compares what a command has printed with what the manual shows, where `...` stands for any text. */
+/**
+ * Compares what a command has printed with what the manual shows, where `...` stands for any text but a warning or an
+ * error.
+ */
 export function expectOutput(printed: string, shown: string): void {
   const parts = shown.trim().split('...');
-  const pattern = parts.map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('[^]*');
-  expect(printed.replaceAll('\r', '').trim()).toMatch(new RegExp(`^${pattern}$`));
+  const pattern = parts.map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('([^]*)');
+  const [text, whole] = [stripVTControlCharacters(printed).replaceAll('\r', '').trim(), new RegExp(`^${pattern}$`)];
+  expect(text).toMatch(whole);
+  const [, ...hidden] = whole.exec(text) ?? [];
+  const alarms = hidden.flatMap((part) => part.split('\n')).filter((line) => ALARM.test(line));
+  expect(alarms, 'the manual hides these lines behind ...').toEqual([]);
 }
