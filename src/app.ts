@@ -92,13 +92,14 @@ const DESCRIBE_EVERY_MS = 300_000;
 export interface App {
   readonly server: Server;
   readonly store: StateStore;
+  readonly redis: Base['redis'];
   readonly background: Background;
   readonly jobs: Jobs;
   readonly schedules: Schedules;
   /** Begins to refresh lists, and to follow releases and the blocks of outer mirrors. A command that runs without a server does not. */
   refreshAhead(): void;
   /** The token in the store, when the configuration has none for operators. */
-  readonly adminToken: { readonly token: string; readonly isNew: boolean } | undefined;
+  readonly adminToken: Awaited<ReturnType<typeof addAdminToken>>;
   /** Finishes requests under way, then releases everything. */
   close(): Promise<void>;
 }
@@ -384,7 +385,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     await base.close();
     await spareScratch.close();
   };
-  return { server, store, background, jobs, schedules, refreshAhead, adminToken, close };
+  return { server, store, redis, background, jobs, schedules, refreshAhead, adminToken, close };
 }
 
 /** @param state the data directory's `state/`. With it, the mirror starts on a full disk, and serves what it has. */

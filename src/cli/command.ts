@@ -6,10 +6,14 @@ import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, withServer } from './admin-client.ts';
 import { type About, SHARED_OPTIONS, Subcommand } from './help.ts';
+import { findLocalServer } from './local-server.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
 import { checkQuotes } from './quotes.ts';
-import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
+import { announceTarget, describeTarget, hasStore, locateTarget, type Target } from './target.ts';
+
+/** These may take long or ask a question, so they name their mirror first. The others name it with their result. */
+const SLOW_COMMANDS = ['warm', 'jobs', 'gaps', 'verify', 'purge', 'export', 'import', 'lock', 'doctor'];
 
 /** The command `larder`, from which its subcommands get the environment. */
 export class Program extends Command {
@@ -68,21 +72,26 @@ export function serverCommand<Options, Input = string[]>(
     const isGiven = (option: string): boolean => command.getOptionValueSource(option) === 'cli';
     if (isGiven('config') && !isGiven('server')) command.setOptionValue('server', undefined);
     const options = command.opts<ServerOptions & Options>();
-    if (options.server === undefined && !options.config) command.setOptionValue('server', await findDefaultServer());
+    if (options.server === undefined && !options.config) Object.assign(options, await findDefaultServer(options));
     const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
     const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
     const { environment } = command.parent as Program;
     const isStoring = ['warm', 'import'].includes(command.name());
     const withoutStore = isStoring ? (command.getOptionValue('dryRun') ? 'simulate' : 'create') : 'refuse';
     const input = prepare ? await prepare(command.args, options) : (command.args as Input);
+    const isSlow = SLOW_COMMANDS.includes(command.name());
     const asked: Promise<Report & { target: Target }> =
       workAlone && !options.server
         ? workAlone(command.args, options, environment)
         : withServer(options, credential, environment, withoutStore, async (server, target) => {
-            announceTarget(target, options);
-            return { ...(await ask(server, input, options)), target };
+            if (isSlow) announceTarget(target, options);
+            const report = await ask(server, input, options).catch((error) => {
+              if (!isSlow) announceTarget(target, options);
+              throw error;
+            });
+            return { ...report, target };
           });
-    printReport(await asked.finally(() => showProgress()), options.json);
+    printReport(await asked.finally(() => showProgress()), options, isSlow);
   });
 }
 
@@ -102,22 +111,31 @@ export function sharedOptions(role: string): Option[] {
   ];
 }
 
-/** Returns the mirror of the last login, unless there is a store that the command would work on without a login. */
-async function findDefaultServer(): Promise<string | undefined> {
-  if (process.env['LARDER_DATA']) return undefined;
-  const login = await findLogin();
-  if (!login || !hasStore('data')) return login?.server;
-  printError([`larder: this works on the store in ${resolve('data')}; for your login, add --server ${login.server}`]);
-  return undefined;
+/** Returns the server that runs on the local store, if there is such a store, and else the mirror of the last login. */
+async function findDefaultServer({ token }: ServerOptions): Promise<ServerOptions | undefined> {
+  const named = process.env['LARDER_DATA'];
+  const login = named ? undefined : await findLogin();
+  if (login && !hasStore('data')) return { server: login.server };
+  if (login)
+    printError([`larder: this works on the store in ${resolve('data')}; for your login, add --server ${login.server}`]);
+  return findLocalServer(named || 'data', token);
 }
 
-/** Names the target of a change on standard error, or as a further field, because scripts read standard output. */
-function printReport(report: Report & { target: Target }, asJson = false): void {
+/**
+ * Names the target on standard error, or as a further field, because scripts read standard output. On a terminal, a
+ * result of one line names the target itself.
+ * @param isAnnounced whether the target was named before the work began
+ */
+function printReport(report: Report & { target: Target }, options: ServerOptions, isAnnounced: boolean): void {
   const { target, isChanged } = report;
   const value = isChanged === undefined ? report.value : { ...(report.value as object), target };
-  (report.toStderr ? printError : print)(asJson ? JSON.stringify(value, null, 2).split('\n') : table(listRows(report)));
-  if (!asJson) printError((report.notes ?? []).map((note) => `larder: ${note}`));
-  if (isChanged && !asJson) printError([`larder: changed ${describeTarget(target)}`]);
+  const lines = options.json ? JSON.stringify(value, null, 2).split('\n') : table(listRows(report));
+  const isOneLine = !options.json && lines.length === 1 && (isAnnounced || process.stdout.isTTY);
+  if (isOneLine && !isAnnounced) lines[0] += ` (${locateTarget(target)})`;
+  else if (!isAnnounced && !isChanged) announceTarget(target, options);
+  (report.toStderr ? printError : print)(lines);
+  if (!options.json) printError((report.notes ?? []).map((note) => `larder: ${note}`));
+  if (isChanged && !options.json && !isOneLine) printError([`larder: changed ${describeTarget(target)}`]);
   if (report.isBad) process.exitCode = 1;
 }
 

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
-import { resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { type App, createApp } from '../app.ts';
 import { setupLine } from '../connect/lines.ts';
 import type { Environment } from '../environment.ts';
@@ -13,6 +13,7 @@ import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
 import type { Config } from '../settings/schema.ts';
 import { summarize } from '../settings/summary.ts';
 import { loadConfig } from './load-config.ts';
+import { recordLocalServer } from './local-server.ts';
 
 /** Starts the mirror, which runs until a signal stops it. */
 export async function runServer(file: string | undefined, environment: Environment): Promise<void> {
@@ -27,23 +28,22 @@ export async function runServer(file: string | undefined, environment: Environme
   process.on('SIGTERM', stop).on('SIGINT', stop);
   // Scripts send it after they renew a certificate or rotate the audit log. Both are noticed without it.
   if (!process.stderr.isTTY) process.on('SIGHUP', () => {});
-  console.log(await listen());
+  console.log(await listen(process.stdout.isTTY));
 }
 
 /** Loads the configuration and opens the store. `listen` then begins to serve, and resolves to the welcome message. */
 export async function prepareServer(
   file: string | undefined,
   environment: Environment,
-): Promise<{ app: App; listen(): Promise<string> }> {
+): Promise<{ app: App; listen(isTerminal: boolean): Promise<string> }> {
   const warnings: string[] = [];
   const config = loadConfig(file, environment.variables, (message) => warnings.push(message));
   const logger = createLogger(config.log, environment.log);
   for (const message of warnings) logger.warn(message);
   const app = await createApp(config, logger, environment);
   await app.store.allowWitness();
-  const announcement = app.store.announceIfNew();
-  if (announcement) logger.warn(announcement);
-  const listen = async (): Promise<string> => {
+  if (app.redis) void app.store.compareWith(app.redis);
+  const listen = async (isTerminal: boolean): Promise<string> => {
     const { port, host } = config.listen;
     await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
       const isPortFault = code === 'EADDRINUSE' || code === 'EACCES';
@@ -56,21 +56,27 @@ export async function prepareServer(
     app.schedules.start(config.warm.schedules);
     app.refreshAhead();
     const bound = { ...config.listen, port: (app.server.address() as AddressInfo).port };
-    return welcome({ ...config, listen: bound }, environment.variables, app.adminToken);
+    if (config.tls.mode === 'selfsigned') await recordLocalServer(config.data, bound.port);
+    return welcome({ ...config, listen: bound }, environment.variables, app.adminToken, isTerminal);
   };
   return { app, listen };
 }
 
-/** Says where the mirror is, what it runs with, and what to paste to use it. */
-function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminToken']): string {
+/**
+ * Says where the mirror is, what it runs with, and what to paste to use it.
+ * @param isTerminal only a terminal gets a new admin token, because any other output is a log
+ */
+function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminToken'], isTerminal: boolean): string {
   const { port } = config.listen;
   const isAddressUnknown = config.publicUrl === null && config.tls.mode === 'off';
   const url = config.publicUrl ?? (isAddressUnknown ? 'https://YOUR-PROXY' : `https://localhost:${port}`);
   const proxy = isAddressUnknown
     ? `Port ${port} speaks plain HTTP. YOUR-PROXY stands for the proxy that terminates TLS; put its address into publicUrl.\n`
     : '';
-  const place = own && !own.isNew ? `The token for operators is in the store, in ${ADMIN_TOKEN_FILE.path}.\n` : '';
-  const authority = config.tls.mode === 'selfsigned' && readFileSync(resolve(config.data, 'tls/ca.pem'));
+  const isTokenShown = own?.isNew && isTerminal;
+  const place = own && !isTokenShown ? `${locateAdminToken(config, own.isStored)}\n` : '';
+  const caFile = relative('.', resolve(config.data, 'tls/ca.pem'));
+  const authority = config.tls.mode === 'selfsigned' && readFileSync(caFile);
   const connection = {
     ...connectionTo(url, config),
     authoritySha256: authority ? hash('sha256', authority) : undefined,
@@ -78,11 +84,22 @@ function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminTo
   const tokenNote = connection.needsToken
     ? '\nIt needs a token, which larder create-token prints. A terminal asks for it; elsewhere, export LARDER_TOKEN first.'
     : '';
-  return `Larder is ready. Open ${url}${own?.isNew ? `/#token=${own.token}` : ''}
+  // In a container, the data directory is elsewhere, and its path means nothing to those who read this.
+  const isLocal = authority && config.publicUrl === null && caFile === 'data/tls/ca.pem';
+  const line = isLocal
+    ? `curl -fsS --cacert ${caFile} ${url}/setup.sh | sh\n`
+    : setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux');
+  return `Larder is ready. Open ${url}${isTokenShown ? `/#token=${own.token}` : ''}
 ${proxy}${place}
 ${summarize(config, variables).join('\n')}
 
-This connects OpenTofu and Terraform on a machine; the page has the line for Windows and for CI jobs.${tokenNote}
+${isLocal ? 'In this directory, this line connects OpenTofu and Terraform' : 'This connects OpenTofu and Terraform on a machine'}; the page has the lines for other systems and for CI jobs.${tokenNote}
 
-${setupLine(connection, process.platform === 'darwin' ? 'macOS' : 'Linux')}`;
+${line}`;
+}
+
+function locateAdminToken({ s3, data }: Config, isStored: boolean): string {
+  if (!isStored) return 'The admin token cannot be read from the store. To sign in meanwhile, set LARDER_ADMIN_TOKEN.';
+  const { path } = ADMIN_TOKEN_FILE;
+  return `The admin token is in ${s3.bucket ? `the bucket ${s3.bucket}, in ${path}` : resolve(data, path)}.`;
 }

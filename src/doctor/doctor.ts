@@ -71,6 +71,7 @@ export async function diagnose(
     const remote = listRemote({ ...dependencies, client }, targets);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
     const notChecked = await explainSeal(dependencies);
+    const loss = dependencies.store.describeLoss();
     const all = [
       ...(notChecked
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
@@ -88,6 +89,7 @@ export async function diagnose(
         steps: [],
         targets: [
           ['state', () => checkState(dependencies, arrival === undefined)],
+          ...(config.publicUrl || loss ? [['ID', () => checkStoreId(dependencies, loss)] satisfies Step] : []),
           ...(hasCooldowns(config) ? [['cooldown', () => checkDates(dependencies)] satisfies Step] : []),
           ['write', () => checkStore(dependencies)],
         ] satisfies Step[],
@@ -210,6 +212,14 @@ async function checkState({ config, store }: Dependencies, isAlone: boolean): Ou
   if (!isAlone || config.s3.bucket || process.geteuid?.() !== 0) return found;
   const asRoot = `${found} by root; what the server's user can read was not checked, so use --server or run this as that user`;
   return isActingForOwner() ? { notChecked: asRoot } : asRoot;
+}
+
+async function checkStoreId({ config, store }: Dependencies, loss: string | undefined): Outcome {
+  if (store.failure) return { notChecked: 'the check "state" has failed' };
+  if (loss) return { warning: loss };
+  if (config.storeId) return 'it is the store that storeId names';
+  const id = store.storeId ?? 'ID, with the ID that larder status shows after the first start';
+  return { notChecked: `to keep a new machine from starting on an empty store by mistake, set storeId: ${id}` };
 }
 
 async function checkDates({ files, store }: Dependencies): Outcome {

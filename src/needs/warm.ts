@@ -111,5 +111,7 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
     );
     if (reason && !signal.aborted) items[index] = { ...fields, state: 'failed', reason };
   }
+  if (isUnreachable)
+    progress.notes = [...coverage.notes, 'to find out why a host cannot be reached, run larder doctor'];
   return isUnreachable;
 }

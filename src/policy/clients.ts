@@ -113,16 +113,14 @@ export class Clients {
 export async function addAdminToken(
   { tokens, login }: Config['access'],
   store: StateStore,
-): Promise<{ token: string; isNew: boolean } | undefined> {
+): Promise<{ token: string; isNew: boolean; isStored: boolean } | undefined> {
   if ([...tokens, ...(login?.rules ?? [])].some(({ roles }) => roles.includes('admin'))) return undefined;
   const created = createSecret();
-  const token = await store
+  const stored = await store
     .follow(ADMIN_TOKEN_FILE)
     .readOrCreate(() => created)
-    .catch((error) => {
-      store.logger.warn('the token for operators lasts until this process ends', { error });
-      return created;
-    });
+    .catch((error) => void store.logger.warn('the token for operators lasts until this process ends', { error }));
+  const token = stored ?? created;
   tokens.push({ name: 'admin', token, roles: ['read', 'admin'] });
-  return { token, isNew: token === created };
+  return { token, isNew: token === created, isStored: stored !== undefined };
 }

@@ -7,6 +7,7 @@ import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import { remember } from '../remember.ts';
 import { type FileInfo, type Files, readChanged, type TaggedText } from './files.ts';
+import type { Redis } from './redis.ts';
 import { State, type StateFile } from './state.ts';
 import type { Witness } from './witness.ts';
 
@@ -15,6 +16,7 @@ import type { Witness } from './witness.ts';
  */
 export const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+const ID_KEY = 'larder1:store-id';
 /** Holds the time when Larder started and found the store empty. Stores created by older releases lack this file. */
 const CREATED_FILE = 'state/store-created';
 /** The files that Larder writes to an empty store before it writes the ID. */
@@ -45,6 +47,8 @@ export class StateStore {
   private readonly problems = new Map<string, StateProblem>();
   private id: string | undefined;
   private createdAt: number | undefined;
+  /** The ID of the store that Redis was used with before this new store. */
+  private earlierId: string | undefined;
   private idFile: TaggedText | undefined;
   /** Set if the last check did not find the expected ID. */
   private mismatch: LarderError | undefined;
@@ -75,12 +79,31 @@ export class StateStore {
     return this.id;
   }
 
-  /** Returns a notice that the store was empty at startup. The notice ends after a day, or when `storeId` is set. */
+  /** Returns a note that the store was empty at startup. The note ends after a day, or when `storeId` is set. */
   announceIfNew(): string | undefined {
-    const { createdAt, id = 'ID' } = this;
+    const { createdAt } = this;
     if (this.configuredId || createdAt === undefined || Date.now() - createdAt > NEW_FOR_MS) return undefined;
-    const fact = `this is a new store: it was empty at ${new Date(createdAt).toISOString()}, without seal, blocks or tokens`;
-    return `${fact}. If you expected an earlier store, bring back its mount or bucket. If not, set storeId: ${id}`;
+    return `this is a new store, created at ${new Date(createdAt).toISOString()}`;
+  }
+
+  /** Warns if the store is new although Redis was used with another store. Otherwise records the store's ID in Redis. */
+  async compareWith(redis: Redis): Promise<void> {
+    await redis.ready;
+    const { id } = this;
+    const known = await redis.guard.attempt('read', () => redis.client.get(ID_KEY));
+    if (id === undefined || known === undefined || known === id) return;
+    if (known !== null && ID_FORMAT.test(known) && this.announceIfNew()) this.earlierId = known;
+    const loss = this.describeLoss();
+    if (loss) this.logger.warn(loss);
+    else await redis.guard.attempt('write', () => redis.client.set(ID_KEY, id));
+  }
+
+  /** Returns a warning if this new store seems to have replaced another one. */
+  describeLoss(): string | undefined {
+    const announcement = this.earlierId && this.announceIfNew();
+    if (!announcement) return undefined;
+    const fact = `${announcement}, but its Redis was used with the store ${this.earlierId}`;
+    return `${fact}. To keep that store's seal, blocks and tokens, bring back its mount or bucket. To go on without them, set storeId: ${this.id}`;
   }
 
   /**
@@ -217,7 +240,8 @@ export class StateStore {
   /** Returns one sentence for each known problem, without reading the store. */
   warnings(): string[] {
     const ofStore = `the store is unreachable, so seal, blocks, tokens and pins stay as they were last read: ${this.failure}`;
-    return [...(this.failure ? [ofStore] : []), ...Array.from(this.problems.values(), ({ message }) => message)];
+    const ofFiles = Array.from(this.problems.values(), ({ message }) => message);
+    return [this.failure && ofStore, this.describeLoss(), ...ofFiles].filter((warning) => warning !== undefined);
   }
 
   /** Reads every state file now. @throws STORAGE, naming each file that is unreadable or damaged */
@@ -261,6 +285,7 @@ export class StateStore {
     if ((await this.files.list('state')).every((name) => FIRST_FILES.includes(name))) {
       this.createdAt = Date.now();
       await this.files.createText(CREATED_FILE, new Date(this.createdAt).toISOString());
+      this.logger.info('created a new store');
     }
     return (await this.files.createText(ID_FILE, randomUUID())).trim();
   }

@@ -40,6 +40,10 @@ export class Tally<Key extends readonly (string | number)[]> {
   private readonly writeAgain = nextRunOf(() => this.write());
   /** The start time to report if the file is missing or damaged. */
   private emptySince = Date.now();
+  private readonly startedAt = Date.now();
+  private writtenText: string | undefined;
+  /** Whether the file has shown counts that another process made since this one started. */
+  hasOtherWriters = false;
 
   constructor(
     private readonly files: Files,
@@ -81,7 +85,8 @@ export class Tally<Key extends readonly (string | number)[]> {
   private async write(): Promise<void> {
     this.batch = this.merge(this.batch, this.takePending());
     if (this.batch.rows.length === 0) return;
-    await updateText(this.files, this.path, (text) => JSON.stringify(this.merge(this.parse(text), this.batch)));
+    const addBatch = (text: string | undefined): string => JSON.stringify(this.merge(this.parse(text), this.batch));
+    this.writtenText = await updateText(this.files, this.path, addBatch);
     this.batch = NONE;
     this.emptySince = Date.now();
   }
@@ -107,7 +112,10 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   private parse(text: string | undefined): Counts<Key> {
     try {
-      if (text !== undefined) return fileSchema.parse(JSON.parse(text)) as Counts<Key>;
+      if (text === undefined) return { since: this.emptySince, rows: [] };
+      const counts = fileSchema.parse(JSON.parse(text)) as Counts<Key>;
+      this.hasOtherWriters ||= text !== this.writtenText && counts.rows.some((row) => lastAtOf(row) > this.startedAt);
+      return counts;
     } catch (error) {
       this.logger.warn('counts are damaged and begin again', { path: this.path, error });
     }

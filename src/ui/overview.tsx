@@ -37,7 +37,7 @@ const HOST_COLUMNS: Column<Host>[] = [
 export function Overview(): VNode {
   const { value, error } = useData<Status>('status');
   if (!value) return <Loading error={error} />;
-  const { registries, otherHosts = [], sealed, store, stored, traffic, unknown = [], warnings } = value;
+  const { registries, otherHosts = [], sealed, stored, traffic, unknown = [], warnings } = value;
   const others = otherHosts.map((host) => ({ ...host, hostname: `${host.hostname} (${host.serves})` }));
   const hosts = [...registries, ...others].sort((a, b) => troubleAt(b) - troubleAt(a));
   const failing = hosts.filter(isInTrouble).map(({ hostname }) => hostname);
@@ -46,7 +46,7 @@ export function Overview(): VNode {
     <>
       <h1>Overview</h1>
       <Failure message={error} />
-      {[...warnings, ...(store?.announcement ? [store.announcement] : [])].map((warning) => (
+      {warnings.map((warning) => (
         <Failure key={warning} message={`Warning: ${warning}`} />
       ))}
       {failing.length > 0 && (

@@ -25,7 +25,7 @@ test('a login serves its own mirror only, and a change names its server or its s
     exitCode: 0,
     stdout: expect.stringMatching(/^larder_\S+\n$/),
     stderr: expect.stringMatching(
-      `^larder: working on the mirror at ${larder.url}\nlarder: the token expires on .* UTC\nlarder: changed the mirror at ${larder.url}\n$`,
+      `^larder: the token expires on .* UTC\nlarder: changed the mirror at ${larder.url}\n$`,
     ),
   });
   const { stdout, stderr } = await run(['seal', '--off', '--json']);
@@ -40,10 +40,7 @@ test('a login serves its own mirror only, and a change names its server or its s
   const store = join(home, 'data');
   mkdirSync(join(store, 'state'), { recursive: true });
   const local = await run(['seal']);
-  expect(local.stderr).toContain(
-    `for your login, add --server ${larder.url}\nlarder: working on the store in ${store}\n`,
-  );
-  expect(local.stderr).toContain(`larder: changed the store in ${store}\n`);
+  expect(local.stderr).toContain(`for your login, add --server ${larder.url}\nlarder: changed the store in ${store}\n`);
   expect(await larder.admin('GET', '/seal')).toMatchObject({ sealed: false });
 
   expect(await run(['logout'])).toEqual({ exitCode: 0, stdout: `signed out of ${larder.url}\n`, stderr: '' });

@@ -47,7 +47,11 @@ test('a server that is set up well passes, and a sealed one asks nobody', async 
   const port = await freePort();
   const config = { ...RIGHT, publicUrl: `https://localhost:${port}`, log: { audit: join(keysFile, '../audit.log') } };
   // As in a container whose /tmp is read-only.
-  const larder = await startLarder({ registry, port, config, env: { ...s3.env, TMPDIR: '/dev/null' } });
+  const env = { ...s3.env, TMPDIR: '/dev/null' };
+  const first = await startLarder({ registry, port, config, env });
+  const storeId = (await first.admin('GET', '/status')).store.id;
+  await first.stop();
+  const larder = await startLarder({ registry, port, config: { ...config, storeId }, env });
   const { exitCode, output } = await larder.command(['doctor', `${widget}`, 'https://git.example.test/acme/net.git']);
   expect(exitCode, output).toBe(0);
   expect(output).toMatch(/^(?:ok .*\n)+(\d+) checks: \1 ok\n$/);

@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { startInProcess } from '../support/in-process.ts';
+import { InProcessLarder, startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
@@ -11,11 +11,15 @@ const { id } = (await first.admin('GET', '/status')).store;
 
 const readMetric = async (larder) => /^larder_store_new (\d)/m.exec(`${(await larder.get('/metrics')).body}`)?.[1];
 
-test('a new store is announced in the log, in status and in a metric, also by a later replica', async () => {
-  for (const larder of [first, await startInProcess({ registry, config: { data: first.data } })]) {
-    expect(larder.output()).toContain('this is a new store');
+test('only the start that creates a store logs it, without a warning; status and a metric show it for a day', async () => {
+  const later = await startInProcess({ registry, config: { data: first.data } });
+  expect(first.output()).toContain('"level":"info","message":"created a new store"');
+  expect(later.output()).not.toContain('new store');
+  for (const larder of [first, later]) {
+    expect(larder.output()).not.toContain('"warn"');
+    expect((await larder.admin('GET', '/status')).warnings).toEqual([]);
     const { output } = await larder.command(['status']);
-    expect(output).toMatch(new RegExp(`^note +this is a new store.* set storeId: ${id}\nstore ID +${id}$`, 'm'));
+    expect(output).toMatch(new RegExp(`^note +this is a new store, created at \\S+\nstore ID +${id}$`, 'm'));
     expect(await readMetric(larder)).toBe('1');
   }
 });
@@ -31,6 +35,17 @@ test('a store that storeId names is not announced', async () => {
   const larder = await startInProcess({ registry, config: { data: first.data, storeId: id } });
   expect(larder.output()).not.toContain('new store');
   expect(await readMetric(larder)).toBe('0');
+});
+
+test('doctor advises storeId only for a mirror that has publicUrl', async () => {
+  const check = async (config: object) => {
+    const larder = new InProcessLarder(0, { registry, config: { data: first.data, sealed: true, ...config } });
+    return /^.* data directory +ID .*$/m.exec((await larder.command(['doctor'], '')).output)?.[0];
+  };
+  const publicUrl = first.url;
+  expect(await check({})).toBeUndefined();
+  expect(await check({ publicUrl })).toMatch(new RegExp(`^not checked .*set storeId: ${id}$`));
+  expect(await check({ publicUrl, storeId: id })).toMatch(/^ok /);
 });
 
 test('a store of an earlier release gets its ID without being announced', async () => {

@@ -83,7 +83,7 @@ export class InProcessLarder extends Larder {
   async start(): Promise<void> {
     const { app, listen } = await prepareServer(this.configFile, this.environment);
     this.app = app;
-    const welcome = await listen();
+    const welcome = await listen(true); // as on a terminal
     this.log += `${welcome}\n`;
     this.trustOwnAuthority();
   }

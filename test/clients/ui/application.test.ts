@@ -25,9 +25,11 @@ test('a newcomer opens the printed address, pastes what it says and installs', a
     return start(process.execPath, [MAIN, 'serve'], { env });
   };
   const first = serve();
-  const printed = () => /https:\S+#token=(\S+)/.exec(first.output()) ?? [];
-  await vi.waitUntil(() => printed()[1], 10_000);
-  const [address = '', token = ''] = printed();
+  const printed = () => /Open (\S+)\nThe admin token is in (\S+)\.\n/.exec(first.output());
+  const [, url, tokenFile = ''] = await vi.waitUntil(printed, 30_000);
+  const token = readFileSync(tokenFile, 'utf8').trim();
+  const address = `${url}/#token=${token}`;
+  expect(first.output()).not.toContain(token);
 
   const page = await openPage(address);
   const copy = async (name: string) => {
