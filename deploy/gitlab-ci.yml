@@ -18,6 +18,10 @@ spec:
     direct:
       description: Repositories that git goes on reaching itself, such as github.com/acme. Separate several with spaces.
       default: ""
+    check:
+      description: With "false", the job does not check that the clients reach the mirror.
+      options: ["true", "false"]
+      default: "true"
 ---
 .larder:
   # For another audience than the mirror's address, repeat this in the job.
@@ -31,6 +35,7 @@ spec:
     LARDER_PROVIDERS: $[[ inputs.providers ]]
     LARDER_CA_SHA256: $[[ inputs.ca-sha256 ]]
     LARDER_DIRECT: $[[ inputs.direct ]]
+    LARDER_CHECK: $[[ inputs.check ]]
   before_script:
     - |
       larder_directory=$(mktemp -d)
@@ -47,6 +52,7 @@ spec:
         for wanted in ${LARDER_INSTALL:-}; do set -- "$@" --install "$wanted"; done
         for folder in ${LARDER_PROVIDERS:-}; do set -- "$@" --providers "$folder"; done
         for prefix in ${LARDER_DIRECT:-}; do set -- "$@" --direct "$prefix"; done
+        [ "${LARDER_CHECK:-}" != false ] || set -- "$@" --no-check
         sh "$larder_directory/setup.sh" "$@" >/dev/null
       )
       . "$larder_directory/job/env"

@@ -23,6 +23,9 @@ inputs:
   direct:
     description: Repositories that git goes on reaching itself, such as github.com/acme. Separate several with spaces.
     default: ""
+  check:
+    description: With false, the job does not check that the clients reach the mirror.
+    default: "true"
 
 runs:
   using: composite
@@ -38,6 +41,7 @@ runs:
         LARDER_AUDIENCE: ${{ inputs.audience }}
         LARDER_CA_SHA256: ${{ inputs.ca-sha256 }}
         LARDER_DIRECT: ${{ inputs.direct }}
+        LARDER_CHECK: ${{ inputs.check }}
       run: |
         url=${LARDER_URL%/}
         case $url in https://?*) ;; *) echo '::error::The input "url" has to begin with https://'; exit 1 ;; esac
@@ -54,4 +58,9 @@ runs:
         for wanted in $LARDER_INSTALL; do set -- "$@" --install "$wanted"; done
         for folder in $LARDER_PROVIDERS; do set -- "$@" --providers "$folder"; done
         for prefix in $LARDER_DIRECT; do set -- "$@" --direct "$prefix"; done
+        case $LARDER_CHECK in
+          false | False | FALSE) set -- "$@" --no-check ;;
+          true | True | TRUE | '') ;;
+          *) echo '::error::The input "check" has to be true or false'; exit 1 ;;
+        esac
         sh "$download/setup.sh" "$@"

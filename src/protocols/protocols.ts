@@ -7,8 +7,9 @@ import { routeOwnNames } from './own-names.ts';
 import type { RegistryApiParts } from './registry-api-target.ts';
 import { registryApis, registryAtRoot } from './registry-apis.ts';
 import { setupCheck } from './setup-check.ts';
+import { setupUnreachable, type UnreachableParts } from './setup-unreachable.ts';
 
-interface ProtocolParts extends RegistryApiParts {
+interface ProtocolParts extends RegistryApiParts, UnreachableParts {
   readonly kinds: Kinds;
   readonly access: Access;
   readonly defaultRegistry: string;
@@ -35,6 +36,6 @@ export function protocols(parts: ProtocolParts): Router {
   return Router()
     .use((req, _res, next) => parts.upstreamClient.network.via.handle(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
-    .use(access.identify, setupCheck(parts.policy, access), all)
+    .use(access.identify, setupCheck(parts.policy, access), setupUnreachable(parts), all)
     .use(registryAtRoot(upstreams, ownNamespaces.hostname ?? defaultRegistry), all);
 }

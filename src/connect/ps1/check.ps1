@@ -1,5 +1,7 @@
 # The check
 
+$LocalProvidersHelp = "See $Url/#/manual/docs/clients?section=providers-that-you-keep-elsewhere"
+
 # Ends the check when the mirror is down, because every client would fail for that one reason.
 function Test-Mirror {
   $failure = try { (Invoke-Mirror "$Url/healthz").Status | Where-Object { $_ -ge 500 } | ForEach-Object { "status $_" } } catch { @(Split-Lines $_)[0] }
@@ -37,7 +39,7 @@ function Find-HclFiles($folder) {
 # Names what makes Terragrunt ask a registry itself. It then sends the token that the CLIs have for that registry.
 function Test-TerragruntBypasses([switch]$OnlyProblems) {
   $file = 'network_mirror', 'filesystem_mirror' | ForEach-Object { Find-CliFile terragrunt $_ } | Select-Object -First 1
-  $text = "with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$(Get-Consequence). Remove that block: host blocks bring the providers, too."
+  $text = "with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$(Get-Consequence). Remove that block, unless some of your providers need it. $LocalProvidersHelp"
   if ($file -and "$env:TG_PROVIDER_CACHE$env:TERRAGRUNT_PROVIDER_CACHE" -match '^[1t]') { Add-Problem "TG_PROVIDER_CACHE is set: $text" }
   elseif ($file -and -not $OnlyProblems -and (Find-Program terragrunt)) { Write-Line "warning: do not set TG_PROVIDER_CACHE: $text" }
 
@@ -77,10 +79,13 @@ function Test-Mise {
   Test-Answer (Invoke-Client mise 'ls-remote', "github:$CheckNamespace/n1") 1 "mise's request for versions" '' ''
 }
 
-# Runs a client in the scratch directory, and returns its output.
+# Runs a client in the scratch directory, and returns its output. The shims of tenv and mise install nothing.
 function Invoke-Client($name, $arguments) {
   $wanted = @{ TF_DATA_DIR = Join-Path $Scratch 'data'; CHECKPOINT_DISABLE = '1'; GIT_TERMINAL_PROMPT = '0'; TF_LOG = $null; TF_LOG_PATH = $null }
-  foreach ($kind in 'CACHE', 'DATA', 'STATE') { $wanted["MISE_${kind}_DIR"] = Join-Path $Scratch "mise/$kind" }
+  $wanted += @{ TENV_AUTO_INSTALL = 'false'; MISE_NOT_FOUND_AUTO_INSTALL = 'false' }
+  if ($arguments -contains 'version') { $wanted.TF_CLI_ARGS = $null }
+  # Only for mise itself: a shim of mise finds its CLI in these directories.
+  if ($name -eq 'mise') { foreach ($kind in 'CACHE', 'DATA', 'STATE') { $wanted["MISE_${kind}_DIR"] = Join-Path $Scratch "mise/$kind" } }
   $before = @{}
   foreach ($key in $wanted.Keys) { $before[$key] = [Environment]::GetEnvironmentVariable($key); Set-Item "env:$key" $wanted[$key] }
   Push-Location -LiteralPath $Scratch
@@ -88,6 +93,13 @@ function Invoke-Client($name, $arguments) {
     Pop-Location
     foreach ($key in $before.Keys) { Set-Item "env:$key" $before[$key] }
   }
+}
+
+# Returns false, and says so, if a client cannot even print its version. A version manager's shim without a version is such a client.
+function Test-Runs($name) {
+  $output = try { $text = Invoke-Client $name @('version'); if (-not $LASTEXITCODE) { return $true }; $text } catch { "$_" }
+  Write-Line "not checked: $name is on PATH, but does not run outside a project. It says:`n$(Format-Indented (Split-Lines $output | Select-Object -Last 3 | Out-String))"
+  $false
 }
 
 # The mirror answers a request for $CheckNamespace/nNUMBER with a version that nobody else has: 1.MARK.NUMBER, or
@@ -133,7 +145,8 @@ function Test-Cli($cli) {
       Add-ProblemOf setup "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
     }
   }
-  if ($isMisled) { return }
+  if ($isMisled -or -not (Test-Runs $cli)) { return }
+  $CheckedClis.Add($cli)
 
   $file = Find-CliFile $cli provider_installation
   $main = Join-Path $Scratch 'main.tf'
@@ -147,7 +160,7 @@ function Test-Cli($cli) {
     }
     Write-Text $main "terraform {`n  required_providers {`n    n$number = { source = $(Format-ForHcl $source) }`n  }`n}`n"
     $output = Invoke-Client $cli 'init', '-no-color', '-input=false'
-    Test-Answer $output $number "$cli's request for providers of $registry" $registry $(if ($file) { "The provider_installation block in $file goes first." })
+    Test-Answer $output $number "$cli's request for providers of $registry" $registry $(if ($file) { "The provider_installation block in $file goes first. $LocalProvidersHelp" })
   }
   if ($output -match '(?s)problems with the CLI configuration.{0,400}') { Add-Problem "$cli ignores a part of its configuration:`n$(Format-Indented $Matches[0])" }
 }
@@ -163,7 +176,18 @@ function Test-Git($name) {
   Test-Answer (Invoke-Client git 'ls-remote', "https://$name/$CheckNamespace/n1") 1 "git's request for $name" '' $hint
 }
 
+# This is no problem of the machine, and what the mirror has cached still works. A mirror of an earlier release responds with 404.
+function Write-UnreachableRegistries {
+  $bearer = if ($Check -and $IsSameMirror) { (Read-Text (Get-OwnPath token)).Trim() } else { $Token }
+  $response = try { Invoke-Mirror "$Url/setup/unreachable" $bearer } catch { $null }
+  if ($response.Status -ne 200) { return }
+  foreach ($registry in Split-Lines $response.Text) {
+    Write-Line "warning: the mirror cannot reach $registry, so init fails for whatever is not cached yet. The mirror's operator finds the cause with: larder doctor"
+  }
+}
+
 function Test-Setup {
+  $CheckedClis = New-Object 'Collections.Generic.List[string]'
   $Confirmed = New-Object 'Collections.Generic.List[string]'
   $WithoutToken = New-Object 'Collections.Generic.List[string]'
   Test-TerragruntBypasses
@@ -175,8 +199,10 @@ function Test-Setup {
   foreach ($cli in $clis) { Test-Cli $cli }
   # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
   if (-not $hadFolder) { Remove-EmptyDirectory $CliFolder }
-  foreach ($name in $GitHosts) { if ((Find-Program git) -and $Direct -notcontains $name) { Test-Git $name } }
+  $hosts = @($GitHosts | Where-Object { $Direct -notcontains $_ })
+  if ($hosts -and (Find-Program git) -and (Test-Runs git)) { foreach ($name in $hosts) { Test-Git $name } }
   Test-Mise
+  Write-UnreachableRegistries
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if ($WithoutToken.Count -and (-not $HasLogin -or $Token -or $Job -or $Check)) {
@@ -193,7 +219,8 @@ function Test-Setup {
     Write-Line "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $Url/ and run the line that it shows."
     return
   }
-  if ($clis) { Write-Line "The mirror at $Url has confirmed $($Confirmed.Count) requests." }
-  elseif ($Check) { throw 'not checked: neither tofu nor terraform is installed' }
-  else { Write-Line 'not checked: neither tofu nor terraform is installed' }
+  $unchecked = "not checked: neither tofu nor terraform $(if ($clis) { 'runs' } else { 'is installed' })"
+  if ($CheckedClis.Count) { Write-Line "The mirror at $Url has confirmed $($Confirmed.Count) requests." }
+  elseif ($Check) { throw $unchecked }
+  else { Write-Line $unchecked }
 }

@@ -17,7 +17,7 @@ announce() {
 write() {
   [ -z "$is_dry" ] || return 0
   record file "$1"
-  rm -f "$1.new"
+  if [ -e "$1.new" ] || [ -L "$1.new" ]; then rm -f "$1.new"; fi
   printf '%s\n' "$2" >"$1.new"
   mv -f "$1.new" "$1"
 }
@@ -73,7 +73,8 @@ write_own_files() {
     write "$directory/token" "$token"
     write "$directory/netrc" "$(print_netrc)"
   elif [ -z "$is_dry" ]; then
-    for file in "$directory/token" "$directory/netrc"; do save_state file "$file"; rm -f "$file"; done
+    for file in "$directory/token" "$directory/netrc"; do save_state file "$file"; done
+    rm -f "$directory/token" "$directory/netrc"
   fi
 }
 

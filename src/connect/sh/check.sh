@@ -1,5 +1,7 @@
 # The check
 
+LOCAL_PROVIDERS_HELP="See $URL/#/manual/docs/clients?section=providers-that-you-keep-elsewhere"
+
 # Ends the check when the mirror is down, because every client would fail for that one reason.
 check_mirror() {
   if status=$(request -o "$scratch/answer" -w '%{http_code}' "$URL/healthz" 2>"$scratch/error"); then
@@ -40,7 +42,7 @@ check_terragrunt_bypasses() {
   consequence=${consequence:+, and sends it your token for the mirror}
   file=$(find_cli_file terragrunt network_mirror)
   file=${file:-$(find_cli_file terragrunt filesystem_mirror)}
-  text="with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$consequence. Remove that block: host blocks bring the providers, too."
+  text="with its provider cache and the provider_installation block in $file, Terragrunt asks the public registry for modules$consequence. Remove that block, unless some of your providers need it. $LOCAL_PROVIDERS_HELP"
   case ${file:+found}:${TG_PROVIDER_CACHE:-${TERRAGRUNT_PROVIDER_CACHE:-0}} in
     :*) ;;
     *:0 | *:[Ff]*) if has terragrunt; then say "warning: do not set TG_PROVIDER_CACHE: $text"; fi ;;
@@ -82,35 +84,51 @@ check_mise() {
   has mise && sets_variable MISE_URL_REPLACEMENTS && check_variables mise MISE_ || return 0
   file=${MISE_GLOBAL_CONFIG_FILE:-${XDG_CONFIG_HOME:-$HOME/.config}/mise/config.toml}
   if grep -qs '^[^#]*url_replacements' "$file"; then say "warning: MISE_URL_REPLACEMENTS overrides the url_replacements in $file"; fi
+  asks_mise=yes
+}
+
+ask_mise() {
   own=$scratch/check/mise
   run_client env "MISE_CACHE_DIR=$own/cache" "MISE_DATA_DIR=$own/data" "MISE_STATE_DIR=$own/state" \
     mise ls-remote "github:$CHECK_NAMESPACE/n1"
   judge 1 "mise's request for versions" '' ''
 }
 
-# Runs a client in the scratch directory, and sets $output.
+# Runs a client in the directory $place, and sets $output and $exit_code. The shims of tenv and mise install nothing.
 run_client() {
   if has timeout; then set -- timeout 90 "$@"; fi
-  output=$(cd "$scratch/check" && unset TF_LOG TF_LOG_PATH &&
-    TF_DATA_DIR=$scratch/check/data CHECKPOINT_DISABLE=1 GIT_TERMINAL_PROMPT=0 "$@" 2>&1 </dev/null) || :
+  exit_code=0
+  output=$(cd "$place" && unset TF_LOG TF_LOG_PATH && TENV_AUTO_INSTALL=false MISE_NOT_FOUND_AUTO_INSTALL=false \
+    TF_DATA_DIR=$place/data CHECKPOINT_DISABLE=1 GIT_TERMINAL_PROMPT=0 "$@" 2>&1 </dev/null) || exit_code=$?
 }
+
+# Fails, and says so, if a client cannot even print its version. A version manager's shim without a version is such a client.
+can_run() (
+  unset TF_CLI_ARGS
+  run_client "$1" version
+  [ $exit_code != 0 ] || exit 0
+  remark "not checked: $1 is on PATH, but does not run outside a project. It says:$NEWLINE$(indent "$output" | tail -n 3)"
+  exit 1
+)
 
 # The mirror answers a request for $CHECK_NAMESPACE/nNUMBER with a version that nobody else has: 1.MARK.NUMBER, or
 # 0.MARK.NUMBER when it does not accept the token. Arguments: the number, the client's request in words, the host, a hint.
 judge() {
-  if printf '%s\n' "$output" | grep -Eq "1\.$CHECK_MARK\.$1([^0-9]|\$)"; then
+  if has_mark "1.$CHECK_MARK.$1"; then
     confirmed=$((confirmed + 1))
     say "ok: $2 reached the mirror"
-  elif ! printf '%s\n' "$output" | grep -Eq "0\.$CHECK_MARK\.$1([^0-9]|\$)"; then
+  elif ! has_mark "0.$CHECK_MARK.$1"; then
     report_unreached "$2" "$4"
   elif is_listed "$REGISTRIES" "$3" && ! is_listed "$TOKEN_REGISTRIES" "$3"; then
-    say "warning: $2 reached the mirror without a valid token. $3 needs its own: log in there."
+    remark "warning: $2 reached the mirror without a valid token. $3 needs its own: log in there."
   elif [ -n "$3" ] && contains "$NEWLINE$(env)" "$NEWLINE$(print_token_variable "$3")="; then
     problem_of "token of $3" "$2 reached the mirror without a valid token. $(print_token_variable "$3") is set, and overrides all files."
   else
     without_token=$without_token$2$NEWLINE
   fi
 }
+
+has_mark() { case $output in *"$1" | *"$1"[!0-9]*) return 0 ;; esac; return 1; }
 
 # Arguments: the client's request in words, and a hint.
 report_unreached() {
@@ -124,9 +142,9 @@ report_unreached() {
 
 print_token_variable() { printf 'TF_TOKEN_%s' "$1" | sed 's/-/__/g; s/\./_/g'; }
 
-check_cli() {
+# Fails if the files of a CLI lead a registry elsewhere. Such a CLI is not run, because it would send the token there.
+check_cli_files() {
   cli=$1 is_misled=''
-  # A client whose files lead elsewhere is not run: it would send the token there.
   for registry in $REGISTRIES; do
     file=$(find_cli_file "$cli" "host$(quote_for_hcl "$registry")")
     if [ -n "$file" ] && contains "$(print_without_comments "$file")" "$(quote_for_hcl "$URL/registry/$registry/v1/modules/")"; then continue; fi
@@ -140,24 +158,45 @@ check_cli() {
       problem_of setup "$cli has no host block for $registry, and asks that registry itself. Run the set-up."
     fi
   done
-  [ -z "$is_misled" ] || return 0
+  [ -z "$is_misled" ]
+}
 
-  file=$(find_cli_file "$cli" provider_installation)
+# The CLIs take no module from a hostname without a dot.
+is_askable() { [ "$kind" = providers ] || contains "$1" .; }
+
+# Runs init of $cli for $kind, which is modules or providers. One run cannot ask for both, because it ends when a module
+# fails. Argument: the registries to ask.
+run_init() {
+  place=$scratch/check/$cli-$kind index=0
+  mkdir -p "$place"
+  {
+    [ "$kind" = modules ] || printf 'terraform {\n  required_providers {\n'
+    for asked in $REGISTRIES; do
+      index=$((index + 1))
+      if ! is_listed "$1" "$asked" || ! is_askable "$asked"; then continue; fi
+      source=$asked/$CHECK_NAMESPACE/n$index
+      if [ "$kind" = modules ]; then printf 'module "n%s" { source = %s }\n' $index "$(quote_for_hcl "$source/any")"
+      else printf '    n%s = { source = %s }\n' $index "$(quote_for_hcl "$source")"; fi
+    done
+    [ "$kind" = modules ] || printf '  }\n}\n'
+  } >"$place/main.tf"
+  run_client "$cli" init -no-color -input=false
+}
+
+# Judges the two runs of $cli that ask_clients has made.
+judge_cli() {
+  contains "$(cat "$scratch/check/$cli"-modules/output "$scratch/check/$cli"-providers/output)" ".$CHECK_MARK." || can_run "$cli" || return 0
+  has_checked_cli=yes
   for kind in modules providers; do
-    number=0
+    number=0 shared_output=$(cat "$scratch/check/$cli-$kind/output")
     for registry in $REGISTRIES; do
-      number=$((number + 1))
-      source=$registry/$CHECK_NAMESPACE/n$number
-      if [ $kind = modules ]; then
-        printf 'module "n%s" {\n  source = %s\n}\n' $number "$(quote_for_hcl "$source/any")"
-      else
-        printf 'terraform {\n  required_providers {\n    n%s = { source = %s }\n  }\n}\n' $number "$(quote_for_hcl "$source")"
-      fi >"$scratch/check/main.tf"
-      # The CLIs take no module from a hostname without a dot.
-      if [ $kind = modules ] && ! contains "$registry" .; then continue; fi
-      run_client "$cli" init -no-color -input=false
-      hint=
-      if [ $kind = providers ] && [ -n "$file" ]; then hint="The provider_installation block in $file goes first."; fi
+      number=$((number + 1)) output=$shared_output hint=''
+      is_askable "$registry" || continue
+      if ! has_mark ".$CHECK_MARK.$number"; then
+        run_init "$registry" # alone, so that the output is about this registry only
+        file=$(find_cli_file "$cli" provider_installation)
+        if [ $kind = providers ] && [ -n "$file" ]; then hint="The provider_installation block in $file goes first. $LOCAL_PROVIDERS_HELP"; fi
+      fi
       judge $number "$cli's request for $kind of $registry" "$registry" "$hint"
     done
   done
@@ -172,6 +211,7 @@ check_git() {
     for spelling in "https://$host/" "ssh://git@$host/" "git@$host:"; do
       run_client git ls-remote --get-url "$spelling$CHECK_NAMESPACE/n1"
       if [ "$output" = "$URL/git/$host/$CHECK_NAMESPACE/n1" ]; then continue; fi
+      can_run git || return 0
       # Only the files are named, because a URL in git's configuration may have a password.
       run_client git config --show-origin --get-regexp '^url\..*\.insteadof$'
       files=$(printf '%s\n' "$output" | grep -F " $spelling" | cut -f1 | grep -Fv "$directory/gitconfig" | sort -u || :)
@@ -184,19 +224,57 @@ check_git() {
   done
 }
 
-check() {
-  mkdir "$scratch/check"
-  confirmed=0 without_token=''
-  check_terragrunt_bypasses
-  check_terragrunt
-  check_tenv
-  check_installed
+# Lets the CLIs, git and mise send their test requests. The CLIs start slowly, so they run at the same time.
+ask_clients() {
   if [ -e "$HOME/.terraform.d" ]; then had_folder=yes; else had_folder=''; fi
-  for program in tofu terraform; do if has $program; then check_cli $program; fi; done
+  clis=
+  : >"$scratch/remarks"
+  for cli in tofu terraform; do
+    if ! has $cli || ! check_cli_files $cli; then continue; fi
+    clis=$clis$cli$NEWLINE
+    for kind in modules providers; do { run_init "$REGISTRIES"; printf '%s\n' "$output" >"$place/output"; } & done
+  done
+  wait
+  for cli in $clis; do judge_cli; done
   # Terraform creates this directory, which would hide $XDG_CONFIG_HOME/opentofu from OpenTofu.
   [ -n "$had_folder" ] || rmdir "$HOME/.terraform.d" 2>/dev/null || :
   if has git; then check_git; fi
+  [ -z "$asks_mise" ] || ask_mise
+}
+
+# Asks which registries the mirror cannot reach. Run it in the background. A mirror of an earlier release responds with 404.
+ask_about_registries() {
+  if [ "$action" = check ] && [ -f "$directory/token" ] && [ "$(cat "$directory/url")" = "$URL" ]; then token=$(cat "$directory/token"); fi
+  request -o "$scratch/unreachable" -w '%{http_code}' "$URL/setup/unreachable" 2>/dev/null || :
+}
+has_mirror_responded() { wait; [ "$(cat "$scratch/unreachable-status")" = 200 ]; }
+
+# This is no problem of the machine, and what the mirror has cached still works.
+warn_of_unreachable_registries() {
+  has_mirror_responded || return 0
+  while read -r registry; do
+    say "warning: the mirror cannot reach $registry, so init fails for whatever is not cached yet. The mirror's operator finds the cause with: larder doctor"
+  done <"$scratch/unreachable"
+}
+
+check() {
+  place=$scratch/check confirmed=0 without_token='' has_checked_cli='' asks_mise=''
+  mkdir "$place"
+  ask_about_registries >"$scratch/unreachable-status" &
+  check_terragrunt_bypasses
+  check_terragrunt
+  check_tenv
   check_mise
+  check_installed
+  locate_passed_check
+  if [ "$problems" = 0 ] && has_passed_check && has_mirror_responded; then
+    say "ok: the mirror responds, and the same clients with the same settings have passed the check within the last day"
+    [ ! -s "$passed_check" ] || say "$(cat "$passed_check")"
+    warn_of_unreachable_registries
+    return
+  fi
+  ask_clients
+  warn_of_unreachable_registries
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then
@@ -215,7 +293,9 @@ check() {
     say "Git, Terragrunt and the version managers cannot sign in. For them, create a token at $URL/ and run the line that it shows."
     return
   fi
-  if has tofu || has terraform; then say "The mirror at $URL has confirmed $confirmed requests."; return; fi
-  say 'not checked: neither tofu nor terraform is installed'
+  if [ -n "$has_checked_cli" ]; then say "The mirror at $URL has confirmed $confirmed requests."; return; fi
+  passed_check=
+  if has tofu || has terraform; then lack=runs; else lack='is installed'; fi
+  say "not checked: neither tofu nor terraform $lack"
   [ "$action" != check ] || exit 1
 }

@@ -75,11 +75,12 @@ END='# Larder: end'
 . ./providers.sh
 . ./provider_cache.sh
 . ./check.sh
+. ./passed_checks.sh
 
 # The options, and what they ask for
 
 action=setup is_dry='' is_job='' is_github='' skips_check='' install='' downloads='' direct='' token='' terminal='' problems=0
-rollback='' saved_paths='' saved_count=0 causes=''
+rollback='' saved_paths='' saved_count=0 causes='' passed_check=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
 provider_folders='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
@@ -178,6 +179,7 @@ fi
 [ "$problems" = 0 ] || exit 1
 [ -z "$provider_folders" ] || link_providers # after the check, because a rollback does not remove links
 [ -z "$is_dry" ] || exit 0
+save_passed_check
 [ -z "$is_job" ] || hand_over_variables
 rollback=
 [ -n "$is_job" ] || say "Open a new shell, or run: . $env_file${NEWLINE}To take it all back: sh $(quote_for_sh "$directory/setup.sh") --undo"

@@ -1,7 +1,10 @@
 # Messages, quoting and requests
 
 # Names of files and the output of clients stay text: no control characters, and no commands for a CI system's log.
-say() { printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' | sed 's/^\([[:space:]]*:\):/\1 :/; s/##\([a-z]*\[\)/# #\1/g' >&2; }
+say() {
+  case $* in *[[:cntrl:]]* | *::* | *'##'*) ;; *) printf '%s\n' "$*" >&2; return ;; esac
+  printf '%s\n' "$*" | tr -d '\000-\010\013-\037\177' | sed 's/^\([[:space:]]*:\):/\1 :/; s/##\([a-z]*\[\)/# #\1/g' >&2
+}
 fail() { say "error: $*"; exit 1; }
 problem() { say "problem: $*"; problems=$((problems + 1)); }
 # Reports only the first problem of each cause. Arguments: a name for the cause, and the message.
@@ -11,9 +14,10 @@ contains() { case $1 in *"$2"*) return 0 ;; esac; return 1; }
 is_listed() { contains "$NEWLINE$1$NEWLINE" "$NEWLINE$2$NEWLINE"; }
 indent() { printf '%s\n' "$1" | sed '/^[[:space:]]*$/d; s/^/    /'; }
 
-quote_for_sh() { printf "'%s'" "$(printf '%s\n' "$1" | sed "s/'/'\\\\''/g")"; }
-quote_for_git() { printf '"%s"' "$(printf '%s\n' "$1" | sed 's/[\\"]/\\&/g')"; }
-quote_for_hcl() { quote_for_git "$1" | sed 's/\$/\\u0024/g'; }
+# Most texts need no escape. Starting sed for each of them would be much of the script's time.
+quote_for_sh() { case $1 in *\'*) set -- "$(printf '%s\n' "$1" | sed "s/'/'\\\\''/g")" ;; esac; printf "'%s'" "$1"; }
+quote_for_git() { case $1 in *\\* | *\"*) set -- "$(printf '%s\n' "$1" | sed 's/[\\"]/\\&/g')" ;; esac; printf '"%s"' "$1"; }
+quote_for_hcl() { case $1 in *\$*) quote_for_git "$1" | sed 's/\$/\\u0024/g' ;; *) quote_for_git "$1" ;; esac; }
 
 # Sets $content to a file's text, with the newlines at its end.
 read_file() {

@@ -248,6 +248,17 @@ test('the Action and the template link the providers of the directories in their
   expect(takeLeaks()).toEqual([]);
 });
 
+test('the Action and the template can skip the check', async () => {
+  const PATH = `${createPath([], { tofu: 'echo no request' })}:/usr/bin:/bin`;
+  for (const [check, exitCode] of Object.entries({ true: 1, false: 0 })) {
+    const action = await runAction(createMachine({}, { PATH }), { ...INPUTS, check }, OIDC);
+    const { template, variables } = await includeTemplate({ install: '', check });
+    const job = await createMachine({}, { PATH }).run(`${template.before_script}`, variables);
+    expect([action.exitCode, job.exitCode], action.output + job.output).toEqual([exitCode, exitCode]);
+  }
+  expect((await runAction(createMachine(), { ...INPUTS, check: 'no' }, OIDC)).output).toContain('true or false');
+});
+
 test("GitLab's template connects the job's script, also after the ID token has expired", async () => {
   const { template, pipeline, variables } = await includeTemplate({ install: '. tflint' });
   const machine = createMachine();
