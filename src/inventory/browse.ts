@@ -48,6 +48,7 @@ export const versionsSchema = pagedSchema(versionRowSchema).extend({
     .optional()
     .describe('With catalog=true: the address at each registry that has versions'),
   newestCached: z.string().optional().describe('With catalog=true: the newest version that is cached and offered'),
+  isOwn: z.boolean().optional().describe("With catalog=true: whether it is the company's own"),
 });
 export type Versions = Infer<typeof versionsSchema>;
 
@@ -132,7 +133,8 @@ export class Browse {
       : chooseDefault(rows, prefersStored);
     const shown = rows.filter((row) => (row.stored || !query.stored) && matchesFilter(row.version, query.filter));
     const cached = query.catalog ? rows.find(({ stored, withheld }) => stored && !withheld) : undefined;
-    return { ...subject, ...list, ...pageOf(shown, query), selected, newestCached: cached?.version };
+    const isOwn = (query.catalog && this.catalogRows.isOwn(subject)) || undefined;
+    return { ...subject, ...list, ...pageOf(shown, query), selected, newestCached: cached?.version, isOwn };
   }
 
   /** @throws INVALID_ADDRESS, NOT_FOUND, a refusal of the policy */

@@ -90,7 +90,8 @@ export class CatalogRows {
       if (performance.now() > deadline) return;
       try {
         const rows = toRows((await this.parts.mirrors.for(OPERATOR).open(item).versions()).value, []);
-        const version = newestRelease(rows.map((row) => row.version));
+        const unblocked = rows.filter(({ withheld }) => !withheld?.isBlocked);
+        const version = newestRelease((unblocked.length > 0 ? unblocked : rows).map((row) => row.version));
         items.set(item, { ...item, latest: rows.find((row) => row.version === version) ?? item.latest });
       } catch (error) {
         if (!(error instanceof LarderError)) throw error;
@@ -115,7 +116,8 @@ export class CatalogRows {
     if (!first) return undefined;
     const entries = all.filter((entry) => copies.some(({ address }) => address === entry.address));
     const versions = new Set(entries.flatMap(({ version }) => version || []));
-    const version = newestRelease(versions);
+    const unblocked = [...versions].filter((each) => !this.describeVersion(copies, each)?.withheld);
+    const version = newestRelease(unblocked) ?? newestRelease(versions);
     const arrivals = entries.filter((entry) => entry.version === (version ?? '')).map(({ cachedAt }) => cachedAt);
     return {
       ...first,
@@ -142,7 +144,7 @@ export class CatalogRows {
   }
 
   /** The company's own are: own namespaces, private tools and repositories, and private registries that need a token. */
-  private isOwn({ kind, address }: Subject): boolean {
+  isOwn({ kind, address }: Subject): boolean {
     const { rules, config } = this.parts;
     const [hostname = '', namespace = ''] = address.split('/');
     if (KIND_RULES[kind].isPrivate(rules, address)) return true;

@@ -22,7 +22,9 @@ const foundSchema = z.object({
   latest: z
     .object({ version: z.string(), withheld: withheldSchema })
     .optional()
-    .describe('With catalog=true: the newest tagged release of an own module, or else the newest cached release'),
+    .describe(
+      'With catalog=true: the newest tagged release of an own module, or else the newest cached release. It is blocked only if all are',
+    ),
   updatedAt: time.optional().describe('With catalog=true: when that release was tagged or cached'),
 });
 export type Found = Infer<typeof foundSchema>;

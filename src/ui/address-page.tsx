@@ -26,6 +26,8 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
     client: '',
   });
   const { version, stored, filter, offset } = view;
+  // A version that an operator has just removed must not be fetched again by this page.
+  const [changedVersion, setChangedVersion] = useState('');
   const query = { address: id, version, stored, filter, offset, limit: 15, catalog: 'true' };
   const { value, error, reload } = useData<Versions>(withQuery('versions', query));
   const addresses = value?.addresses?.length ? value.addresses : [value?.address ?? id];
@@ -53,6 +55,10 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
       </>
     );
   const { kind, selected, warnings, newestCached } = value;
+  const afterAction = (): void => {
+    setChangedVersion(selected?.version ?? '');
+    reload();
+  };
   const published = selected && dates?.dates[selected.version];
   const describe = (row: VersionRow): VNode | undefined => {
     const { version, stored, withheld } = row;
@@ -81,6 +87,7 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
             onChange={change}
             shownWarnings={warnings}
             onFetch={reload}
+            fetchesAtOnce={value.isOwn === true && version !== changedVersion}
           />
         );
       case 'tool':
@@ -132,7 +139,9 @@ export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
                 )}
                 {selected.stored ? `${bytes(selected.stored.bytes)} cached` : 'not cached'}
               </span>
-              {isAdmin && <Actions kind={kind} row={selected} registries={connection.registries} onChange={reload} />}
+              {isAdmin && (
+                <Actions kind={kind} row={selected} registries={connection.registries} onChange={afterAction} />
+              )}
             </div>
             <Notices kind={kind} row={selected} addresses={addresses} />
             {describe(selected)}

@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import { useId, useState } from 'preact/hooks';
+import { useEffect, useId, useState } from 'preact/hooks';
 import type { Problem } from '../terraform/input.ts';
 import { type Link, safeUrl } from './links.ts';
 import { linkTo } from './page.ts';
@@ -105,10 +105,10 @@ interface ActionProps {
 }
 
 /** Runs an action, and keeps whether it is under way and why it has failed. */
-function useAction(run: () => Promise<unknown>): { start: (event: Event) => void; isBusy: boolean; error: string } {
+function useAction(run: () => Promise<unknown>): { start: (event?: Event) => void; isBusy: boolean; error: string } {
   const [state, setState] = useState({ isBusy: false, error: '' });
-  const start = (event: Event): void => {
-    event.preventDefault();
+  const start = (event?: Event): void => {
+    event?.preventDefault();
     setState({ isBusy: true, error: '' });
     run().then(
       () => setState({ isBusy: false, error: '' }),
@@ -116,6 +116,13 @@ function useAction(run: () => Promise<unknown>): { start: (event: Event) => void
     );
   };
   return { ...state, start };
+}
+
+/** Starts an action as soon as it is shown, and shows why it fails. */
+export function Started({ run }: Pick<ActionProps, 'run'>): VNode {
+  const { start, error } = useAction(run);
+  useEffect(() => start(), []);
+  return <Loading error={error} />;
 }
 
 /** A button that shows why its action fails. */

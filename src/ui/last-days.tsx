@@ -1,4 +1,4 @@
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import type { Day } from '../activity/days.ts';
 import type { MostUsed, Outdated, Overview } from '../inventory/overview.ts';
 import { useData } from './api.ts';
@@ -124,9 +124,10 @@ const OUTDATED_COLUMNS: Column<Outdated>[] = [
   { name: 'Last download', type: 'number', cell: ({ lastAt }) => <Time iso={lastAt} /> },
 ];
 
-/** Leaves out the hostname of a public registry, because the counts are for both. */
-function shorten(address: string): string {
-  return address.replace(/^registry\.(?:terraform\.io|opentofu\.org)\//, '');
+/** Leaves out the hostname of a public registry, because the counts are for both. Lines break after a slash. */
+function shorten(address: string): ComponentChildren {
+  const name = address.replace(/^registry\.(?:terraform\.io|opentofu\.org)\//, '');
+  return name.split(/(?<=\/)/).map((part) => [part, <wbr key={part} />]);
 }
 
 function dateAndTime(iso: string): string {

@@ -10,6 +10,8 @@ import { type PageProps, useParameters } from './page.ts';
 const FIRST_PAGE = 'docs/clients';
 /** Screenshots are of no use in the application itself. */
 const IMAGE = /^!\[.*\)$/gm;
+/** In these pages, the example's name is that of a mirror that is yet to be set up, or of the outer one in a chain. */
+const OF_OTHER_MIRRORS = /^(?:config\/|docs\/(?:production|operating|settings|air-gap)$)/;
 /** From this width the menu is beside the page, as in operate.css. */
 const WIDE = '(min-width: 70rem)';
 
@@ -18,10 +20,11 @@ const loaded = new Map<string, string>();
 let menuScrollTop = 0;
 
 /** Shows the documents of this release, which the build copies, so that they can be read without the internet. */
-export function Manual({ id }: PageProps): VNode {
+export function Manual({ id, connection }: PageProps): VNode {
   const page = isPage(id) ? id : FIRST_PAGE;
   const [{ section }] = useParameters({ section: '' });
-  const { text, error } = usePage(page);
+  const { text: written, error } = usePage(page);
+  const text = written && !OF_OTHER_MIRRORS.test(page) ? withMirrorName(written, connection.url) : written;
   const resolve = (href: string): string | undefined => {
     const target = followLink(page, href);
     return target && withQuery(`#/manual/${target.page}`, { section: target.section });
@@ -32,6 +35,19 @@ export function Manual({ id }: PageProps): VNode {
       {text === undefined ? <Loading error={error} /> : <Markdown text={text} resolve={resolve} section={section} />}
     </div>
   );
+}
+
+/** Puts this mirror in place of the example. Headings stay for their links, and so do examples that are about a port. */
+function withMirrorName(text: string, url: string): string {
+  const { host } = new URL(url);
+  return text
+    .replace(/^(?!##).*/gm, (line) =>
+      line.replace(/(https:\/\/)?larder\.corp\.example(?!:\d)/g, (_, scheme) => (scheme ? url : host)),
+    )
+    .replace(
+      /(?<=TF_TOKEN_)larder_corp_example/g,
+      host.includes(':') ? host : host.replaceAll('-', '__').replaceAll('.', '_'),
+    );
 }
 
 function Menu({ current }: { current: string }): VNode {

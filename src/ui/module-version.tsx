@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { moduleCall } from '../connect/module-call.ts';
 import type { ModuleDetails } from '../kinds/modules/details.ts';
 import { json, useData, withQuery } from './api.ts';
-import { Action, Links, Loading, Snippet } from './components.tsx';
+import { Action, Links, Loading, Snippet, Started } from './components.tsx';
 import { moduleLinks } from './links.ts';
 import { type ContentsProps, ModuleContents } from './module-contents.tsx';
 
@@ -14,10 +14,19 @@ interface VersionProps extends ContentsProps {
   /** Leads to the newest version that is cached. */
   readonly cachedLink: VNode | undefined;
   readonly onFetch: () => void;
+  /** Set for the company's own modules, so that their pages open on the README. */
+  readonly fetchesAtOnce: boolean;
 }
 
 /** Shows a version of a module, or offers to fetch it. */
-export function ModuleVersion({ shownWarnings, addresses, cachedLink, onFetch, ...props }: VersionProps): VNode {
+export function ModuleVersion({
+  shownWarnings,
+  addresses,
+  cachedLink,
+  onFetch,
+  fetchesAtOnce,
+  ...props
+}: VersionProps): VNode {
   const { address, source, version, downloads } = props;
   const path = withQuery('release', { address, version });
   const { value, error, reload } = useData<ModuleDetails>(path, { isLive: false });
@@ -39,8 +48,11 @@ export function ModuleVersion({ shownWarnings, addresses, cachedLink, onFetch, .
   };
   const offer = (
     <div class="empty">
-      <p>This version is not cached yet. Fetch it to see its README and to add its required inputs to the snippet.</p>
-      <Action name="Fetch this version" run={fetchPackage} isMain />
+      <p>
+        This version is not cached yet.
+        {!fetchesAtOnce && ' Fetch it to see its README and to add its required inputs to the snippet.'}
+      </p>
+      {fetchesAtOnce ? <Started run={fetchPackage} /> : <Action name="Fetch this version" run={fetchPackage} isMain />}
       {cachedLink && <p>You can also read {cachedLink}, which is cached.</p>}
     </div>
   );

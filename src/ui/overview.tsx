@@ -80,7 +80,7 @@ export function Overview(): VNode {
             </Figure>
             <Figure name="Fetched from upstreams" value={bytes(sum('fetchedBytes'))} />
             <Figure name="Failed requests" value={sum('failures').toLocaleString()}>
-              <a href="#/failures">See why</a>
+              <a href="#/failures">See details</a>
             </Figure>
           </dl>
           <TrafficChart

@@ -85,10 +85,15 @@ export function TrafficChart({ points, unit }: { points: readonly Point[]; unit:
     };
   }, []);
   useEffect(() => {
+    // The width of a bar follows from the distance between times, so every time is there, also without a point.
+    const { seconds, count } = UNITS[unit];
+    const byTime = new Map(points.map((point) => [Date.parse(point.time) / 1000, point]));
+    const last = Math.max(0, ...byTime.keys());
+    const times = Array.from({ length: count }, (_, index) => last - (count - 1 - index) * seconds);
     chart.current?.setData([
-      points.map(({ time }) => Date.parse(time) / 1000),
-      points.map(({ sentBytes }) => sentBytes),
-      points.map(({ fetchedBytes }) => fetchedBytes),
+      times,
+      times.map((time) => byTime.get(time)?.sentBytes ?? null),
+      times.map((time) => byTime.get(time)?.fetchedBytes ?? null),
     ]);
   }, [points]);
   return <div class="panel chart" ref={frame} role="img" aria-label={`Bytes sent and fetched per ${unit}`} />;

@@ -168,7 +168,7 @@ test('an operator warms by name, sees who has a version, blocks it and lifts the
   await page.goto(`${larder.url}/#/browse/registry.opentofu.org/acme/bad?version=1.0.0`);
   await page.getByRole('row', { name: /registry\.terraform\.io.*anonymous/ }).waitFor();
 
-  for (const name of ['Overview', 'See why']) await follow(name);
+  for (const name of ['Overview', 'See details']) await follow(name);
   await page.getByText(`${provider} 1.0.0 is blocked: <b>deletes</b>`).waitFor();
   await follow('Blocks');
   page.once('dialog', (dialog) => dialog.accept());

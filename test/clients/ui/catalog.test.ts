@@ -45,7 +45,6 @@ test('the bar finds a module that is only tagged, but not before the reader has 
   await page.getByLabel('Token').fill(READER_TOKEN);
   await page.keyboard.press('Enter');
   await page.getByRole('link', { name: 'infra/labels/aws' }).click();
-  await page.getByRole('button', { name: 'Fetch this version' }).click();
   await page.getByRole('heading', { name: 'Labels', exact: true }).waitFor();
   expect(await page.getByRole('article').textContent()).toMatch(/^Labels\s+Build\s+License\s*$/);
 });
@@ -62,6 +61,32 @@ test('the address of the page Stored opens Browse, which filters and sorts', asy
   await page.getByRole('searchbox').fill('');
   await page.getByLabel('Only our own').check();
   await expect.poll(names).toEqual(['infra/labels/aws']);
+});
+
+test('Browse shows the newest cached version that is not blocked', async () => {
+  registry.provider(`${OPENTOFU}/other/dns`, { versions: ['1.0.0', '1.1.0'] });
+  for (const version of ['1.0.0', '1.1.0']) await installProvider(larder, `${OPENTOFU}/other/dns`, version);
+  await larder.admin('PUT', '/blocks', { patterns: ['*/other/dns 1.1.0'], reason: 'it is broken' });
+  const search = () => larder.admin('GET', '/search?catalog=true&query=other/dns');
+  await expect.poll(search).toMatchObject({ items: [{ versions: 2, latest: { version: '1.0.0' } }] });
+});
+
+test('an own module that an operator removes stays removed', async () => {
+  const page = await openPage(`${larder.url}/#token=${LARDER_ADMIN_TOKEN}`);
+  await page.getByRole('button', { name: 'Sign out' }).waitFor();
+  await page.goto(`${larder.url}/#/browse/${larder.name}/infra/labels/aws`);
+  await page.getByRole('heading', { name: 'Labels', exact: true }).waitFor();
+  page.on('dialog', (dialog) => dialog.accept());
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await page.getByRole('button', { name: 'Fetch this version' }).waitFor();
+});
+
+test('the manual names this mirror, except where it describes another one', async () => {
+  const page = await openPage(`${larder.url}/#/manual/docs/clients`);
+  await page.getByText(`curl -fsS https://${larder.name}/setup.sh | sh`).waitFor();
+  expect(await page.getByRole('article').textContent()).not.toMatch(/larder.corp.example(?!:8443)/);
+  await page.goto(`${larder.url}/#/manual/docs/air-gap`);
+  await page.getByText('registry: larder.corp.example').first().waitFor();
 });
 
 test('a page opens on the newest version that is offered, and links to the documentation at both registries', async () => {
