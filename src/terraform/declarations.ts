@@ -21,7 +21,7 @@ export interface ProviderDeclaration {
   readonly name: string;
   readonly source: string | undefined;
   readonly version: string | undefined;
-  /** The configurations that a caller has to pass, such as `aws.peer`. */
+  /** Its `configuration_aliases`, such as `aws.peer`. */
   readonly aliases: readonly string[];
 }
 
@@ -31,6 +31,8 @@ export interface Declarations {
   readonly providers: readonly ProviderDeclaration[];
   /** The local names of the providers that resources and `provider` blocks use, with the `version` of the latter. */
   readonly uses: readonly { readonly name: string; readonly version: string | undefined }[];
+  /** The provider configurations that the module has itself, such as `aws.peer`. A caller may not pass these. */
+  readonly configured: readonly string[];
   readonly cliVersions: readonly string[];
 }
 
@@ -70,6 +72,9 @@ export async function readDeclarations(file: ConfigFile): Promise<Declarations> 
         name: /[\w-]+/.exec(optionalText(body['provider']) ?? name)?.[0] ?? name,
         version: optionalText(body['version']),
       })),
+    configured: find('provider', 1)
+      .filter(([body]) => Object.keys(body).some((key) => !['alias', 'version', '//'].includes(key)))
+      .map(([{ alias }, name = '']) => (alias ? `${name}.${alias}` : name)),
     cliVersions: find('terraform', 0).flatMap(([body]) => optionalText(body['required_version']) ?? []),
   };
 }

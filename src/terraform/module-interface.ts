@@ -46,6 +46,7 @@ export async function readInterface(
   const outputs = new Map<string, Declaration>();
   const providers = new Map<string, ProviderDeclaration>();
   const uses: Declarations['uses'][] = [];
+  const configured: string[] = [];
   let cliVersions: readonly string[] = [];
 
   for (const file of selectFiles(files, cli, false)) {
@@ -63,6 +64,7 @@ export async function readInterface(
     for (const output of declared.outputs) merge('output', outputs, output);
     for (const provider of declared.providers) providers.set(provider.name, provider);
     uses.push(declared.uses);
+    configured.push(...declared.configured);
     const isReplaced = isOverride && declared.cliVersions.length > 0;
     cliVersions = isReplaced ? declared.cliVersions : cliVersions.concat(declared.cliVersions);
   }
@@ -71,7 +73,7 @@ export async function readInterface(
   return {
     inputs: inputs.sort((a, b) => Number(b.required) - Number(a.required)),
     outputs: [...outputs.values()].sort(byName).map(toOutput),
-    providers: listProviders(providers, uses.flat()),
+    providers: listProviders(providers, uses.flat(), new Set(configured)),
     cliVersion: [...new Set(cliVersions)].join(', '),
     problems,
   };
@@ -98,6 +100,7 @@ function toInput(variable: Declaration): z.infer<typeof inputSchema> {
 function listProviders(
   declared: ReadonlyMap<string, ProviderDeclaration>,
   uses: Declarations['uses'],
+  configured: ReadonlySet<string>,
 ): z.infer<typeof providerSchema>[] {
   const constraints = new Map<string, Set<string>>();
   for (const { name, version } of [...declared.values(), ...uses]) {
@@ -107,7 +110,12 @@ function listProviders(
   if (!declared.has('terraform')) constraints.delete('terraform'); // it is built into the CLIs
   const providers = Array.from(constraints, ([name, versions]) => {
     const { source = `hashicorp/${name}`, aliases = [] } = declared.get(name) ?? {};
-    return { name, source, version: [...versions].join(', '), aliases: [...aliases] };
+    return {
+      name,
+      source,
+      version: [...versions].join(', '),
+      aliases: aliases.filter((alias) => !configured.has(alias)),
+    };
   });
   return providers.sort(byName);
 }

@@ -105,6 +105,16 @@ test('providers are those that are declared and those that are only used', async
   expect(moduleCall({ source: 'h/a/b/c', version: '1.0.0', providers })).toContain('cloud.peer = cloud.peer');
 });
 
+test('a caller passes no configuration that the module has itself, but one for which it has an empty block', async () => {
+  const { providers } = await read({
+    'main.tf':
+      'terraform {\n required_providers {\n dns = { configuration_aliases = [dns.a, dns.b, dns.c, dns.d] }\n }\n}',
+    'own.tf': 'provider "dns" {\n alias = "a"\n update { server = "ns" }\n}\nprovider "dns" { alias = "b" }',
+    'own.tf.json': JSON.stringify({ provider: { dns: [{ alias: 'c', server: 'ns' }] } }),
+  });
+  expect(providers).toMatchObject([{ aliases: ['dns.b', 'dns.d'] }]);
+});
+
 test('what cannot be read is a problem with its place, and the rest counts', async () => {
   const found = await read({
     'a.tf': 'variable "good" {}\nvariable "good" {}',

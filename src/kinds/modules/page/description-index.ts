@@ -90,6 +90,8 @@ export class DescriptionIndex {
   private async complete(all: readonly Described[], readsPackages: boolean): Promise<void> {
     const wanted = new Map(all.map((module) => [keyOf(module), module]));
     const saved = new Map(parseDisposable(indexSchema, await this.files.readText(FILE)));
+    // Larder 0.5 took some rows of badges for descriptions. Those are read again.
+    for (const [key, description] of saved) if (description.startsWith('[![')) saved.delete(key);
     for (const [key, description] of saved) this.descriptions.set(key, description);
     for (const known of [this.descriptions, this.failedAt])
       for (const key of known.keys()) if (!wanted.has(key)) known.delete(key);

@@ -9,14 +9,18 @@ const SEARCHED_LENGTH = 16_384;
 const MIN_LETTERS = 8;
 /** The headings after which no description follows, above all those of terraform-docs. */
 const REFERENCE = /^(?:requirements|providers|modules|resources|inputs|outputs|usage|examples?|licen[cs]e)$/i;
+/** An image by reference, perhaps inside a link, stays text if its definition is missing. */
+const UNDEFINED_BADGE = /\[?!\[[^[\]]*\]\[[^[\]]*\](?:\]\[[^[\]]*\])?/g;
 const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', '#39': "'", nbsp: ' ' };
 
 /** Returns the first paragraph of prose as one line of plain text; an empty text when there is none. */
 export function summarize(readme: string): string {
   const body = withoutFrontMatter(readme);
-  // Badges are often links by reference, whose definitions are at the end.
-  const definitions = body.slice(SEARCHED_LENGTH).match(/^\[[^\]\n]{1,100}\]: .*$/gm) ?? [];
-  for (const token of Lexer.lex(`${body.slice(0, SEARCHED_LENGTH)}\n\n${definitions.join('\n')}`)) {
+  const lexer = new Lexer();
+  // Badges are often links by reference, whose definitions are at the end, and may be indented.
+  for (const [, label = ''] of body.matchAll(/^[ \t]*\[([^\]\n]{1,200})\]:/gm))
+    lexer.tokens.links[label.toLowerCase().replace(/\s+/g, ' ')] = { href: '' };
+  for (const token of lexer.lex(body.slice(0, SEARCHED_LENGTH))) {
     if (token.type === 'heading' && REFERENCE.test(token.text.trim())) break;
     if (token.type !== 'paragraph') continue;
     const letters = textOf(token, false).match(/\p{L}/gu) ?? [];
@@ -31,7 +35,9 @@ function textOf(token: Token, withLinks: boolean): string {
   if ('tokens' in token && token.tokens) return token.tokens.map((inner) => textOf(inner, withLinks)).join('');
   const text: string = 'text' in token ? token.text : '';
   if (token.type === 'codespan') return text;
-  return text.replace(/&(amp|lt|gt|quot|#39|nbsp);/g, (entity, name) => ENTITIES[name] ?? entity);
+  return text
+    .replace(UNDEFINED_BADGE, '')
+    .replace(/&(amp|lt|gt|quot|#39|nbsp);/g, (entity, name) => ENTITIES[name] ?? entity);
 }
 
 function shorten(text: string): string {
