@@ -61,7 +61,9 @@ export interface ErrorDetails {
   readonly retryAfter?: number | undefined;
   readonly answer?: FailedAnswer | undefined;
   readonly connection?: FailedConnection | undefined;
-  /** The host gave no answer or asked for a pause. Other failures, such as a 500, may concern a single path. */
+  /** Whose requests a host has rate-limited: those of the mirror, or only those with this client's forwarded token. */
+  readonly limited?: 'mirror' | 'client' | undefined;
+  /** The host gave no response or says that it is unavailable. Other failures, such as a 500, may concern a single path. */
   readonly isHostDown?: boolean | undefined;
   /** With SEALED: the item itself is stored, and the message names the part that it lacks, such as a git submodule. */
   readonly isPartMissing?: boolean | undefined;
@@ -79,6 +81,7 @@ export class LarderError extends Error {
   readonly retryAfter: number | undefined;
   readonly answer: FailedAnswer | undefined;
   readonly connection: FailedConnection | undefined;
+  readonly limited: ErrorDetails['limited'];
   readonly isHostDown: boolean | undefined;
   readonly isPartMissing: boolean | undefined;
   readonly needsFullFetch: boolean | undefined;
@@ -94,6 +97,7 @@ export class LarderError extends Error {
     this.retryAfter = details.retryAfter;
     this.answer = details.answer;
     this.connection = details.connection;
+    this.limited = details.limited;
     this.isHostDown = details.isHostDown;
     this.isPartMissing = details.isPartMissing;
     this.isDerived = details.isDerived;

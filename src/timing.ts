@@ -15,6 +15,12 @@ export interface Timing {
   readonly countsMs: number;
   /** A host that takes longer for a document is slow. No client waits longer for something that is cached. */
   readonly slowMs: number;
+  /** When a download has had no response for this long, its host is probed. Some hosts first fetch the file themselves. */
+  readonly suspectMs: number;
+  /** The longest pause after a 5xx with `Retry-After`. Then a probe finds out whether the host is back. */
+  readonly unavailableMs: number;
+  /** For this long, GitHub may refuse a token that it has just issued to an App. */
+  readonly newTokenMs: number;
   /** The pause between two probes of a host in trouble. */
   readonly probeMs: number;
   /**
@@ -35,6 +41,9 @@ export const TIMING: Timing = {
   listingMs: 5_000,
   countsMs: 30_000,
   slowMs: 1_500,
+  suspectMs: 5_000,
+  unavailableMs: 30_000,
+  newTokenMs: 5_000,
   probeMs: 3_000,
   incompleteMs: 10_000,
   retryMs: 200,

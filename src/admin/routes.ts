@@ -34,6 +34,7 @@ import { linkRoutes } from './links.ts';
 import { lockRoutes } from './lock.ts';
 import { needsRoutes } from './needs.ts';
 import { overviewRoutes } from './overview.ts';
+import { pauseRoutes } from './pauses.ts';
 import { pinRoutes } from './pins.ts';
 import { sealRoutes } from './seal.ts';
 import { statusRoutes } from './status.ts';
@@ -93,6 +94,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
       ...statusRoutes(getStatus),
       ...overviewRoutes(days, usage, inventory, blocks),
       ...doctor,
+      ...pauseRoutes(base.client.health),
       ...usageRoutes(usage, failures),
     ],
     'The cache': [...storeRoutes(files, inventory, pins, jobs, blocks), ...pinRoutes(pins), ...sealRoutes(seal)],

@@ -21,6 +21,7 @@ import { loginCommand, logoutCommand } from './login.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
 import { printError } from './print.ts';
 import { refreshCommand } from './refresh.ts';
+import { resumeCommand } from './resume.ts';
 import { sealCommand, unsealCommand } from './seal.ts';
 import { serveCommand } from './serve.ts';
 import { statusCommand } from './status.ts';
@@ -32,7 +33,7 @@ import { warmCommand } from './warm.ts';
 
 /** The commands by their headings, in the order of the help. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
-  'Run a mirror:': [serveCommand, statusCommand, doctorCommand],
+  'Run a mirror:': [serveCommand, statusCommand, doctorCommand, resumeCommand],
   'Fill the cache:': [warmCommand, jobsCommand, gapsCommand, refreshCommand],
   'Manage the cache:': [listCommand, usageCommand, pinCommand, unpinCommand, purgeCommand, verifyCommand],
   'Control which versions clients get:': [blockCommand, unblockCommand, allowCommand],

@@ -72,13 +72,14 @@ export async function diagnose(
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
     const notChecked = await explainSeal(dependencies);
     const loss = dependencies.store.describeLoss();
+    await client.health.readPauses();
     const all = [
       ...(notChecked
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
         : remote),
-      ...(await client.listPauses()).map(({ host, message }) =>
-        single(host, 'pause', async () => ({ warning: message })),
-      ),
+      ...client.health
+        .listPauses()
+        .map(({ host, message }) => single(host, 'pause', async () => ({ warning: message }))),
       ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
       ...config.access.issuers.flatMap(ofAdminRules),
       ...(signIn ? [ofSignIn(signIn)] : []),

@@ -14,7 +14,6 @@ import type { Blocks } from '../policy/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
 import { describeRedis } from '../settings/summary.ts';
-import { GITHUB_API } from '../upstream/github-credential.ts';
 import type { AskedFor, LastTrouble } from '../upstream/host.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
@@ -86,8 +85,8 @@ export async function readStatus(
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
-  const pauses = await client.listPauses();
-  const troubles = [...pauses.flatMap((pause) => asTroubles(pause, config)), ...client.health.listLastTroubles()];
+  await client.health.readPauses();
+  const troubles = client.health.listLastTroubles();
   const describeHost = (upstream: AskedFor): HostStatus => ({
     hostname: upstream.gitHost ?? upstream.hostname,
     isAsked: client.health.hasAsked(upstream),
@@ -102,7 +101,7 @@ export async function readStatus(
       ...store.warnings(),
       ...auditLogWarnings,
       ...(await listWarnings()),
-      ...new Set([...client.health.describe(), ...pauses.map(({ message }) => message)]),
+      ...client.health.describe(),
       ...withdrawn,
       ...unknownWarnings,
     ],
@@ -112,22 +111,6 @@ export async function readStatus(
     traffic: minutes,
     unknown,
   };
-}
-
-/** Returns a running pause as the trouble of each upstream of the settings that is asked at its host. */
-function asTroubles(
-  { host, message }: { host: string; message: string },
-  { upstreams, clis, tools, git }: Dependencies['config'],
-): LastTrouble[] {
-  const namesAt = (hosts: Record<string, { url?: string | undefined } | undefined>): string[] =>
-    Object.entries(hosts).flatMap(([name, settings]) =>
-      (settings?.url ? new URL(settings.url).host : name) === host ? name : [],
-    );
-  const ofTools = { [TOOL_HOST]: { url: tools.github.url ?? GITHUB_API } };
-  return [
-    ...[upstreams.hosts, clis, ofTools].flatMap(namesAt).map((hostname) => ({ hostname })),
-    ...namesAt(git).map((gitHost) => ({ hostname: 'git', gitHost })),
-  ].map((upstream) => ({ upstream, at: Date.now(), message }));
 }
 
 function findLastTrouble({ hostname, gitHost }: AskedFor, troubles: readonly LastTrouble[]): HostStatus['lastTrouble'] {

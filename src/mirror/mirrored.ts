@@ -105,7 +105,7 @@ export abstract class Mirrored<
   }
 
   get listHost(): HostState {
-    return this.parts.health.of(() => [this.origin.listHost]);
+    return this.stateOf(() => [this.origin.listHost]);
   }
 
   /**
@@ -133,7 +133,7 @@ export abstract class Mirrored<
   async offer(): Promise<Answer<Offer & News>> {
     const answer = await this.versions();
     const { kind, address } = this.subject;
-    const { usedLists, health } = this.parts;
+    const { usedLists } = this.parts;
     const { hostname, forwardsToken } = this.upstream;
     // Only clients have a token for such a registry, so its lists cannot be refreshed ahead.
     if (!forwardsToken) this.countUses = (count) => usedLists.note(kind, address, count);
@@ -142,7 +142,7 @@ export abstract class Mirrored<
     const displacing = selectDisplacing(answer.value);
     if (displacing.length === 0) return answer;
     const storedHost = await this.findStoredFileHost(answer.value.stored);
-    const fileHost = health.of(() => [storedHost ?? this.origin.fileHost]);
+    const fileHost = this.stateOf(() => [storedHost ?? this.origin.fileHost]);
     return leaveOutInOutage(answer, displacing, { hostname, listHost: this.listHost, fileHost }, this.validity);
   }
 
@@ -301,6 +301,11 @@ export abstract class Mirrored<
   /** Returns the key under which the metadata cache has a copy of the record of a version. */
   protected releaseKey(version: Version): string {
     return `release ${this.directory} ${version}`;
+  }
+
+  /** Only modules may come from git. */
+  private stateOf(listHosts: () => readonly (URL | undefined)[]): HostState {
+    return this.parts.health.of(listHosts, this.subject.kind === 'module' ? 'git' : 'http');
   }
 
   /** Like `listStored`, but empty during an outage of the store. */

@@ -19,9 +19,13 @@ const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag',
 /** The largest answer that is read into memory to remove secrets from it. */
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** Answers a request with what an upstream says, whatever its status. Follows no redirect. @throws UPSTREAM_UNREACHABLE */
+/**
+ * Relays the response of an upstream, whatever its status. Follows no redirect. A rate limit is the client's to handle,
+ * and pauses nobody else: registries often limit their search more tightly than the requests that the mirror needs.
+ * @throws UPSTREAM_UNREACHABLE
+ */
 export async function passOn(req: Request, res: Response, prepared: PreparedRequest): Promise<void> {
-  const { url, headers, agent, signal, network, noteAnswer } = prepared;
+  const { url, headers, agent, signal, network } = prepared;
   const hasSecrets = network.secrets.existAt(url.host);
   const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
   await new Promise<void>((resolve, reject) => {
@@ -43,10 +47,7 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
           signal.addEventListener('abort', abort);
           sent.once('close', () => signal.removeEventListener('abort', abort));
         },
-        proxyRes: (answer) => {
-          const noting = noteAnswer(answer.statusCode ?? 0, answer.headers);
-          resolve(noting.then(() => (hasSecrets ? relayWithoutSecrets(answer, res, prepared) : relay(answer, res))));
-        },
+        proxyRes: (answer) => resolve(hasSecrets ? relayWithoutSecrets(answer, res, prepared) : relay(answer, res)),
         error: reject,
       },
     });

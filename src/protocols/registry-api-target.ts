@@ -54,7 +54,9 @@ export async function locateApi(
   const url = apiUrl(await parts.discover(upstream), path, hostname);
   const name = `${hostname}/${path.replace(/\?.*/s, '')}`; // not the URL, whose path may hold a login
   if (client.addresses.length === 0)
-    await confirmToken(parts, upstream, client, name, (asked) => parts.upstreamClient.call(asked, url));
+    await confirmToken(parts, upstream, client, name, (asked) =>
+      parts.upstreamClient.call({ ...asked, startsNoPause: true }, url),
+    );
   if (isNamed || upstream.forwardsToken || parts.policy.mirrorsAll(hostname)) return { upstream, url };
   const certificates = () => ({ ...upstream.certificates(), cert: undefined, key: undefined });
   return { upstream: { ...upstream, token: async () => undefined, certificates }, url };

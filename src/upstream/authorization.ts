@@ -19,16 +19,25 @@ export async function withAuthorization<T>(
   upstream: Upstream,
   url: URL,
   isApi: boolean,
+  signal: AbortSignal,
   send: (authorization: string | undefined) => Promise<T>,
 ): Promise<T> {
+  const sendPatiently = (header: string | undefined): Promise<T> =>
+    header && upstream.retryNewToken
+      ? upstream.retryNewToken(tokenIn(header), signal, () => send(header))
+      : send(header);
   const authorization = await authorizationFor(upstream, url, isApi);
   try {
-    return await send(authorization);
+    return await sendPatiently(authorization);
   } catch (error) {
     if (!authorization || !hasCode(error, 'UPSTREAM_REFUSED')) throw error;
     if (error.answer?.meaning === 'IP allow list' && upstream.isPublic?.(url)) return send(undefined);
-    if (error.answer?.status === 401 && upstream.renewToken?.(authorization.replace(/^Bearer /, '')))
-      return send(await authorizationFor(upstream, url, isApi));
+    if (error.answer?.status === 401 && upstream.renewToken?.(tokenIn(authorization)))
+      return sendPatiently(await authorizationFor(upstream, url, isApi));
     throw error;
   }
+}
+
+function tokenIn(authorization: string): string {
+  return authorization.replace(/^Bearer /, '');
 }

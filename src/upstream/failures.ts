@@ -1,8 +1,9 @@
 import { describeConnectionError } from '../connection-errors.ts';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
+import { isClient } from './identity.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
-import { isPassedOn, pauseError, type Refusal, readPause } from './pause.ts';
+import { isPassedOn, type Pause, pauseError, type Refusal } from './pause.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -43,9 +44,11 @@ const PROXY_HINTS = [
 ] as const;
 
 /** An answer that is not the one asked for. */
-interface WrongAnswer extends Refusal {
+interface WrongAnswer extends Omit<Refusal, 'identity'> {
   /** Knows the secrets that the answer may repeat. */
   readonly network: Network;
+  /** The Authorization header of the request. */
+  readonly authorization: string | undefined;
 }
 
 /**
@@ -71,8 +74,11 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
  * Returns what the status of a failed request means.
  * @param setting the setting that would give the host credentials, for the hint
  */
-export function errorOf(answer: WrongAnswer, setting: string): LarderError {
-  const { statusCode: status, url, text, authorization } = answer;
+export function errorOf(
+  answer: WrongAnswer & Refusal & { readonly pause: Pause | undefined },
+  setting: string,
+): LarderError {
+  const { statusCode: status, url, text, authorization, identity, pause } = answer;
   const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
     new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });
   const { code, hint: advice } = parseObject(text) ?? {};
@@ -88,7 +94,6 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
     if (isMissing || !titleOf(text)) return fail('NOT_FOUND', said);
     return fail('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
   }
-  const pause = readPause(answer, setting);
   if (pause) {
     const error = pauseError(url.host, pause);
     if (pause.limit) return error;
@@ -97,6 +102,7 @@ export function errorOf(answer: WrongAnswer, setting: string): LarderError {
       : `${said}, and asked for a pause until ${new Date(pause.until).toISOString()}`;
     return fail('UPSTREAM_UNREACHABLE', message, error);
   }
+  if (status === 429 && isClient(identity)) return fail('UPSTREAM_UNREACHABLE', said, { limited: 'client' });
   if (status === 401 || status === 403) {
     if (meaningOf(text) === 'IP allow list') return fail('UPSTREAM_REFUSED', said, { hint: ALLOW_LIST_HINT });
     const hint = authorization

@@ -1,11 +1,13 @@
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
+import { setTimeout as delay } from 'node:timers/promises';
 import { SignJWT } from 'jose';
 import * as z from 'zod';
 import { hasCode, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
 import { type Config, readToken } from '../settings/schema.ts';
+import { TIMING } from '../timing.ts';
 import { readCertificates } from './trust.ts';
 import type { Upstream } from './upstream.ts';
 
@@ -15,6 +17,8 @@ export const GITHUB_API = 'https://api.github.com';
 const RENEW_BEFORE_MS = 600_000;
 /** After GitHub has failed to give a token, it is not asked again for this long. */
 const AGAIN_AFTER_MS = 10_000;
+/** How often a new token is tried again within `Timing.newTokenMs`. */
+const NEW_TOKEN_RETRIES = 5;
 
 const installationsSchema = z.array(z.object({ id: z.number() }));
 const tokenSchema = z.object({ token: z.string().regex(/^[!-~]+$/), expires_at: z.iso.datetime({ offset: true }) });
@@ -30,6 +34,7 @@ type Api = Record<
 /** Times are in milliseconds since the epoch. */
 interface InstallationToken {
   readonly token: string;
+  readonly issuedAt: number;
   readonly renewAt: number;
   readonly expiresAt: number;
 }
@@ -47,6 +52,7 @@ export class GitHubCredential {
   constructor(
     private readonly client: Api,
     readonly settings: Config['github'] = {},
+    private readonly newTokenMs = TIMING.newTokenMs,
   ) {}
 
   get isSet(): boolean {
@@ -64,6 +70,8 @@ export class GitHubCredential {
       hostname: GITHUB_HOST,
       token: () => this.token(),
       renewToken: (refused) => this.renew(refused),
+      retryNewToken: (token, signal, send) => this.retryNewToken(token, signal, send),
+      credentialName: `${this}`,
       loginSetting: 'github.token or github.app',
       accept: 'application/vnd.github+json',
       forwardsToken: false,
@@ -90,6 +98,28 @@ export class GitHubCredential {
     }
   }
 
+  /**
+   * Calls `send`, and calls it again while GitHub refuses an App's token that is only seconds old. Some of GitHub's
+   * servers do not know such a token yet, and respond with 401, 403 or 404. Another new token would fare no better.
+   * @throws what `send` throws; UPSTREAM_UNREACHABLE if the signal aborts while the refusal cannot be believed yet
+   */
+  async retryNewToken<T>(token: string, signal: AbortSignal, send: () => Promise<T>): Promise<T> {
+    const knownAt = this.current?.token === token ? this.current.issuedAt + this.newTokenMs : 0;
+    for (let retries = 0; ; retries += 1) {
+      const isNew = Date.now() < knownAt && retries < NEW_TOKEN_RETRIES;
+      try {
+        return await send();
+      } catch (cause) {
+        if (!isNew || !hasCode(cause, 'UPSTREAM_REFUSED', 'NOT_FOUND') || !cause.answer || cause.answer.meaning)
+          throw cause;
+        await delay(this.newTokenMs / NEW_TOKEN_RETRIES, undefined, { signal }).catch(() => {
+          const message = `${GITHUB_HOST} does not accept the new token of github.app yet`;
+          throw new LarderError('UPSTREAM_UNREACHABLE', message, { hint: 'try again', cause });
+        });
+      }
+    }
+  }
+
   /** Drops a token that GitHub has answered with 401. Returns whether `token` can give another one. */
   renew(refused: string): boolean {
     if (this.current?.token === refused) this.current = undefined;
@@ -112,8 +142,12 @@ export class GitHubCredential {
   private async fetchToken(app: App): Promise<InstallationToken> {
     const key = await readKey(app);
     const { renewToken: _, ...api } = this.upstream;
-    // The probe of a host in trouble must not create tokens.
-    const asApp: Upstream = { ...api, token: () => signRequest(app, key), probeUrl: new URL(`${GITHUB_API}/app`) };
+    const asApp: Upstream = {
+      ...api,
+      token: () => signRequest(app, key),
+      credentialName: 'the key of github.app', // GitHub limits the App apart from its installations
+      probeUrl: new URL(`${GITHUB_API}/app`), // the probe of a host in trouble must not create tokens
+    };
     const installation = app.installation ?? (await this.findInstallation(asApp));
     const url = new URL(`${GITHUB_API}/app/installations/${installation}/access_tokens`);
     const { text, headers } = await this.client.post(asApp, url);
@@ -122,7 +156,8 @@ export class GitHubCredential {
     const now = Date.now();
     const lifetimeMs = Date.parse(data.expires_at) - (Date.parse(`${headers['date']}`) || now); // by GitHub's clock
     const expiresAt = now + lifetimeMs;
-    return { token: data.token, expiresAt, renewAt: expiresAt - Math.min(RENEW_BEFORE_MS, lifetimeMs / 2) };
+    const renewAt = expiresAt - Math.min(RENEW_BEFORE_MS, lifetimeMs / 2);
+    return { token: data.token, issuedAt: now, renewAt, expiresAt };
   }
 
   private async findInstallation(asApp: Upstream): Promise<number> {

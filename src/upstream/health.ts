@@ -1,13 +1,16 @@
 import { LRUCache } from 'lru-cache';
 import type { Background } from '../background.ts';
 import type { HostState } from '../cache/metadata-cache.ts';
-import { explain, hasCode } from '../errors.ts';
+import { explain, hasCode, type LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import { upTo } from '../remember.ts';
 import type { Timing } from '../timing.ts';
-import { type AskedFor, Host, type HostRequest, type LastTrouble } from './host.ts';
-import type { Pause } from './pause.ts';
+import { type AskedFor, Host, type HostRequest, type LastTrouble, type Protocol, protocolOf } from './host.ts';
+import { type Identity, isClient } from './identity.ts';
+import { isPassedOn, type Pause, pauseError, type Refusal, readPause } from './pause.ts';
+import { type PauseRecord, SharedPauses } from './shared-pauses.ts';
+import type { Upstream } from './upstream.ts';
 
 const CHECK_EVERY_MS = 250;
 /** A host that nobody has needed for this long is no longer probed. */
@@ -15,25 +18,34 @@ const FORGET_AFTER_MS = 3_600_000;
 /** A failure of this age or less is reported in place of the note that its host is slow. */
 const RECENT_FAILURE_MS = 60_000;
 
+/** A pause, for operators. */
+interface DescribedPause {
+  readonly host: string;
+  readonly message: string;
+}
+
 /**
- * Has one record for each registry, file host and git host: whether it is slow, silent or failing, the pause that it has
- * asked for, and its last failure. Learns that from all requests, and probes a host in trouble until it is back.
+ * Knows the state of each registry, file host and git host, its last failure, and the pauses that it has asked for.
+ * Learns that from all requests, and probes a host in trouble until it is back.
  */
 export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>(upTo(1_000));
   /** The names of the upstreams that a request has been sent for. */
   private readonly asked = new LRUCache<string, true>(upTo(1_000));
+  private pausesReadAt = 0;
 
   constructor(
     private readonly timing: Timing,
     private readonly metrics: Metrics,
+    private readonly pauses = new SharedPauses(),
+    private readonly hasGitHubCredential = false,
   ) {}
 
   start(background: Background, logger: Pick<Logger, 'info' | 'warn'>): void {
     background.every('probing hosts', Math.min(CHECK_EVERY_MS, this.timing.probeMs), () => this.check(logger));
   }
 
-  /** Sends a request and notes how its host answers. @throws UPSTREAM_UNREACHABLE at once while the host is down */
+  /** Sends a request and notes how its host responds. @throws UPSTREAM_UNREACHABLE at once while the host is down */
   async watch<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
     const host = this.hostAt(request.url);
     host.admit(request);
@@ -46,13 +58,55 @@ export class HostHealth {
     return this.asked.has(nameOf(upstream));
   }
 
-  notePause(url: URL, pause: Pause): void {
-    this.hostAt(url).notePause(pause);
+  /** Returns the pause that a response asks for, and begins it at all replicas. Never rejects. */
+  async notePause(upstream: Upstream, response: Refusal): Promise<Pause | undefined> {
+    const { url, statusCode } = response;
+    const pause = readPause(response, this.timing.unavailableMs, upstream.loginSetting);
+    if (!pause || upstream.startsNoPause || isPassedOn(response)) return pause;
+    if (statusCode < 500) this.hostAt(url).becomeHealthy(); // it responds, so other identities may use it
+    const { hostname, gitHost } = upstream;
+    await this.pauses.add({ ...pause, origin: originOf(url), upstream: { hostname, gitHost } });
+    return pause;
   }
 
-  /** @throws UPSTREAM_UNREACHABLE with `retryAfter`, during the pause of a host */
-  requireNoPause(url: URL, hasCredentials: boolean): void {
-    this.hostAt(url).requireNoPause(hasCredentials);
+  /** @throws UPSTREAM_UNREACHABLE with `retryAfter`, while the host has asked any replica to pause this identity */
+  async requireNoPause(upstream: AskedFor, url: URL, identity: Identity): Promise<void> {
+    await this.readPauses();
+    this.hostAt(url).noteIdentity(upstream, identity);
+    const error = this.findPauseError(url, identity);
+    if (error) throw error;
+  }
+
+  /** Learns which pauses other replicas have begun and ended. Never rejects. */
+  async readPauses(): Promise<void> {
+    this.pausesReadAt = performance.now();
+    await this.pauses.read();
+    // A replica that has sent no request to a host must also know that the host is in trouble.
+    for (const { origin, upstream, identity } of this.pauses.list())
+      if (!this.hosts.has(origin)) this.hostAt(new URL(origin)).noteIdentity(upstream, identity);
+  }
+
+  /** Describes the pauses of the mirror's own requests as of the last `readPauses`, and says how to end each. */
+  listPauses(): (DescribedPause & { readonly upstream: AskedFor })[] {
+    return this.pauses.list().flatMap((pause) => {
+      const { origin, identity, upstream, loginSetting } = pause;
+      // GitHub's limit for requests without credentials is no obstacle once a credential is set.
+      const isLifted = this.hasGitHubCredential && loginSetting?.includes('github.token');
+      if (isClient(identity) || isLifted || pause !== this.pauses.find(origin, identity)) return [];
+      const { host, message } = describePause(pause);
+      return { host, upstream, message: `${message}; to end the pause now, run larder resume ${host}` };
+    });
+  }
+
+  /**
+   * Ends pauses at all replicas, also those of clients' tokens, and returns them.
+   * @param names of hosts or of their upstreams; without any, all pauses end
+   * @throws STORAGE
+   */
+  async endPauses(names: readonly string[]): Promise<DescribedPause[]> {
+    const isNamed = ({ origin, upstream }: PauseRecord): boolean =>
+      names.some((name) => [new URL(origin).host, upstream.gitHost ?? upstream.hostname].includes(name.toLowerCase()));
+    return (await this.pauses.end((pause) => names.length === 0 || isNamed(pause))).map(describePause);
   }
 
   /** Remembers an error for `listLastTroubles`, if it is the fault of the upstream. */
@@ -61,55 +115,87 @@ export class HostHealth {
       this.hostAt(url).lastTroubles.set(nameOf(upstream), { upstream, at: Date.now(), message: explain(error) });
   }
 
-  /** Returns the state of some hosts. @param listHosts is called for each question, because answers may name new hosts */
-  of(listHosts: () => readonly (URL | undefined)[]): HostState {
+  /**
+   * Returns the state of some hosts.
+   * @param listHosts is called each time, because responses may name new hosts
+   * @param protocol `git` if the caller may use git, so that the pause of its credentials counts
+   */
+  of(listHosts: () => readonly (URL | undefined)[], protocol: Protocol = 'http'): HostState {
     const findTroubled = (): Host | undefined => {
       for (const url of listHosts()) {
         const host = url && this.hosts.peek(originOf(url));
-        if (host?.findTrouble()) return host;
+        if (host?.findTrouble(protocol)) return host;
       }
     };
-    return { findTrouble: () => findTroubled()?.findTrouble(), mayRefresh: () => findTroubled()?.mayRefresh() ?? true };
+    return {
+      findTrouble: () => findTroubled()?.findTrouble(protocol),
+      mayRefresh: () => findTroubled()?.mayRefresh() ?? true,
+    };
   }
 
-  /** Returns one sentence for each host in trouble. They may name private addresses, so they are for operators. */
+  /** Returns one sentence for each pause and each other host in trouble. They may name private addresses. */
   describe(): string[] {
-    return [...this.hosts.values()].flatMap((host) => host.findFullError() ?? []).map(explain);
+    const pauses = this.listPauses();
+    const errors = [...this.hosts.values()].flatMap((host) => {
+      const error = host.findStateError();
+      const repeatsPause = error?.retryAfter && pauses.some((pause) => pause.host === host.name);
+      return error && !repeatsPause ? explain(error) : [];
+    });
+    return [...pauses.map(({ message }) => message), ...errors];
   }
 
-  /** Returns the last trouble of each upstream. One that is slow or silent is in trouble before any request has failed. */
+  /** Returns the last trouble of each upstream. One that is paused, slow or silent may have no failed request. */
   listLastTroubles(): LastTrouble[] {
     const hosts = [...this.hosts.values()];
     const failures = hosts.flatMap((host) => [...host.lastTroubles.values()]).sort((a, b) => a.at - b.at);
     const newest = new Map(failures.map((failure) => [nameOf(failure.upstream), failure]));
+    const noteCurrent = (upstream: AskedFor, message: string): void =>
+      void newest.set(nameOf(upstream), { upstream, at: Date.now(), message });
     for (const host of hosts) {
       const { upstream } = host;
-      const trouble = host.findTrouble();
-      if (!upstream || !trouble || trouble.kind === 'failing') continue;
+      const trouble = upstream && host.findTrouble(protocolOf(upstream));
+      if (!trouble || trouble.kind === 'failing') continue;
       const hasJustFailed = Date.now() - (newest.get(nameOf(upstream))?.at ?? 0) < RECENT_FAILURE_MS;
-      if (!hasJustFailed) newest.set(nameOf(upstream), { upstream, at: Date.now(), message: trouble.error.message });
+      if (!hasJustFailed) noteCurrent(upstream, trouble.error.message);
     }
+    for (const { upstream, message } of this.listPauses()) noteCurrent(upstream, message);
     return [...newest.values()];
   }
 
   /** Starts the probes that are due, and reports changes. */
   private check(logger: Pick<Logger, 'info' | 'warn'>): void {
+    // An operator may end a pause at another replica. Without a pause, each request reads them before it is sent.
+    const isReadDue = performance.now() - this.pausesReadAt >= this.timing.statePollMs;
+    if (isReadDue && this.pauses.list().length > 0) void this.readPauses();
     const counts = new Map<string, number>();
     for (const host of [...this.hosts.values()]) {
       if (performance.now() - host.neededAt > FORGET_AFTER_MS) host.forget();
       host.reportChange(logger);
       host.probeIfDue();
-      const registry = host.upstream?.hostname;
-      if (registry) counts.set(registry, (counts.get(registry) ?? 0) + (host.findTrouble() ? 1 : 0));
+      if (!host.upstream) continue;
+      const { hostname } = host.upstream;
+      counts.set(hostname, (counts.get(hostname) ?? 0) + (host.findTrouble(protocolOf(host.upstream)) ? 1 : 0));
     }
     for (const [registry, count] of counts) this.metrics.troubledHosts.set({ host: registry }, count);
   }
 
+  private findPauseError(url: URL, identity: Identity): LarderError | undefined {
+    const pause = this.pauses.find(originOf(url), identity);
+    return pause && pauseError(url.host, pause);
+  }
+
   private hostAt(url: URL): Host {
-    const host = this.hosts.get(originOf(url)) ?? new Host(url.host, this.timing);
+    const host =
+      this.hosts.get(originOf(url)) ??
+      new Host(url.host, this.timing, (identity) => this.findPauseError(url, identity));
     this.hosts.set(originOf(url), host);
     return host;
   }
+}
+
+function describePause(pause: PauseRecord): DescribedPause {
+  const { host } = new URL(pause.origin);
+  return { host, message: explain(pauseError(host, pause)) };
 }
 
 function nameOf({ hostname, gitHost }: AskedFor): string {

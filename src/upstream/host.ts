@@ -2,20 +2,18 @@ import type { Trouble } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Logger } from '../logger.ts';
 import type { Timing } from '../timing.ts';
-import { type Pause, pauseError, scopeOf } from './pause.ts';
+import { ANONYMOUS, type Identity, isClient } from './identity.ts';
 import type { Upstream } from './upstream.ts';
 
-/** When a download has had no answer for this long, its host is probed. Some hosts fetch a file before they answer. */
-const SUSPECT_MS = 5_000;
-/** The longest time between two probes when a host passes on the pause of another one, so that recovery takes 10 s at most. */
+/** The longest time between two probes of a host that has sent `Retry-After`, so that recovery takes 10 s at most. */
 const LONGEST_PROBE_GAP_MS = 8_000;
-/** A host is down when so many different requests in a row got no answer. A single path may fail by itself. */
+/** A host is down when so many different requests in a row got no response. A single path may fail by itself. */
 const DOWN_AFTER_PATHS = 3;
 
 /** The configured upstream that a host is asked for. Its hostname is a label of metrics. */
-export type AskedFor = Pick<Upstream, 'hostname' | 'gitHost'>;
+export type AskedFor = Pick<Upstream, 'hostname'> & { readonly gitHost?: string | undefined };
 
-/** The last failure of an upstream. It stays after a recovery, and may be a refusal or an invalid answer. */
+/** The last failure of an upstream. It stays after a recovery, and may be a refusal or an invalid response. */
 export interface LastTrouble {
   readonly upstream: AskedFor;
   /** In milliseconds since the epoch. */
@@ -27,18 +25,45 @@ export interface LastTrouble {
 export interface HostRequest {
   readonly url: URL;
   readonly upstream: AskedFor;
-  /** Whether a healthy host may take long for it. Such a request is also sent while its host is down. */
+  /** A healthy host may take long to respond to a download. A download is also sent while its host is down. */
   readonly isDownload: boolean;
-  /** Asks the host something small, within a deadline. Throws as the request does. */
+  /** Sends a small request with a deadline, to find out whether the host is back. Throws as the request does. */
   readonly probe: () => Promise<unknown>;
   /**
    * Asks a request to give up its connection and to try again, because its host has left another request unanswered.
-   * @param isBack whether the host answers again
+   * @param isBack whether the host responds again
    */
   readonly restart?: ((isBack: boolean) => void) | undefined;
-  /** Aborts when the caller no longer wants the answer. */
+  /** Aborts when the caller no longer wants the response. */
   readonly cancelled?: AbortSignal | undefined;
 }
+
+/**
+ * | state   | begins when                                              | requests                   |
+ * | ------- | -------------------------------------------------------- | -------------------------- |
+ * | healthy | a response arrives within `slowMs`                       | are sent                   |
+ * | silent  | a request for a document has waited for `slowMs`         | are sent                   |
+ * | slow    | a document arrives after more than `slowMs`              | are sent                   |
+ * | failing | a request gets no response, or two paths get an error    | are sent                   |
+ * | down    | requests for `DOWN_AFTER_PATHS` paths get no response    | fail at once, if documents |
+ *
+ * In every state but `healthy`, the host is probed, and clients get cached responses without waiting for it.
+ */
+type State =
+  | { readonly name: 'healthy' | 'silent' | 'slow' }
+  | {
+      readonly name: 'failing' | 'down';
+      /** Of the request that has failed last. It may name a private address, so it is for operators. */
+      readonly error: LarderError;
+      /** The same without the address, for all clients. */
+      readonly publicError: LarderError;
+    };
+
+/** How a request for one path went wrong. */
+type Fault = 'late' | 'error' | 'unanswered';
+
+/** The mirror may have different credentials for git and for other requests to the same host. */
+export type Protocol = 'git' | 'http';
 
 /** What `HostHealth` knows about one host. Times are by `performance.now()`. */
 export class Host {
@@ -49,68 +74,70 @@ export class Host {
   neededAt = performance.now();
   /** Whether its current trouble has been logged. */
   private isReported = false;
-  private trouble: Trouble | undefined;
-  /** The latest pause for all requests, and the latest for those without credentials. They may be over. */
-  private readonly pauses: { all?: Pause; anonymous?: Pause } = {};
-  /** Whether any request has had credentials, so that a limit for requests without them is no trouble. */
-  private getsCredentials = false;
-  /** The error of the request that has failed last, with the address that `trouble` leaves out. */
-  private lastFailure: LarderError | undefined;
-  /** The requests that began after the last prompt answer and still wait, the oldest first. */
+  /** The state that finished requests have shown. `state` adds what the waiting requests show. */
+  private lastState: State = { name: 'healthy' };
+  /** The credentials that were last sent to the host. */
+  private readonly credentials: Partial<Record<Protocol, Identity>> = {};
+  /** The requests that began after the last prompt response and still wait, the oldest first. */
   private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
-  /** How each path went wrong since the last prompt answer. */
-  private readonly faults = new Map<string, 'late' | 'error' | 'unanswered'>();
-  private latest: HostRequest | undefined;
-  private lastAnswered: HostRequest | undefined;
+  /** The last few paths that went wrong since the last prompt response. */
+  private readonly faults = new Map<string, Fault>();
+  private lastSent: HostRequest | undefined;
+  private lastSucceeded: HostRequest | undefined;
   private lastProbed: HostRequest | undefined;
-  /** Whether a document or a probe has timed out since the last prompt answer. */
-  private hasBeenSilent = false;
+  /** Whether a document or a probe has timed out since the last prompt response. */
+  private hasTimedOut = false;
   private isProbing = false;
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
 
+  /** @param findPauseOf returns the error for requests of an identity, while the host has paused it */
   constructor(
     readonly name: string,
     private readonly timing: Timing,
+    private readonly findPauseOf: (identity: Identity) => LarderError | undefined,
   ) {}
 
-  findTrouble(): Trouble | undefined {
-    const paused = this.findPauseError(this.getsCredentials);
+  /** Returns why a client should not wait for the host: a pause, or else its state. */
+  findTrouble(protocol: Protocol): Trouble | undefined {
+    const paused = this.findPause(protocol);
     if (paused) return { kind: 'failing', error: paused };
-    if (this.trouble || !this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload)) return this.trouble;
-    return { kind: 'silent', error: this.tooSlow() };
+    const { state } = this;
+    if ('error' in state) return { kind: 'failing', error: state.publicError };
+    return state.name === 'healthy' ? undefined : { kind: state.name, error: this.tooSlow() };
   }
 
-  /** Returns the error of the current trouble with all its details, for operators. */
-  findFullError(): LarderError | undefined {
-    const trouble = this.findTrouble();
-    return trouble === this.trouble && trouble?.kind === 'failing' ? this.lastFailure : trouble?.error;
+  /** Returns the error of the current state with all its details, for operators. A pause is no state. */
+  findStateError(): LarderError | undefined {
+    const { state } = this;
+    if ('error' in state) return state.error;
+    return state.name === 'healthy' ? undefined : this.tooSlow();
   }
 
-  /** Keeps the pause that ends last. */
-  notePause(pause: Pause): void {
-    const scope = scopeOf(pause);
-    if (pause.until > (this.pauses[scope]?.until ?? 0)) this.pauses[scope] = pause;
-    this.neededAt = performance.now();
-  }
-
-  requireNoPause(hasCredentials: boolean): void {
-    this.getsCredentials ||= hasCredentials;
-    const error = this.findPauseError(hasCredentials);
-    if (error) throw error;
+  /** Notes which credentials the mirror uses at the host, and so which pause holds up its work. */
+  noteIdentity(upstream: AskedFor, identity: Identity): void {
+    if (identity !== ANONYMOUS) this.credentials[protocolOf(upstream)] = identity;
   }
 
   /** Ends the probes of a host that nobody needs. Its last failures stay. */
   forget(): void {
-    this.forgetTrouble();
+    this.becomeHealthy();
     this.isReported = false;
+  }
+
+  becomeHealthy(): void {
+    this.lastState = { name: 'healthy' };
+    this.hasTimedOut = false;
+    this.waiting.clear();
+    this.faults.clear();
   }
 
   /** Lets one refresh through every few seconds, which shows when only some paths of the host fail. */
   mayRefresh(): boolean {
-    if (this.trouble?.kind === 'slow') return true;
+    const { lastState } = this;
+    if (lastState.name === 'slow') return true;
     if (performance.now() < this.nextRefreshAt) return false;
-    this.nextRefreshAt = performance.now() + this.gapAfter(this.trouble?.error);
+    this.nextRefreshAt = performance.now() + this.gapAfter('error' in lastState ? lastState.error : undefined);
     return true;
   }
 
@@ -118,64 +145,55 @@ export class Host {
   admit(request: HostRequest): void {
     this.upstream = request.upstream;
     this.neededAt = performance.now();
-    this.latest = request;
-    const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
-    if (request.isDownload || !this.trouble || unanswered.length < DOWN_AFTER_PATHS) return;
-    if (this.isPaused) return; // the error of the pause says when it is asked again
-    const { error } = this.trouble;
+    this.lastSent = request;
+    if (request.isDownload || this.lastState.name !== 'down') return;
+    const error = this.lastState.publicError;
     throw new LarderError('UPSTREAM_UNREACHABLE', `${error.message}; it is asked again in a few seconds`, error);
   }
 
+  /** Sends a request, and changes the state according to its outcome. */
   async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
     const entry = { request, startedAt: performance.now(), sentAt: performance.now() };
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
-      const isLatestNews = this.waiting.delete(entry); // false if the host has answered another request meanwhile
+      const isLatestNews = this.waiting.delete(entry); // false if the host has responded to another request meanwhile
       const isLate = !request.isDownload && performance.now() - entry.startedAt >= this.timing.slowMs;
       if (hasCode(error, 'SEALED')) this.forget(); // no probe could find out when its trouble ends
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
-        if (!isLatestNews || (error.retryAfter && this.isPaused)) return; // a pause ends by itself
+        if (!isLatestNews || error.limited) return; // a rate limit is about one identity, not about the host
         this.noteFailure(request, error);
-        if (isLate && error.isHostDown) this.noteSilence();
-      } else if (!isLate) this.noteAnswer(request);
-      else if (isLatestNews) this.noteLateAnswer(request);
+        if (isLate && error.isHostDown) this.noteTimeout();
+      } else if (!isLate) this.notePromptResponse(request);
+      else if (isLatestNews) this.noteLateResponse(request);
     };
     try {
-      const answer = await send();
+      const result = await send();
       end();
-      return answer;
+      return result;
     } catch (error) {
       end(error);
       throw error;
     }
   }
 
-  private fail(error: LarderError): void {
-    this.lastFailure = error;
-    this.trouble = { kind: 'failing', error: this.withoutAddress(error) };
-    if (error.retryAfter === undefined) return;
-    this.nextProbeAt = performance.now() + this.gapAfter(error);
-    this.nextRefreshAt = this.nextProbeAt;
-  }
-
   reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
-    const error = this.findFullError();
+    const error = this.findPause('git') ?? this.findPause('http') ?? this.findStateError();
     if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
     if (!error && this.isReported) logger.info('a host is back', { host: this.name });
     this.isReported = error !== undefined;
   }
 
   /**
-   * Repeats the latest request. While only one path is known to fail, every second probe repeats the last request that
-   * was answered instead, so that one broken path does not keep its host in trouble.
+   * Repeats the last request. While only one path is known to fail, every second probe repeats the last request that
+   * succeeded instead, so that one broken path does not keep its host in trouble.
    */
   probeIfDue(): void {
-    if (this.isProbing || performance.now() < this.nextProbeAt || this.findPauseError(this.getsCredentials)) return;
-    if (!this.findTrouble() && !this.hasWaitedFor(SUSPECT_MS, () => true)) return;
-    const triesAnother = this.faults.size === 1 && this.lastProbed === this.latest;
-    const request = (triesAnother && this.lastAnswered) || this.latest;
-    if (!request) return;
+    if (this.isProbing || performance.now() < this.nextProbeAt) return;
+    if (this.state.name === 'healthy' && !this.hasWaitedFor(this.timing.suspectMs, () => true)) return;
+    const triesAnother = this.faults.size === 1 && this.lastProbed === this.lastSent;
+    const request = (triesAnother && this.lastSucceeded) || this.lastSent;
+    if (!request || this.findPause(protocolOf(request.upstream))) return;
     this.lastProbed = request;
     this.isProbing = true;
     this.nextProbeAt = performance.now() + this.timing.probeMs;
@@ -186,52 +204,59 @@ export class Host {
       });
   }
 
-  private get isPaused(): boolean {
-    return this.findPauseError(false) !== undefined;
+  private get state(): State {
+    if (this.lastState.name !== 'healthy') return this.lastState;
+    return this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload)
+      ? { name: 'silent' }
+      : this.lastState;
   }
 
-  private findPauseError(hasCredentials: boolean): LarderError | undefined {
-    const { all, anonymous } = this.pauses;
-    const pause = [hasCredentials ? undefined : anonymous, all].find((each) => each && Date.now() < each.until);
-    return pause && pauseError(this.name, pause);
+  /**
+   * Returns the pause that holds up the mirror's own work: that of its credentials, or the anonymous one if it has none.
+   * The pause of a client's token holds up only that client.
+   */
+  private findPause(protocol: Protocol): LarderError | undefined {
+    const identity = this.credentials[protocol] ?? this.credentials.http ?? ANONYMOUS;
+    return isClient(identity) ? undefined : this.findPauseOf(identity);
   }
 
-  private noteAnswer(request: HostRequest): void {
-    if (this.hasBeenSilent) for (const entry of this.waiting) entry.request.restart?.(true);
-    this.lastAnswered = request;
-    this.forgetTrouble();
-  }
-
-  private forgetTrouble(): void {
-    this.hasBeenSilent = false;
-    this.trouble = undefined;
-    this.waiting.clear();
-    this.faults.clear();
+  private notePromptResponse(request: HostRequest): void {
+    if (this.hasTimedOut) for (const entry of this.waiting) entry.request.restart?.(true);
+    this.lastSucceeded = request;
+    this.becomeHealthy();
   }
 
   /** Restarts the downloads that still wait for their first byte, because they would otherwise wait for minutes. */
-  private noteSilence(): void {
-    this.hasBeenSilent = true;
+  private noteTimeout(): void {
+    this.hasTimedOut = true;
     for (const entry of this.waiting) {
-      if (performance.now() - entry.sentAt < SUSPECT_MS) continue;
+      if (performance.now() - entry.sentAt < this.timing.suspectMs) continue;
       entry.sentAt = performance.now();
       entry.request.restart?.(false);
     }
   }
 
-  private noteLateAnswer({ url }: HostRequest): void {
-    if (this.trouble?.kind === 'failing') this.faults.clear();
+  private noteLateResponse({ url }: HostRequest): void {
+    if ('error' in this.lastState) this.faults.clear();
     this.noteFault(url, 'late');
-    this.trouble = { kind: 'slow', error: this.tooSlow() };
+    this.lastState = { name: 'slow' };
   }
 
-  /** An answer such as 500 may concern a single provider, so it counts for the host only when a second path has it. */
+  /** A response such as 500 may concern a single provider, so it counts for the host only when a second path gets it. */
   private noteFailure({ url }: HostRequest, error: LarderError): void {
-    this.noteFault(url, error.isHostDown ? 'unanswered' : 'error');
-    if (error.isHostDown || this.faults.size > 1 || this.trouble) this.fail(error);
+    // A host that tells one request to come back later may well serve another, so this never makes it down.
+    const isToldToWait = error.retryAfter !== undefined || error.answer?.status === 429;
+    this.noteFault(url, error.isHostDown && !isToldToWait ? 'unanswered' : 'error');
+    if (!error.isHostDown && this.faults.size === 1 && this.lastState.name === 'healthy') return;
+    const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
+    const name = unanswered.length < DOWN_AFTER_PATHS ? 'failing' : 'down';
+    this.lastState = { name, error, publicError: this.withoutAddress(error) };
+    if (error.retryAfter === undefined) return;
+    this.nextProbeAt = performance.now() + this.gapAfter(error);
+    this.nextRefreshAt = this.nextProbeAt;
   }
 
-  private noteFault({ pathname }: URL, fault: 'late' | 'error' | 'unanswered'): void {
+  private noteFault({ pathname }: URL, fault: Fault): void {
     this.faults.delete(pathname);
     this.faults.set(pathname, fault);
     const [oldest = ''] = this.faults.keys();
@@ -260,4 +285,8 @@ export class Host {
   private gapAfter(error: LarderError | undefined): number {
     return error?.retryAfter ? Math.min(error.retryAfter * 1_000, LONGEST_PROBE_GAP_MS) : this.timing.probeMs;
   }
+}
+
+export function protocolOf({ gitHost }: AskedFor): Protocol {
+  return gitHost ? 'git' : 'http';
 }

@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import * as z from 'zod';
 import { LarderError } from '../errors.ts';
 import type { Infer } from '../schemas.ts';
+import { ANONYMOUS, describeRequests, type Identity, isClient } from './identity.ts';
 import { parseObject } from './json.ts';
 
 /** A longer pause is cut to this. GitHub counts requests by the hour. */
@@ -18,36 +19,41 @@ export const PASSED_ON_PAUSE = { 'proxy-status': 'larder' };
 export const pauseSchema = z.object({
   /** In milliseconds since the epoch. */
   until: z.number(),
-  /** The status of the answer that asked for it. */
+  /** Whose requests have to wait. */
+  identity: z.string(),
+  /** The status of the response that asked for it. */
   status: z.number(),
   limit: z.enum(['rate limit', 'secondary rate limit']).optional(),
   /** Set when only the limit for requests without credentials is used up. Names the setting for credentials. */
   loginSetting: z.string().optional(),
 });
-/** A time in which a host does not want to be asked. */
+/** A time in which a host wants no requests from one identity. */
 export type Pause = Infer<typeof pauseSchema>;
 
-/** The parts of an answer that can ask for a pause. */
+/** The parts of a response that can ask for a pause. */
 export interface Refusal {
   readonly url: URL;
   readonly statusCode: number;
   readonly headers: IncomingHttpHeaders;
   /** Its body, or the start of it. */
   readonly text: string;
-  /** The Authorization header of the request. */
-  readonly authorization: string | undefined;
+  /** Who has sent the request. */
+  readonly identity: Identity;
 }
 
 /**
- * Returns the pause that an answer asks for.
+ * Returns the pause that a response asks for.
+ * @param unavailableMs the longest pause after a status of 500 or more
  * @param loginSetting the setting that would give the host credentials
  * @see https://docs.github.com/en/rest/using-the-rest-api/rate-limits-for-the-rest-api#exceeding-the-rate-limit
  */
-export function readPause(answer: Refusal, loginSetting?: string): Pause | undefined {
-  const { url, statusCode: status, headers, text, authorization } = answer;
+export function readPause(response: Refusal, unavailableMs: number, loginSetting?: string): Pause | undefined {
+  const { url, statusCode: status, headers, text, identity } = response;
   if (status !== 403 && status !== 429 && status < 500) return undefined;
   const now = Date.now();
-  const lasting = (ms: number): Pause => ({ until: now + Math.min(ms, LONGEST_PAUSE_MS), status });
+  // A rate limit has a known end. The end of an outage is a guess, and the host is often back much sooner.
+  const longestMs = status < 500 ? LONGEST_PAUSE_MS : unavailableMs;
+  const lasting = (ms: number): Pause => ({ until: now + Math.min(ms, longestMs), identity, status });
   // A host names times by its own clock.
   const sentAt = Date.parse(`${headers.date}`);
   const hostNow = Math.abs(sentAt - now) > DATE_PRECISION_MS ? sentAt : now;
@@ -56,17 +62,12 @@ export function readPause(answer: Refusal, loginSetting?: string): Pause | undef
   const resetMs = Number(headers['x-ratelimit-reset']) * 1_000 - hostNow;
   if (status < 500 && headers['x-ratelimit-remaining'] === '0' && resetMs > 0) {
     const pause = lasting(Math.max(resetMs, askedMs || 0));
-    return { ...pause, limit: 'rate limit', loginSetting: authorization ? undefined : loginSetting };
+    return { ...pause, limit: 'rate limit', loginSetting: identity === ANONYMOUS ? loginSetting : undefined };
   }
   if (status < 500 && /secondary rate limit|abuse detection/i.test(text))
     return { ...lasting(askedMs > 0 ? askedMs : GITHUB_PAUSE_MS), limit: 'secondary rate limit' };
   if (askedMs > 0) return lasting(askedMs);
   return status === 429 && GITHUB_HOSTS.test(url.hostname) ? lasting(GITHUB_PAUSE_MS) : undefined;
-}
-
-/** Returns which requests have to wait. A host counts those with credentials apart from those without. */
-export function scopeOf({ loginSetting }: Pause): 'all' | 'anonymous' {
-  return loginSetting ? 'anonymous' : 'all';
 }
 
 /**
@@ -78,15 +79,16 @@ export function isPassedOn({ headers, text }: Refusal): boolean {
 }
 
 /** Returns the error for a request that is not sent. It names no path, because all clients of the host get it. */
-export function pauseError(host: string, { until, status, limit, loginSetting }: Pause): LarderError {
-  const end = new Date(until).toISOString();
+export function pauseError(host: string, { until, identity, status, limit, loginSetting }: Pause): LarderError {
+  const end = `until ${new Date(until).toISOString()}, for ${describeRequests(identity)}`;
   const message = limit
-    ? `the ${limit} of ${host} is used up until ${end}`
-    : `${host} answered ${status} and asked for a pause until ${end}`;
+    ? `the ${limit} of ${host} is used up ${end}`
+    : `${host} answered ${status} and asked for a pause ${end}`;
   return new LarderError('UPSTREAM_UNREACHABLE', message, {
     hint: loginSetting && `set ${loginSetting}; the limit is much lower without credentials`,
     retryAfter: Math.max(until - Date.now(), 1) / 1_000,
     answer: { status },
-    isHostDown: true,
+    isHostDown: status >= 500,
+    limited: status >= 500 ? undefined : isClient(identity) ? 'client' : 'mirror',
   });
 }

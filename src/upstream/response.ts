@@ -4,7 +4,9 @@ import type { Dispatcher } from 'undici';
 import { atStep } from '../connection-errors.ts';
 import { LarderError } from '../errors.ts';
 import { unreachable } from './failures.ts';
+import type { Identity } from './identity.ts';
 import type { Network } from './network.ts';
+import type { Pause } from './pause.ts';
 
 /** Of an answer of an API. The list of a module's versions may describe every submodule of each. */
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
@@ -24,6 +26,9 @@ export interface Response extends Dispatcher.ResponseData {
   readonly url: URL;
   /** What the request had in this header. */
   readonly authorization: string | undefined;
+  readonly identity: Identity;
+  /** The pause that the response asks for. */
+  readonly pause: Pause | undefined;
   /** The start of the body of an error, which has been read. Empty for any other status. */
   readonly text: string;
 }

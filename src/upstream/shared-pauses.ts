@@ -1,23 +1,39 @@
+import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
 import { unlessLate } from '../async.ts';
 import { parseDisposable } from '../json.ts';
 import type { Logger } from '../logger.ts';
+import type { Infer } from '../schemas.ts';
 import { updateText } from '../storage/file-lock.ts';
 import type { Files } from '../storage/files.ts';
 import type { Redis } from '../storage/redis.ts';
-import { LONGEST_PAUSE_MS, type Pause, pauseSchema, scopeOf } from './pause.ts';
+import { type Identity, isClient } from './identity.ts';
+import { LONGEST_PAUSE_MS, pauseSchema } from './pause.ts';
 
-const FILE = 'state/pauses.json';
-const REDIS_KEY = 'larder1:pauses';
+/** Release 0.5 has a file and a key without `-v2`. They stay apart, because it applies each pause to all identities. */
+const FILE = 'state/pauses-v2.json';
+const REDIS_KEY = 'larder1:pauses-v2';
 /** How long a request waits for the store or Redis. */
 const WAIT_MS = 500;
 /** How far the clock of another replica may be ahead. */
 const CLOCK_SKEW_MS = 60_000;
+/** Responses to concurrent requests name almost the same end. They count as one pause. */
+const SAME_END_MS = 500;
+/** Clients can send any number of tokens. Only the pauses that end last are kept. */
+const MAX_CLIENT_PAUSES = 500;
 
-const pausesSchema = z.array(pauseSchema.extend({ origin: z.url() }));
-export type HostPause = Pause & { readonly origin: string };
+const recordSchema = pauseSchema.extend({
+  id: z.string(),
+  origin: z.url(),
+  /** The upstream whose request got the response. */
+  upstream: z.object({ hostname: z.string(), gitHost: z.string().optional() }),
+  /** Set by an operator. The record stays until `until`, so that no replica brings the pause back from its memory. */
+  isEnded: z.literal(true).optional(),
+});
+const recordsSchema = z.array(recordSchema);
+export type PauseRecord = Infer<typeof recordSchema>;
 
-interface SharedPausesOptions {
+interface Sharing {
   readonly files: Files;
   readonly redis: Redis | undefined;
   /** How long a read of the store is used. A bucket charges for each one. */
@@ -26,71 +42,103 @@ interface SharedPausesOptions {
 }
 
 /**
- * Tells other replicas, commands and the next start which pauses hosts have asked for. They are kept in the store, and
- * copied to Redis, which is faster to ask. Neither method rejects: without both, each process keeps only its own pauses.
+ * The record of all pauses, which `HostHealth` keeps. It is shared with other replicas, commands and the next start
+ * through the store, and copied to Redis, which is faster to ask. While both fail, each process has only its own pauses.
  */
 export class SharedPauses {
-  private known: HostPause[] = [];
+  private records: PauseRecord[] = [];
   private reading: Promise<unknown> | undefined;
   private writing: Promise<unknown> = Promise.resolve();
   private storeReadAt = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly options: SharedPausesOptions) {}
+  /** @param sharing without it, the pauses stay in this process */
+  constructor(private readonly sharing?: Sharing) {}
 
-  /** Returns the pauses that any replica has been asked for. Some of them may be over. */
-  async read(): Promise<readonly HostPause[]> {
-    this.reading ??= unlessLate(WAIT_MS, this.fetch());
-    await this.reading;
-    return this.known;
+  /** Lists the running pauses as of the last `read`, in the order of their ends. */
+  list(): PauseRecord[] {
+    return this.records.filter(({ until, isEnded }) => !isEnded && Date.now() < until);
   }
 
-  async add(pause: HostPause): Promise<void> {
-    this.known = merge([...this.known, pause]);
-    this.writing = this.writing.then(() => this.write());
+  /** Returns the running pause of an identity at a host that ends last. */
+  find(origin: string, identity: Identity): PauseRecord | undefined {
+    return this.list().findLast((pause) => pause.origin === origin && pause.identity === identity);
+  }
+
+  /** Learns which pauses other processes have begun and ended. Never rejects. */
+  async read(): Promise<void> {
+    if (this.sharing) this.reading ??= unlessLate(WAIT_MS, this.fetch(this.sharing));
+    await this.reading;
+  }
+
+  /** Never rejects. */
+  async add(pause: Omit<PauseRecord, 'id'>): Promise<void> {
+    const running = this.find(pause.origin, pause.identity);
+    if (running && pause.until < running.until + SAME_END_MS) return;
+    this.records = merge([...this.records, { ...pause, id: randomUUID() }]);
+    this.writing = this.writing
+      .then(() => this.write())
+      .catch((error) =>
+        this.sharing?.logger.warn('the pause that a host has asked for cannot be stored for other replicas', { error }),
+      );
     await unlessLate(WAIT_MS, this.writing);
+  }
+
+  /** Ends the matching pauses at all replicas, and returns them. @throws STORAGE */
+  async end(matches: (pause: PauseRecord) => boolean): Promise<PauseRecord[]> {
+    await this.read();
+    this.learn(await this.sharing?.files.readText(FILE)); // `read` may have skipped the store
+    const ended = this.list().filter(matches);
+    this.records = merge([...this.records, ...ended.map((pause) => ({ ...pause, isEnded: true as const }))]);
+    await this.write(); // also if nothing matches, because the write of an earlier call may have failed
+    return ended;
   }
 
   async close(): Promise<void> {
     await unlessLate(WAIT_MS, this.writing);
   }
 
-  private async fetch(): Promise<void> {
-    const { redis } = this.options;
+  private async fetch(sharing: Sharing): Promise<void> {
+    const { redis } = sharing;
     const inRedis = await redis?.guard.attempt('read', () => redis.client.get(REDIS_KEY));
-    this.learn(inRedis === undefined ? await this.readStore() : (inRedis ?? undefined));
+    this.learn(inRedis ?? undefined);
+    // Writes to Redis take no lock and may fail, so only the store is sure to know that a pause was ended.
+    if (inRedis === undefined || this.list().length > 0) this.learn(await this.readStore(sharing));
     this.reading = undefined;
   }
 
-  private async readStore(): Promise<string | undefined> {
-    const { files, storeMs } = this.options;
+  private async readStore({ files, storeMs }: Sharing): Promise<string | undefined> {
     if (performance.now() - this.storeReadAt < storeMs) return undefined;
     this.storeReadAt = performance.now();
     return files.readText(FILE).catch(() => undefined); // `StateStore` reports a store that fails
   }
 
   private async write(): Promise<void> {
-    const { files, redis, logger } = this.options;
+    if (!this.sharing) return;
+    const { files, redis } = this.sharing;
     const expiration = { type: 'PX', value: LONGEST_PAUSE_MS } as const;
     await redis?.guard.attempt('write', async () => {
       const text = this.learn((await redis.client.get(REDIS_KEY)) ?? undefined);
       await redis.client.set(REDIS_KEY, text, { expiration });
     });
-    await updateText(files, FILE, (text) => this.learn(text)).catch((error) =>
-      logger.warn('the pause that a host has asked for cannot be stored for other replicas', { error }),
-    );
+    await updateText(files, FILE, (text) => this.learn(text));
   }
 
-  /** Adds the pauses in a text to the known ones, and returns the text for all of them. */
+  /** Adds the records in a text to the known ones, and returns the text for all of them. */
   private learn(text: string | undefined): string {
-    this.known = merge([...this.known, ...(parseDisposable(pausesSchema, text) ?? [])]);
-    return JSON.stringify(this.known);
+    this.records = merge([...this.records, ...(parseDisposable(recordsSchema, text) ?? [])]);
+    return JSON.stringify(this.records);
   }
 }
 
-/** Keeps the pause of each host and scope that ends last, unless it is over or longer than a pause can be. */
-function merge(pauses: readonly HostPause[]): HostPause[] {
+/** Keeps one copy of each record, and prefers an ended one. Drops those that are over or longer than a pause can be. */
+function merge(records: readonly PauseRecord[]): PauseRecord[] {
   const now = Date.now();
-  const running = pauses.filter(({ until }) => until > now && until <= now + LONGEST_PAUSE_MS + CLOCK_SKEW_MS);
-  const inOrder = running.sort((a, b) => a.until - b.until);
-  return [...new Map(inOrder.map((pause) => [`${pause.origin} ${scopeOf(pause)}`, pause])).values()];
+  const byId = new Map<string, PauseRecord>();
+  for (const record of records) {
+    const isCurrent = record.until > now && record.until <= now + LONGEST_PAUSE_MS + CLOCK_SKEW_MS;
+    if (isCurrent && !byId.get(record.id)?.isEnded) byId.set(record.id, record);
+  }
+  const inOrder = [...byId.values()].sort((a, b) => a.until - b.until);
+  const surplus = new Set(inOrder.filter(({ identity }) => isClient(identity)).slice(0, -MAX_CLIENT_PAUSES));
+  return inOrder.filter((record) => !surplus.has(record));
 }

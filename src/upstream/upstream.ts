@@ -8,6 +8,12 @@ export interface Upstream {
   readonly token: () => Promise<string | undefined>;
   /** Drops a token that the host has answered with 401. Returns whether `token` can give another one. */
   readonly renewToken?: (refused: string) => boolean;
+  /** Calls `send`, and calls it again while the host refuses a token that it has only just issued. */
+  readonly retryNewToken?: <T>(token: string, signal: AbortSignal, send: () => Promise<T>) => Promise<T>;
+  /** Names the credential that `token` comes from, where a host may get several. Each has pauses of its own. */
+  readonly credentialName?: string;
+  /** Set for a request that is only made to pass a client's request on. Its response pauses nobody. */
+  readonly startsNoPause?: boolean;
   /** Whether a URL is asked for again without the token when an IP allow list has refused that. */
   readonly isPublic?: (url: URL) => boolean;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */

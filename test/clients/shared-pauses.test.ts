@@ -10,7 +10,7 @@ import { startS3 } from '../support/s3.ts';
 const registry = await startRegistry();
 const list = async (larder: Larder, address: string) => (await larder.get(`/providers/${address}/index.json`)).status;
 
-testWith('redis-server')('a replica learns of a pause through Redis alone', async () => {
+testWith('redis-server')('a replica learns of a pause and of its end through Redis alone', async () => {
   const config = { redis: { url: (await startRedis()).url } };
   const [first, second] = [await startInProcess({ registry, config }), await startInProcess({ registry, config })];
   for (const larder of [first, second])
@@ -19,6 +19,9 @@ testWith('redis-server')('a replica learns of a pause through Redis alone', asyn
   expect(await list(first, 'registry.example.test/acme/one')).toBe(503);
   expect(await list(second, 'registry.example.test/acme/two')).toBe(503);
   expect(registry.count(' registry.example.test/')).toBe(1);
+  expect((await second.admin('POST', '/resume')).ended).toHaveLength(1);
+  await list(first, 'registry.example.test/acme/three');
+  expect(registry.count(' registry.example.test/')).toBe(2);
 });
 
 testWith('minio')('and through a bucket alone', async () => {

@@ -19,7 +19,7 @@ const config = {
     namespaces: { ours: { repository: 'https://own.example.test/ours/{name}.git', system: 'aws', anonymous: 'read' } },
   },
 };
-const timing = { probeMs: 20 };
+const timing = { probeMs: 20, unavailableMs: 60_000 };
 const first = await startInProcess({ registry, config, timing });
 const second = await startInProcess({ registry, config: { ...config, data: first.data }, timing });
 
@@ -111,14 +111,13 @@ test.for(KINDS)('%s: two replicas send no request to %s during its pause', async
   expect(registry.count(` ${host}/`)).toBe(countsAtPause.get(host));
 });
 
-test('a request that is passed on begins a pause, and keeps it', async () => {
-  registry.provider('searched.example.test/acme/widget');
-  registry.on('searched.example.test/v1/', tooMany);
+test('a search that is passed on gets its own 429, and pauses nothing', async () => {
+  const provider = registry.provider('searched.example.test/acme/widget');
+  registry.on('searched.example.test/v1/modules/search', tooMany);
   const path = '/registry/searched.example.test/v1/modules/search?q=net';
-  expect((await first.get(path)).status).toBe(429);
-  expect((await second.get(path)).status).toBe(503);
-  expect((await first.get('/providers/searched.example.test/acme/widget/index.json')).status).toBe(503);
-  expect(registry.count('searched.example.test/v1/')).toBe(1);
+  for (const larder of [first, second])
+    expect(await larder.get(path)).toMatchObject({ status: 429, headers: { 'retry-after': '60' } });
+  expect((await first.get(`/providers/${provider}/index.json`)).status).toBe(200);
 });
 
 test('a request waits for the end of a short pause', async () => {
@@ -151,7 +150,8 @@ test('the pause of one of its upstreams does not keep an inner mirror from the o
     config: { upstreams: { hosts: Object.fromEntries(names.map(through)) } },
     env: { NO_PROXY: 'localhost' },
   });
-  expect((await inner.get('/providers/lists.example.test/acme/widget/index.json')).status).toBe(503);
+  for (const name of ['a', 'b', 'c'])
+    expect((await inner.get(`/providers/lists.example.test/acme/${name}/index.json`)).status).toBe(503);
   const provider = registry.provider('brief.example.test/acme/other');
   expect((await inner.get(`/providers/${provider}/index.json`)).status).toBe(200);
 });

@@ -33,6 +33,7 @@ const QUICK: Timing = {
   countsMs: 500,
   probeMs: 300,
   retryMs: 10,
+  newTokenMs: 100,
   warmPausesMs: [100, 300],
 };
 

@@ -165,7 +165,6 @@ test('only operators learn which address a host has failed for', async () => {
   const health = new HostHealth(TIMING, new Metrics());
   const send = (path: string) => {
     const error = new LarderError('UPSTREAM_UNREACHABLE', `503 for ${path}`, {
-      retryAfter: 1,
       isHostDown: true,
       answer: { status: 503 },
     });

@@ -4,8 +4,10 @@ import { LarderError } from '../../src/errors.ts';
 import { Metrics } from '../../src/metrics.ts';
 import { TIMING } from '../../src/timing.ts';
 import { HostHealth } from '../../src/upstream/health.ts';
-import { readPause } from '../../src/upstream/pause.ts';
+import { ANONYMOUS } from '../../src/upstream/identity.ts';
+import { pauseError, readPause } from '../../src/upstream/pause.ts';
 import { SharedPauses } from '../../src/upstream/shared-pauses.ts';
+import type { Upstream } from '../../src/upstream/upstream.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { silentLogger } from '../support/parts.ts';
 import { pass, timed, useFakeClock } from './clock.ts';
@@ -19,14 +21,15 @@ const usedUp = () => ({ 'x-ratelimit-remaining': '0', 'x-ratelimit-reset': `${in
 
 test.for<[string, number, () => object, number | undefined]>([
   ['seconds', 429, () => ({ headers: { 'retry-after': '60' } }), 60],
-  ['a date', 503, () => ({ headers: { 'retry-after': inSeconds(120).toUTCString() } }), 120],
+  ['a date', 429, () => ({ headers: { 'retry-after': inSeconds(120).toUTCString() } }), 120],
   [
     'a date by a wrong clock',
-    503,
+    429,
     () => ({ headers: { date: inSeconds(-600).toUTCString(), 'retry-after': inSeconds(-570).toUTCString() } }),
     30,
   ],
   ['a day', 429, () => ({ headers: { 'retry-after': '86400' } }), 3_600],
+  ['an hour', 503, () => ({ headers: { 'retry-after': '3600' } }), 30],
   ['a time in the past', 429, () => ({ headers: { 'retry-after': '-5' } }), undefined],
   ['no time', 429, () => ({}), undefined],
   ['no time at GitHub', 429, () => ({ url: new URL('https://github.com/acme/net') }), 60],
@@ -36,13 +39,27 @@ test.for<[string, number, () => object, number | undefined]>([
   ['a limit that is not used up', 403, () => ({ headers: { ...usedUp(), 'x-ratelimit-remaining': '7' } }), undefined],
   ['Retry-After', 404, () => ({ headers: { 'retry-after': '60' } }), undefined],
 ])('the pause for %s with %i', ([, statusCode, more, seconds]) => {
-  const pause = readPause({ url, statusCode, headers: {}, text: '', authorization: undefined, ...more() });
+  const pause = readPause(
+    { url, statusCode, headers: {}, text: '', identity: ANONYMOUS, ...more() },
+    TIMING.unavailableMs,
+  );
   expect(pause && Math.floor((pause.until - Date.now()) / 1_000)).toBe(seconds);
 });
 
+const create = (files: MemoryFiles, storeMs = 0) =>
+  new SharedPauses({ files, redis: undefined, storeMs, logger: silentLogger() });
+
 describe('the record of a host', () => {
-  const createHealth = () => {
-    const health = new HostHealth(TIMING, new Metrics());
+  const refuse = (health: HostHealth, identity: string, statusCode = 429, seconds = 60, asked = upstream) =>
+    health.notePause(asked as Upstream, {
+      url,
+      statusCode,
+      headers: { 'retry-after': `${seconds}` },
+      text: '',
+      identity,
+    });
+  const createHealth = (files?: MemoryFiles) => {
+    const health = new HostHealth(TIMING, new Metrics(), files && create(files));
     const logger = silentLogger();
     health.start(new Background(logger), logger);
     return { health, state: health.of(() => [url]) };
@@ -53,8 +70,8 @@ describe('the record of a host', () => {
     const probe = vi.fn(async () => {});
     const down = new LarderError('UPSTREAM_UNREACHABLE', 'no answer', { isHostDown: true });
     await health.watch({ url, upstream, isDownload: false, probe }, () => Promise.reject(down)).catch(() => {});
-    health.notePause(url, { until: Date.now() + 60_000, status: 429 });
-    await pass(59_000);
+    await refuse(health, ANONYMOUS, 503, 20);
+    await pass(19_000);
     expect(probe).not.toHaveBeenCalled();
     expect(state.findTrouble()?.error.retryAfter).toBe(1);
     await pass(2_000);
@@ -62,20 +79,41 @@ describe('the record of a host', () => {
     expect(state.findTrouble()).toBeUndefined();
   });
 
-  test('lets requests with credentials pass a limit for those without', () => {
+  test('probes within a minute after a 503 that asks for an hour', async () => {
     const { health, state } = createHealth();
-    health.notePause(url, {
-      until: Date.now() + 60_000,
-      status: 403,
-      limit: 'rate limit',
-      loginSetting: 'github.token',
-    });
-    expect(() => health.requireNoPause(url, false)).toThrow('the rate limit of registry.test is used up until');
-    expect(state.findTrouble()?.error.hint).toContain('set github.token');
-    health.requireNoPause(url, true);
+    const probe = vi.fn(async () => {});
+    const send = async () => Promise.reject(pauseError(url.host, await refuse(health, ANONYMOUS, 503, 3_600)));
+    await health.watch({ url, upstream, isDownload: false, probe }, send).catch(() => {});
+    await pass(TIMING.unavailableMs - 1_000);
+    expect([probe.mock.calls.length, state.findTrouble()?.kind]).toEqual([0, 'failing']);
+    await pass(60_000 - TIMING.unavailableMs);
+    expect([probe.mock.calls.length, state.findTrouble()]).toEqual([1, undefined]);
+  });
+
+  test('counts a pause as trouble only for the work that is done with its identity', async () => {
+    const { health, state } = createHealth();
+    const [git, overGit] = [{ hostname: 'git', gitHost: url.host }, health.of(() => [url], 'git')];
+    const areTroubled = () => [state, overGit].map((each) => each.findTrouble() !== undefined);
+    await health.requireNoPause(git, url, 'token');
+    await refuse(health, 'client 0123abcd');
+    expect(areTroubled()).toEqual([false, false]);
+    await refuse(health, ANONYMOUS);
+    expect(areTroubled()).toEqual([true, false]);
+    await health.endPauses([]);
+    await refuse(health, 'token', 429, 60, git);
+    expect(areTroubled()).toEqual([false, true]);
+  });
+
+  test('learns without any request that another replica has ended a pause, and lets the next pause begin', async () => {
+    const files = new MemoryFiles();
+    const [{ health, state }, other] = [createHealth(files), createHealth(files)];
+    await timed(refuse(health, ANONYMOUS, 429, 3_600));
+    expect((await timed(other.health.endPauses(['registry.test']))).value).toHaveLength(1);
+    await pass(TIMING.allReplicasMs);
     expect(state.findTrouble()).toBeUndefined();
-    health.notePause(url, { until: Date.now() + 10_000, status: 429 });
-    expect(() => health.requireNoPause(url, true)).toThrow('asked for a pause');
+    await timed(refuse(health, ANONYMOUS, 429, 60));
+    await timed(other.health.readPauses());
+    expect(other.state.findTrouble()?.kind).toBe('failing');
   });
 
   test('keeps the last failure of each upstream, also apart from a git host of the same name', async () => {
@@ -105,24 +143,53 @@ describe('the record of a host', () => {
 });
 
 describe('shared pauses', () => {
-  const create = (files: MemoryFiles, storeMs = 0) =>
-    new SharedPauses({ files, redis: undefined, storeMs, logger: silentLogger() });
-  const pauseOf = (origin: string, ms = 60_000) => ({ origin, until: Date.now() + ms, status: 429 });
+  const pauseOf = (origin: string, ms = 60_000, identity = ANONYMOUS) => ({
+    origin,
+    upstream,
+    identity,
+    until: Date.now() + ms,
+    status: 429,
+  });
+  const readAll = async (files: MemoryFiles) => {
+    const pauses = create(files);
+    await timed(pauses.read());
+    return pauses.list();
+  };
 
   test('of two replicas add up', async () => {
     const files = new MemoryFiles();
-    const pauses = [pauseOf('https://a.test'), pauseOf('https://b.test')];
+    const pauses = [pauseOf('https://a.test'), pauseOf('https://b.test', 70_000)];
     for (const pause of pauses) await timed(create(files).add(pause));
-    expect((await timed(create(files).read())).value).toEqual(expect.arrayContaining(pauses));
+    expect(await readAll(files)).toMatchObject(pauses);
+  });
+
+  test("of clients are limited in number, and displace none of the mirror's", async () => {
+    const pauses = new SharedPauses();
+    await pauses.add(pauseOf('https://a.test', 1_000));
+    for (let client = 0; client < 510; client += 1)
+      await pauses.add(pauseOf('https://a.test', 60_000, `client ${client}`));
+    expect(pauses.list()).toHaveLength(501);
+    expect(pauses.find('https://a.test', ANONYMOUS)).toBeDefined();
+  });
+
+  test('are not reported as ended while the store cannot be written', async () => {
+    const files = new MemoryFiles();
+    const pauses = create(files);
+    await timed(pauses.add(pauseOf('https://a.test')));
+    const writeText = vi.spyOn(files, 'writeText').mockRejectedValue(new LarderError('STORAGE', 'the disk is full'));
+    expect((await timed(pauses.end(() => true).catch(({ code }) => code))).value).toBe('STORAGE');
+    writeText.mockRestore();
+    await timed(pauses.end(() => true));
+    expect(await readAll(files)).toEqual([]);
   });
 
   test.for([
     ['is damaged', () => '[{'],
-    ['has a pause of a day', () => JSON.stringify([pauseOf('https://a.test', 86_400_000)])],
+    ['has a pause of a day', () => JSON.stringify([{ ...pauseOf('https://a.test', 86_400_000), id: '1' }])],
   ] as const)('stop nothing when their file %s', async ([, text]) => {
     const files = new MemoryFiles();
-    await timed(files.writeText('state/pauses.json', text()));
-    expect((await timed(create(files).read())).value).toEqual([]);
+    await timed(files.writeText('state/pauses-v2.json', text()));
+    expect(await readAll(files)).toEqual([]);
   });
 
   test('cost a bucket one read for many requests', async () => {

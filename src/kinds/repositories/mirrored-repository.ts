@@ -99,7 +99,7 @@ export class MirroredRepository {
     const { value: error } = await refreshed.read<unknown>(`repository ${this.address}`, freshMs, load, {
       isComplete: () => isComplete,
       findStored: async () => null,
-      hosts: this.parts.upstreamClient.health.of(() => [this.host]),
+      hosts: this.parts.upstreamClient.health.of(() => [this.host], 'git'),
     });
     if (isComplete || (await this.has(names))) return;
     if (error) throw error;

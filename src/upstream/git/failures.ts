@@ -42,7 +42,11 @@ interface GitFailure extends ErrorDetails {
 export function readFailure(messages: string, status: number | undefined, host: string, ref: string): GitFailure {
   const [meaning = 'UPSTREAM_UNREACHABLE', , fix] = MEANINGS.find(([, pattern]) => pattern.test(messages)) ?? [];
   // These errors mean "not found" only when the caller named the commit. Otherwise the host advertised it.
-  const code = /^[0-9a-f]{40}$/i.test(ref) && /not our ref|unadvertised object/.test(messages) ? 'NOT_FOUND' : meaning;
+  const stated =
+    /^[0-9a-f]{40}$/i.test(ref) && /not our ref|unadvertised object/.test(messages) ? 'NOT_FOUND' : meaning;
+  // Git repeats the text of an error page. With such a status, its "not found" says nothing about the repository.
+  const isTemporary = status !== undefined && (status === 429 || status >= 500);
+  const code = stated === 'NOT_FOUND' && isTemporary ? 'UPSTREAM_UNREACHABLE' : stated;
   const lines = messages.split('\n').filter((line) => !USELESS_LINE.test(line));
   const said = new Set([lines.find((line) => line.startsWith('remote: ')), lines.at(-1) ?? 'git does not say why']);
   const reason = [...said]

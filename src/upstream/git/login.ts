@@ -1,7 +1,7 @@
 import { withTimeout } from '../../async.ts';
-import { hasCode, type LarderError } from '../../errors.ts';
+import { hasCode, ignoreNotFound, type LarderError } from '../../errors.ts';
 import { readToken } from '../../settings/schema.ts';
-import { GITHUB_HOST } from '../github-credential.ts';
+import { GITHUB_API, GITHUB_HOST } from '../github-credential.ts';
 import type { UpstreamClient } from '../http-client.ts';
 import { basicLogin } from '../tunnel.ts';
 import type { Connection } from './connection.ts';
@@ -13,6 +13,8 @@ const GITHUB_REPOSITORY = /^https:\/\/github\.com\/[\w.-]+\/[\w.-]+\/?$/;
 const ADVERTISEMENT = 'application/x-git-upload-pack-advertisement';
 /** How long GitHub may take to show that a repository is public. */
 const CHECK_MS = 7_000;
+/** How long the API's word that a repository is public counts. One fetch needs it several times. */
+const VISIBILITY_MS = 5_000;
 
 /** Who is asked for a repository, before the credentials are chosen. */
 export interface Destination extends Pick<Connection, 'target' | 'host' | 'upstream'> {
@@ -24,8 +26,8 @@ export interface Destination extends Pick<Connection, 'target' | 'host' | 'upstr
 
 interface Login {
   readonly authorization: string | undefined;
-  /** Drops credentials that the host has answered with 401. Returns whether new ones can be had. */
-  readonly renew?: () => boolean;
+  /** Set when the credentials are those of the setting `github`, which may be new or have expired. */
+  readonly githubToken?: string;
   /** Set when the repository is public, and the credentials only raise the host's limit. */
   readonly isPublic?: true;
 }
@@ -34,7 +36,7 @@ const ANONYMOUS: Login = { authorization: undefined };
 
 /**
  * Chooses the credentials that git sends during one fetch. Where they may not open a private repository, they are sent only
- * to GitHub, and only after an anonymous request has shown that the repository is public. They then only raise the limit.
+ * to GitHub, and only after GitHub has shown that the repository is public. They then only raise the limit.
  */
 export class Logins {
   /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
@@ -44,7 +46,8 @@ export class Logins {
 
   /**
    * Calls a function with a connection. Calls it once more when the host has refused the credentials: with new ones if they
-   * may have expired, and else without any if the repository is public or an IP allow list is the reason.
+   * may have expired, and else without any if the repository is public or an IP allow list is the reason. A public
+   * repository is also fetched without credentials while they are paused.
    */
   async use<T>(
     destination: Destination,
@@ -52,17 +55,21 @@ export class Logins {
     work: (connection: Connection) => Promise<T>,
     mayRenew = true,
   ): Promise<T> {
-    const { authorization, renew, isPublic } = await this.choose(destination, signal);
+    const { github } = this.client;
+    const { authorization, githubToken, isPublic } = await this.choose(destination, signal);
+    const send = (): Promise<T> => work({ ...destination, authorization });
     try {
-      return await work({ ...destination, authorization });
+      return await (githubToken ? github.retryNewToken(githubToken, signal, send) : send());
     } catch (error) {
-      if (!authorization || !hasCode(error, 'UPSTREAM_REFUSED')) throw error;
-      if (mayRenew && error.answer?.status === 401 && renew?.()) return this.use(destination, signal, work, false);
+      if (!authorization || !(hasCode(error, 'UPSTREAM_REFUSED') || isPause(error))) throw error;
+      if (mayRenew && error.answer?.status === 401 && githubToken && github.renew(githubToken))
+        return this.use(destination, signal, work, false);
       if (!isPublic && error.answer?.meaning !== 'IP allow list') throw error;
       this.failures.set(destination.target.href, error);
       return work({ ...destination, authorization: undefined }).catch((second) => {
         // A private repository refuses every anonymous request, so the first error has the real reason.
-        throw !isPublic && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
+        // A pause says when to come back, and is not remembered as a refusal.
+        throw (!isPublic || error.retryAfter) && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
       });
     }
   }
@@ -95,8 +102,21 @@ export class Logins {
     if (!GITHUB_REPOSITORY.test(target.href)) return false;
     const url = new URL(`${target.href.replace(/\/$/, '')}/info/refs?service=git-upload-pack`);
     const headers = { 'git-protocol': 'version=2' }; // its answer is short
-    const answer = await this.client.sendOnce(upstream, url, { headers, authorization: undefined, signal });
-    return answer?.headers['content-type'] === ADVERTISEMENT;
+    try {
+      const response = await this.client.sendOnce(upstream, url, { headers, authorization: undefined, signal });
+      return response?.headers['content-type'] === ADVERTISEMENT;
+    } catch (error) {
+      if (isPause(error)) return this.isPublicByApi(target);
+      throw error;
+    }
+  }
+
+  /** Asks GitHub's API, whose limits are apart from those of git. A token under `git` is not sent to that host. */
+  private async isPublicByApi({ pathname }: URL): Promise<boolean> {
+    const { client } = this;
+    const url = new URL(`${GITHUB_API}/repos${pathname.replace(/(?:\.git)?\/?$/, '')}`);
+    const response = await client.getJson(client.github.upstream, url, VISIBILITY_MS).catch(ignoreNotFound);
+    return response?.json['private'] === false;
   }
 
   private async withHostToken({ name, host }: Destination): Promise<Login> {
@@ -105,8 +125,11 @@ export class Logins {
   }
 
   private async withGitHubCredential(): Promise<Login> {
-    const { github } = this.client;
-    const token = await github.token();
-    return token ? { authorization: basicLogin(GITHUB_USER, token), renew: () => github.renew(token) } : ANONYMOUS;
+    const token = await this.client.github.token();
+    return token ? { authorization: basicLogin(GITHUB_USER, token), githubToken: token } : ANONYMOUS;
   }
+}
+
+function isPause(error: unknown): error is LarderError {
+  return hasCode(error, 'UPSTREAM_UNREACHABLE') && error.retryAfter !== undefined;
 }

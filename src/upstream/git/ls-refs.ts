@@ -40,7 +40,6 @@ export async function requestRefs(
     if (!hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID') || error.retryAfter)
       throw error;
   }
-  client.health.requireNoPause(url, authorization !== undefined); // the answer may have asked for one
   client.leftToGit.set(target.href, true);
 }
 

@@ -7,7 +7,8 @@ import { explain, LarderError } from '../../errors.ts';
 import { storing } from '../../storage/files.ts';
 import { GITHUB_HOST } from '../github-credential.ts';
 import { MAX_REDIRECTS, type UpstreamClient } from '../http-client.ts';
-import { isPassedOn, pauseError, readPause } from '../pause.ts';
+import { identityOf } from '../identity.ts';
+import { isPassedOn, pauseError } from '../pause.ts';
 import { readAuthorities, readCertificates } from '../trust.ts';
 import type { Upstream } from '../upstream.ts';
 import { type Connection, environmentOf, type GitHost } from './connection.ts';
@@ -238,14 +239,18 @@ export class Remote {
   /** Returns the error for what git has said, and notes a pause that the host has asked for. */
   private async failure(connection: Connection, messages: string, answers: TracedAnswer[]): Promise<LarderError> {
     const { url, ref, options } = this;
-    const { target, authorization } = connection;
+    const { target, authorization, upstream } = connection;
     const failed = `git cannot fetch ${ref} of ${this}`;
     const last = answers.at(-1);
-    const refusal = last && { ...last, url: target, text: messages, authorization };
-    const pause = refusal && readPause(refusal);
+    const refusal = last && {
+      ...last,
+      url: target,
+      text: messages,
+      identity: await identityOf(upstream, authorization),
+    };
+    const pause = refusal && (await options.client.health.notePause(upstream, refusal));
     const { code, reason, ...details } = readFailure(messages, last?.statusCode, url.host, ref);
     if (refusal && pause) {
-      await options.client.notePause({}, refusal);
       const paused = pauseError(target.host, pause);
       return new LarderError(paused.code, `${failed}: ${isPassedOn(refusal) ? reason : paused.message}`, paused);
     }
