@@ -36,7 +36,7 @@ async function create(language: string, mirror: Larder, path: string, files = {}
 
 /** Behaves like a shim of tenv 4.14 for a CLI of which no version is installed. */
 const TENV_SHIM = `[ "$TENV_AUTO_INSTALL" != true ] || touch "$HOME/installed"
-echo 'Failed to detect a version allowing to call terraform : no compatible version found locally'
+echo 'Failed to detect a version allowing to call terraform : no compatible version found'
 exit 42`;
 
 describe.for(['sh', 'ps1'])('setup.%s', (language) => {
@@ -109,7 +109,7 @@ describe.for(['sh', 'ps1'])('setup.%s', (language) => {
     const warning = expect.stringMatching(/cannot reach registry\.terraform\.io, .*larder doctor$/);
     expect(await warningsOf('')).toEqual([warning]);
     expect(await warningsOf('--check')).toEqual([warning]);
-    await mirror.admin('PUT', '/seal');
+    await mirror.admin('PUT', '/seal', { sealed: true });
     expect(await warningsOf('--check')).toEqual([]);
   });
 });

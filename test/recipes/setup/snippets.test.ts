@@ -4,10 +4,13 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { moduleCall } from '../../../src/connect/module-call.ts';
 import { declaration, gitConfig, hostBlocks, networkMirror } from '../../../src/connect/snippets.ts';
+import { readBlocks } from '../../support/manual.ts';
 import { testWith } from '../../support/resources.ts';
+import { PLATFORM } from './providers-world.ts';
 import {
   ca,
   createMachine,
+  lineOf,
   PUBLIC_REGISTRIES,
   startMirror,
   TOKEN,
@@ -53,6 +56,57 @@ test.for(['tofu', 'terraform'])('%s installs a provider with the block for provi
   expect(exitCode, output).toBe(0);
   expect(takeLeaks()).toEqual([]);
 });
+
+const open = await startMirror();
+const TRUSTING = { SSL_CERT_FILE: join(open.data, 'tls/ca.pem') };
+
+test.for(['tofu', 'terraform'])(
+  '%s installs a local provider beside a mirrored one, as the manual says',
+  async (cli) => {
+    const plugin = `.terraform.d/plugins/terraform.local/acme/own/1.0.0/${PLATFORM}/terraform-provider-own_v1.0.0`;
+    const machine = createMachine({ [plugin]: '' }, TRUSTING);
+    const [shown] = readBlocks('docs/clients.md', 'Providers that you keep elsewhere');
+    const block = shown.text.replace('/home/YOU', () => machine.home).replace('https://larder.corp.example', open.url);
+    writeFiles(machine.project, {
+      'main.tf': declaration(connection, 'terraform.local/acme/own', '1.0.0'),
+      'call.tf': 'module "public" { source = "./public" }\n',
+      'public/main.tf': declaration(connection, `${TERRAFORM}/acme/demo`, '1.0.0'),
+    });
+    const initWith = (configuration: string, setUp = '') => {
+      writeFiles(machine.home, { '.terraformrc': configuration });
+      return machine.run(`${setUp}\nrm -rf .terraform .terraform.lock.hcl; ${cli} init`);
+    };
+    const installed = { exitCode: 0, output: expect.stringContaining('Installed terraform.local/acme/own v1.0.0') };
+    expect(await initWith(block)).toEqual(installed);
+    const besideHostBlocks = block.replace(/ {2}network_mirror \{[^}]*\}\n/, '').replace(/, "registry\.[^"]*"/g, '');
+    expect(await initWith(besideHostBlocks, await lineOf(open))).toEqual(installed);
+    expect(await initWith('')).toEqual(installed);
+    expect(takeLeaks()).toEqual([]);
+  },
+);
+
+testWith('tofu', 'terragrunt').for(['0', '1'])(
+  'with TG_PROVIDER_CACHE=%s, a unit gets the same lock file whether or not the mirror lists h1:',
+  async (TG_PROVIDER_CACHE) => {
+    const home = { '.terraformrc': networkMirror({ ...connection, url: open.url, needsToken: false }) };
+    const lockFor = async (variables = {}) => {
+      const machine = createMachine(home, { TG_TF_PATH: 'tofu', TG_PROVIDER_CACHE, ...variables });
+      writeFiles(machine.project, {
+        'main.tf': declaration(connection, `${OPENTOFU}/acme/demo`, '1.0.0'),
+        'terragrunt.hcl': '',
+      });
+      // Terragrunt's provider cache also reads the registry's own discovery document.
+      const trust = `awk 1 ${ca} ${TRUSTING.SSL_CERT_FILE} >../both.pem; export SSL_CERT_FILE=$PWD/../both.pem`;
+      const { exitCode, output } = await machine.run(`${trust}; terragrunt init`);
+      expect(exitCode, output).toBe(0);
+      return readFileSync(join(machine.project, '.terraform.lock.hcl'), 'utf8');
+    };
+    const lock = await lockFor();
+    expect(lock).toContain('"h1:');
+    expect(await lockFor({ OPENTOFU_USER_AGENT: 'another client' })).toBe(lock);
+    takeLeaks();
+  },
+);
 
 test('a provider of another registry keeps its hostname', () => {
   const address = 'registry.example.test/acme/demo';
