@@ -19,7 +19,7 @@ export async function findTerragruntBypass(
   const unit = files.find(({ path }) => kindOf(path) === 'unit');
   const file = unit && (await findProviderMirror());
   if (!unit || !file) return { problems: [], notes: [] };
-  const bypass = `with its provider cache and the provider_installation block in ${file}, Terragrunt asks the public registry for modules, and sends it any token for the mirror; remove that block, because host blocks bring the providers, too`;
+  const bypass = `with its provider cache and the provider_installation block in ${file}, Terragrunt asks the public registry for modules, and sends it any token for the mirror; remove that block, unless some of your providers need it (docs/clients.md#providers-that-you-keep-elsewhere)`;
   const { TG_PROVIDER_CACHE, TERRAGRUNT_PROVIDER_CACHE } = process.env;
   return /^[1t]/i.test(TG_PROVIDER_CACHE || TERRAGRUNT_PROVIDER_CACHE || '')
     ? { problems: [{ file: unit.path, message: `TG_PROVIDER_CACHE is set: ${bypass}` }], notes: [] }

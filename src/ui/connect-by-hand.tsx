@@ -53,7 +53,8 @@ export function ByHand({ connection, initialSystem }: { connection: Connection; 
       {method !== 'host blocks' && (
         <p class="note">
           Prefer <code>host</code> blocks where they are possible: a mirror has no modules and no registries with a
-          port, and lock files get the hash of one platform only.
+          port, and lock files get the hash of one platform only. This block also turns off{' '}
+          <a href="#/manual/docs/clients?section=providers-that-you-keep-elsewhere">your local providers</a>.
         </p>
       )}
 
