@@ -2,7 +2,7 @@ import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
-import type { SingleFlight } from '../../async.ts';
+import { type SingleFlight, unlessLate } from '../../async.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Answer } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
@@ -33,6 +33,9 @@ import { type BoundLocation, type ExportedVersion, type ModuleRelease, moduleRel
 import { requireAgreement } from './record-checks.ts';
 import { describeSource } from './repository-link.ts';
 import { StoredModule, type StoredModuleParts, type StoredRelease } from './stored-module.ts';
+
+/** How long after its start a request for a location may wait for a checksum. The CLIs give up after 10 s. */
+const CHECKSUM_WAIT_MS = 6_000;
 
 export interface ModuleParts extends VersionParts, StoredModuleParts {
   readonly ownNamespaces: OwnNamespaces;
@@ -109,6 +112,23 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     }
     const { subdir, binding } = location;
     return { package: name, subdir, sha256: stored?.sha256, anyCase: stored?.anyCase, binding };
+  }
+
+  /**
+   * Returns the SHA-256 of a package that `locate` has not found, if its file is in the store after all. This or another
+   * replica may have stored it a moment ago, or its record or hash file may be lost. It may then have to be made again.
+   * @param name of the package, from `locate`
+   */
+  async recoverSha256(version: Version, name: string): Promise<string | undefined> {
+    const { artifacts, catalog } = this.parts;
+    const { path } = this.stored.placeOf(name);
+    if (!(await this.store.withoutOutage(artifacts.settle(path).then(() => catalog.confirm(path))))) return undefined;
+    const recover = async (): Promise<string | undefined> => {
+      await (await this.findVersion(version)).store();
+      return (await this.findVersion(version)).sha256;
+    };
+    const recovering = recover().catch(() => undefined); // the client gets the error when it downloads the package
+    return unlessLate(this.startedAt + CHECKSUM_WAIT_MS - performance.now(), recovering);
   }
 
   /** Returns the package of a version, which is made when it is first opened. It may be shared with other modules. */

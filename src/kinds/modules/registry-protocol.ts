@@ -33,11 +33,12 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     const path = `/registry/${module.address.hostname}/v1/modules/${module.address.path}/${version}/package.tar.gz`;
     const url = access.origin(req) + (await access.link(res, path));
     const subdir = found.subdir && `//${toHeader(found.subdir)}`;
-    const checksum = found.sha256 ? `?checksum=sha256:${found.sha256}` : ''; // which clients verify
+    const sha256 = found.sha256 ?? (await module.recoverSha256(version, found.package));
+    const checksum = sha256 ? `?checksum=sha256:${sha256}` : ''; // which clients verify
     if (found.binding) res.set(BINDING_HEADER, writeBindingHeader(found.binding));
     // As a header, because not all clients read a location from a JSON body.
     res.status(204).set('X-Terraform-Get', `${url}${subdir}${checksum}`).end();
-    if (!found.sha256) beginEarly(req, () => module.findVersion(version));
+    if (!sha256) beginEarly(req, () => module.findVersion(version));
   });
 
   router.get<ModuleParams & { package: string }>('/:package/package.tar.gz', async (req, res) => {
