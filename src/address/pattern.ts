@@ -79,6 +79,11 @@ export class Pattern {
     return this.matches(address) && (this.constraints === '' || (version !== undefined && this.isInRange(version)));
   }
 
+  /** Returns the same pattern with other first parts, such as another hostname. */
+  movedTo(...first: string[]): Pattern {
+    return new Pattern(`${[...first, ...this.parts.slice(first.length)].join('/')} ${this.constraints}`.trim());
+  }
+
   /** Returns the error for a pattern that cannot be used. */
   invalid(hint: string): LarderError {
     return new LarderError('INVALID_ADDRESS', `${JSON.stringify(this.text.slice(0, 100))} is not a pattern`, { hint });

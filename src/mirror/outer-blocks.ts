@@ -1,6 +1,6 @@
 import type { Background } from '../background.ts';
 import { hasCode, LarderError } from '../errors.ts';
-import { blockListSchema } from '../policy/block-list.ts';
+import { blockListSchema, renameHost } from '../policy/block-list.ts';
 import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/discovery.ts';
@@ -13,6 +13,9 @@ const LONGEST_PAUSE_MS = 10_000;
 const SHORTEST_PAUSE_MS = 1_000;
 /** The pause after an upstream that has never sent a list of blocks has answered with something else. */
 const NO_LARDER_MS = 600_000;
+/** Each captures the root URL of a Larder, and the hostname that follows it. */
+const LARDER_SERVICE = /^(.+)\/registry\/([^/.:]+[.:][^/]+)\/v1\/(?:providers|modules)\/?$/;
+const LARDER_URL = /^(.+?)(?:\/registry\/([^/]+))?\/*$/;
 
 interface Options {
   readonly config: Config;
@@ -28,6 +31,8 @@ interface Options {
 interface Outer {
   /** Its URL, without a slash at the end. */
   readonly root: string;
+  /** The hostname under which it serves the content, if its URLs tell. That may be an earlier name of the host. */
+  readonly name?: string | undefined;
   readonly upstream: Upstream;
 }
 
@@ -44,8 +49,8 @@ export interface StandIn {
  * while the outer mirror is unreachable. A block is lifted only when a list arrives that lacks it.
  */
 export class OuterBlocks {
-  /** The root URL of the Larder that service discovery has led to, by registry. */
-  private readonly discovered = new Map<string, string | undefined>();
+  /** The services that service discovery has led to, by registry. */
+  private readonly discovered = new Map<string, Services>();
   /** Until when each host is not asked, by `performance.now()`. */
   private readonly quietUntil = new Map<string, number>();
 
@@ -62,9 +67,7 @@ export class OuterBlocks {
 
   /** Learns whether a Larder answers for a registry, as it may by DNS or by `services`. */
   noteServices(host: string, services: Services): void {
-    const base = services['providers.v1'] ?? services['modules.v1'] ?? '';
-    const [, root, named] = /^(.+)\/registry\/([^/]+)\/v1\/(?:providers|modules)\/$/.exec(base) ?? [];
-    this.discovered.set(host, named === host ? root : undefined);
+    this.discovered.set(host, services);
   }
 
   /** Asks for the blocks of a host, if a Larder may be its upstream. @throws what the client throws, STORAGE */
@@ -76,10 +79,10 @@ export class OuterBlocks {
     const { client, inherited, isSealed, onChange } = this.options;
     if (isSealed() || performance.now() < (this.quietUntil.get(host) ?? 0)) return;
     const known = inherited.listOfUpstream(host);
-    const url = new URL(`${outer.root}/registry/${host}/blocks`);
+    const url = new URL(`${outer.root}/registry/${outer.name ?? host}/blocks`);
     const ask = async () => {
       const { data } = blockListSchema.safeParse((await client.getJson(outer.upstream, url)).json);
-      if (data) return data;
+      if (data) return renameHost(data, outer.name ?? host, host);
       throw new LarderError('UPSTREAM_INVALID', `${url.host} does not answer with a list of blocks`);
     };
     const list = await ask().catch((error) => {
@@ -98,9 +101,11 @@ export class OuterBlocks {
   private listOuters(host: string): Outer[] {
     const { upstreams, standIns } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
-    const root = this.discovered.get(host) ?? upstream?.url?.replace(/\/registry\/[^/]+$|(?<!\/)\/+$/, '');
+    const services = this.discovered.get(host) ?? upstream?.services;
+    const base = services?.['providers.v1'] ?? services?.['modules.v1'] ?? '';
+    const [, root, name] = LARDER_SERVICE.exec(`${base}`) ?? LARDER_URL.exec(upstream?.url ?? '') ?? [];
     // With credentials.forward the mirror has no token of its own to ask with.
-    if (upstream && root && !upstream.forwardsToken) return [{ root, upstream }];
+    if (upstream && root && !upstream.forwardsToken) return [{ root, name, upstream }];
     return standIns.flatMap(({ hostname, outer }) => (hostname === host && outer ? [outer] : []));
   }
 }

@@ -49,6 +49,16 @@ export const blockListSchema = z.object({
 });
 export type BlockList = z.infer<typeof blockListSchema>;
 
+/** Returns the list of a mirror that serves a host under the name `from`, as it applies here under the name `to`. */
+export function renameHost(list: BlockList, from: string, to: string): BlockList {
+  const rename = (text: string): string => {
+    const pattern = new Pattern(text);
+    return pattern.matchesHost(from) && !pattern.matchesHost(to) ? pattern.movedTo(to).text : text;
+  };
+  const blocks = list.blocks.map((block) => ({ ...block, pattern: rename(block.pattern) }));
+  return { ...list, blocks, addresses: list.addresses?.map(rename) };
+}
+
 /** Returns the same text for patterns that differ only in case and spaces. */
 export function spell(pattern: string): string {
   const { parts, constraints } = new Pattern(pattern);

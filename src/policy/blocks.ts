@@ -73,21 +73,32 @@ export class Blocks {
   }
 
   /**
-   * Lists the blocks in force for an export. A block on own modules is listed under their present name too, because the
-   * other mirror does not know the earlier ones.
+   * Lists the blocks in force for another mirror. A block on own modules is also listed under their present name, and
+   * under each other name that the mirror may have its copies under.
    * @param origin the name of this mirror
+   * @param asked the hostname that the other mirror asks for; undefined for an export
    */
-  pass(origin: string): BlockList {
+  pass(origin: string, asked?: string): BlockList {
     const { mirror } = this.inherited;
     const own = this.listOwn().map(
       ({ pattern, reason, by, at }): PassedBlock => ({ pattern, reason: toLine(reason), by, at, origin, via: [] }),
     );
     const blocks = [...own, ...this.inherited.list()].flatMap((block) =>
-      this.listNames(block).map(({ pattern, host }): PassedBlock => {
+      this.listNames(block).flatMap(({ pattern, host }): PassedBlock[] => {
         const [named = ''] = pattern.parts;
         const isPrivate = block.isPrivate || (!named.includes('*') && revealsPrivate(this.rules, pattern, named));
         const via = [...block.via, mirror];
-        return { ...block, pattern: pattern.text, via, ...(host && { host }), ...(isPrivate && { isPrivate }) };
+        const passed = { ...block, pattern: pattern.text, via, ...(host && { host }), ...(isPrivate && { isPrivate }) };
+        const aliases = this.rules.ownNamespaces
+          .listAliases(pattern, asked, host)
+          .filter((alias) => spell(alias.pattern.text) !== spell(block.pattern))
+          .map(({ pattern: { text, parts }, isPrivate }) => ({
+            ...passed,
+            pattern: text,
+            ...(host && { host: parts[0] }),
+            ...(isPrivate && { isPrivate }),
+          }));
+        return [passed, ...aliases];
       }),
     );
     return { mirror, at: new Date().toISOString(), blocks };
@@ -95,15 +106,18 @@ export class Blocks {
 
   /** Lists the blocks of one host that concern a client, without the names of operators. */
   passTo(
-    { addresses, isAnonymous }: Pick<Client, 'addresses' | 'isAnonymous'>,
+    { addresses: readable, isAnonymous }: Pick<Client, 'addresses' | 'isAnonymous'>,
     host: string,
     origin: string,
   ): BlockList {
-    const list = this.pass(origin);
+    const list = this.pass(origin, host);
+    const aliases = readable.flatMap((one) => this.rules.ownNamespaces.listAliases(one, host));
+    const addresses = [...readable, ...aliases.map(({ pattern }) => pattern)];
     const concerns = (block: PassedBlock): boolean => {
       const pattern = new Pattern(block.pattern);
       if ((block.host ?? host) !== host || !pattern.matchesHost(host)) return false;
-      if (isAnonymous && (block.isPrivate || revealsPrivate(this.rules, pattern, host))) return false;
+      const isForAnyHost = pattern.parts[0]?.includes('*'); // `pass` cannot tell what such a pattern reveals
+      if (isAnonymous && (block.isPrivate || (isForAnyHost && revealsPrivate(this.rules, pattern, host)))) return false;
       return addresses.some((one) => overlap(one, pattern));
     };
     const blocks = list.blocks.filter(concerns).map(({ by: _by, ...block }) => block);

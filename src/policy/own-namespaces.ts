@@ -1,5 +1,5 @@
 import { Module } from '../address/address.ts';
-import { Pattern } from '../address/pattern.ts';
+import type { Pattern } from '../address/pattern.ts';
 import { wildcardSource } from '../address/wildcards.ts';
 import { LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
@@ -114,15 +114,33 @@ export class OwnNamespaces {
    */
   translate(pattern: Pattern, host?: string): Pattern[] {
     if (this.namespaces.size === 0) return [];
-    const fits = ({ hostname, namespace }: NamespaceName): boolean =>
-      (host ?? hostname) === hostname && overlap({ parts: [hostname, namespace] }, pattern);
-    const fitting = [...this.listNames(), ...this.history.names].filter(fits);
-    const isMeant = (own: Namespace): boolean =>
-      fitting.some(({ namespace, source }) => namespace === own.namespace || (source && source === own.source));
+    const fits = fitsName(pattern, host);
     return [...this.namespaces.values()]
-      .filter((own) => isMeant(own) && !fits(own))
-      .map((own) => [own.hostname, own.namespace, ...pattern.parts.slice(2)].join('/'))
-      .map((address) => new Pattern(`${address} ${pattern.constraints}`.trim()));
+      .filter((own) => !fits(own) && this.listNamesOf(own).some(fits))
+      .map((own) => pattern.movedTo(own.hostname, own.namespace));
+  }
+
+  /**
+   * The inverse of `translate`: lists the patterns that cover the same content under its other names.
+   * @param asked the hostname of those names; without one, the hostnames that this mirror no longer has
+   * @param host the only hostname that the pattern applies to, if there is one
+   */
+  listAliases(pattern: Pattern, asked: string | undefined, host?: string): { pattern: Pattern; isPrivate: boolean }[] {
+    const fits = fitsName(pattern, host);
+    const namespaces = [...this.namespaces.values()];
+    const isWanted = ({ hostname }: NamespaceName): boolean => (asked ? hostname === asked : !this.isOwnName(hostname));
+    const aliases = namespaces.filter(fits).flatMap((own) =>
+      this.listNamesOf(own)
+        .filter((name) => isWanted(name) && !fits(name))
+        .map((name) => ({ pattern: pattern.movedTo(name.hostname, name.namespace), isPrivate: own.isPrivate })),
+    );
+    // Under an own name, all other namespaces are those of the default registry.
+    const fitsAt = (hostname: string, namespace = '*'): boolean => fits({ hostname, namespace });
+    const isOnlyOfDefault =
+      fitsAt(this.defaultRegistry) && !namespaces.some(({ namespace }) => fitsAt(this.defaultRegistry, namespace));
+    if (asked && this.isOwnName(asked) && isOnlyOfDefault && !fitsAt(asked))
+      aliases.push({ pattern: pattern.movedTo(asked), isPrivate: false });
+    return [...new Map(aliases.map((alias) => [alias.pattern.text, alias])).values()];
   }
 
   /** Lists the namespaces that are no longer in the settings and had the same modules as this one, the latest first. */
@@ -210,10 +228,23 @@ export class OwnNamespaces {
     );
   }
 
+  /** Lists the names that a namespace has or ever had. */
+  private listNamesOf(own: Namespace): NamespaceName[] {
+    return [...this.listNames(), ...this.history.names].filter(
+      ({ namespace, source }) => namespace === own.namespace || (source && source === own.source),
+    );
+  }
+
   private listPrivate(): string[] {
     const privateOnes = [...this.namespaces.values()].filter(({ isPrivate }) => isPrivate);
     return privateOnes.map(({ hostname, namespace }) => `${hostname}/${namespace}`);
   }
+}
+
+/** Returns a function that tells whether a pattern covers anything under a name. */
+function fitsName(pattern: Pattern, host: string | undefined): (name: NamespaceName) => boolean {
+  return ({ hostname, namespace }) =>
+    (host ?? hostname) === hostname && overlap({ parts: [hostname, namespace] }, pattern);
 }
 
 /** Returns an expression for the addresses that the template of a repository can have. */
