@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import type { Environment } from '../environment.ts';
+import { LarderError } from '../errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
 import { printable } from '../text.ts';
@@ -74,7 +75,12 @@ export function serverCommand<Options, Input = string[]>(
     const options = command.opts<ServerOptions & Options>();
     if (options.server === undefined && !options.config) Object.assign(options, await findDefaultServer(options));
     const source = isGiven('token') ? '--token' : 'LARDER_TOKEN';
-    const credential: Credential | undefined = options.token ? { token: options.token, source } : undefined;
+    const token = options.token?.trim();
+    if (token && /[^ -~\xa0-\xff]/.test(token))
+      throw new LarderError('INVALID_REQUEST', `${source} has several lines, or a character that no token has`, {
+        hint: 'give it only the token',
+      });
+    const credential: Credential | undefined = token ? { token, source } : undefined;
     const { environment } = command.parent as Program;
     const isStoring = ['warm', 'import'].includes(command.name());
     const withoutStore = isStoring ? (command.getOptionValue('dryRun') ? 'simulate' : 'create') : 'refuse';

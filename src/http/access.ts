@@ -73,7 +73,7 @@ export function clientOf(res: Response): Client {
 /** A bearer token, or the password of Basic authentication, as in `https://me:TOKEN@mirror.example.com/providers/`. */
 export function tokenIn({ method, headers }: IncomingMessage): string | undefined {
   const { authorization = '' } = headers;
-  const [, scheme = '', value = ''] = /^(bearer|basic) +(\S+)$/i.exec(authorization) ?? [];
+  const [, scheme = '', value = ''] = /^(bearer|basic) +(\S.*)$/i.exec(authorization) ?? [];
   const isBasic = scheme.toLowerCase() === 'basic';
   const token = isBasic ? `${Buffer.from(value, 'base64')}`.replace(/^[^:]*:/, '') : value;
   // A webhook of GitLab sends its secret token in a header of its own.

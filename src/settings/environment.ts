@@ -2,7 +2,9 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Tree } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
+import { readSecret, type Verdict } from './named-files.ts';
 import { canonicalHostname } from './normalize.ts';
+import { findPlaceholder } from './placeholders.ts';
 import type { Config } from './schema.ts';
 
 /** The variables that replace a setting, by setting. */
@@ -17,22 +19,31 @@ export function readShortcuts({ PORT, LARDER_DATA, LARDER_STORE_ID, REDIS_URL }:
   return {
     ...(PORT && { listen: { port: Number(PORT) } }),
     ...(LARDER_DATA && { data: LARDER_DATA }),
-    ...(LARDER_STORE_ID && { storeId: LARDER_STORE_ID }),
-    ...(REDIS_URL && { redis: { url: REDIS_URL } }),
+    ...(LARDER_STORE_ID && { storeId: LARDER_STORE_ID.trim() }),
+    ...(REDIS_URL && { redis: { url: REDIS_URL.trim() } }),
   };
 }
 
-/** Adds `LARDER_ADMIN_TOKEN`, and `TF_TOKEN_HOST` for each registry that has no credentials. */
-export function addTokens(config: Config, env: NodeJS.ProcessEnv, warn: (message: string) => void): void {
-  const { LARDER_ADMIN_TOKEN: adminToken, LARDER_TOKEN: commandToken } = env;
-  if (adminToken) config.access.tokens.push({ name: 'admin', token: adminToken, roles: ['read', 'admin'] });
-  for (const [variable, token] of Object.entries(env)) {
+/** Returns the token in `LARDER_ADMIN_TOKEN`; empty if there is none. */
+export function readAdminToken({ LARDER_ADMIN_TOKEN: written = '' }: NodeJS.ProcessEnv, verdict: Verdict): string {
+  // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.
+  if (findPlaceholder(written)) verdict.fail('holds a variable that nothing has replaced; set it to the secret itself');
+  if (/^\s+$/.test(written)) verdict.fail('holds only white space; set it to the secret, or unset it');
+  return readSecret('token', written, verdict);
+}
+
+/** Adds `TF_TOKEN_HOST` for each registry that has no credentials. */
+export function addRegistryTokens(config: Config, env: NodeJS.ProcessEnv, warn: (message: string) => void): void {
+  const commandToken = env['LARDER_TOKEN']?.trim();
+  for (const [variable, written] of Object.entries(env)) {
     if (!variable.startsWith('TF_TOKEN_')) continue;
+    const token = written?.trim();
     const hostname = canonicalHostname(variable.replace('TF_TOKEN_', '').replaceAll('__', '-').replaceAll('_', '.'));
     const credentials = config.upstreams.hosts[hostname]?.credentials;
     if (credentials?.token || credentials?.tokenFile || credentials?.forward) continue;
     if (!credentials) warn(`${variable} is not used: it names none of upstreams.hosts`);
     else if (!token) warn(`${variable} is not used: it is empty`);
+    else if (/\p{Cc}/u.test(token)) warn(`${variable} is not used: it has several lines or a control character`);
     // Clients keep their token for the mirror in the same variables.
     else if (token === commandToken || isOwnToken(config, token))
       warn(`${variable} is not used: it may be a token of this mirror`);

@@ -5,10 +5,9 @@ import { CONFIG_DIRECTORY } from '../installation.ts';
 import { isTree, type Tree, YamlFile } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
 import { upgradeSettings } from './earlier-names.ts';
-import { addTokens, readShortcuts, SHORTCUTS } from './environment.ts';
+import { addRegistryTokens, readAdminToken, readShortcuts, SHORTCUTS } from './environment.ts';
 import { explainIssue, reportIssue } from './messages.ts';
 import { type Context, normalize, type Report } from './normalize.ts';
-import { findPlaceholder } from './placeholders.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
 import { type Config, schema } from './schema.ts';
 
@@ -103,19 +102,18 @@ export function loadSettings(
   if (config) check(config, { fail, warn, skip });
   if (config?.access.login && !config.publicUrl)
     fail(['access', 'login'], 'it needs publicUrl, to which the provider sends people back; add publicUrl');
-  // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.
-  if (findPlaceholder(env['LARDER_ADMIN_TOKEN'] ?? ''))
-    problems.push({
-      line: NO_LINE,
-      text: 'LARDER_ADMIN_TOKEN: it holds a variable that nothing has replaced; set it to the secret itself',
-    });
+  const adminToken = readAdminToken(env, {
+    fail: (message) => problems.push({ line: NO_LINE, text: `LARDER_ADMIN_TOKEN: it ${message}` }),
+    warn: (message) => onWarning(`LARDER_ADMIN_TOKEN: it ${message}`),
+  });
   if (!config || problems.length > 0) throw unusable(problems.sort((a, b) => a.line - b.line).map(({ text }) => text));
 
   removeSecretsFromUrls(config, warn);
   if (config.tls.mode === 'off' && config.publicUrl === null) {
     warn(['publicUrl'], 'is not set, so the proxy that terminates TLS has to pass the Host header on');
   }
-  addTokens(config, env, onWarning);
+  if (adminToken) config.access.tokens.push({ name: 'admin', token: adminToken, roles: ['read', 'admin'] });
+  addRegistryTokens(config, env, onWarning);
   return config;
 }
 

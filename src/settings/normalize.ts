@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/yaml.ts';
-import { findFileProblem } from './named-files.ts';
+import { checkFile, isKeyOf, readSecret, type Verdict } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
 import { ANY_KEY, allows, listNames, shapesAt } from './shapes.ts';
 import { explainUnseenFile, substituteFor } from './unseen.ts';
@@ -20,6 +20,9 @@ export interface Context {
 }
 
 const VARIABLE = /\$\{(\w+)\}/g;
+const SECRET = /\.(?:token|clientSecret|secretAccessKey|accessKeyId)$|^github\.app\.key$/;
+/** These say where the store is, so another reading of them would lose it. */
+const PLACES_OF_STORE = ['data', 's3.prefix'];
 
 /**
  * Brings settings as people write them into the form that the schema expects: inserts variables, converts their text,
@@ -62,7 +65,10 @@ function normalizeMap(map: Tree, path: PropertyKey[], context: Context): Tree {
     const isSection = allows(shapesAt(inner), 'object') && shapes.some(({ required }) => required?.includes(key));
     return [name, normalizeValue(value === null && isSection ? undefined : value, inner, context)];
   });
-  return Object.fromEntries(entries);
+  const normalized = Object.fromEntries(entries);
+  if (['tls', 'clientCertificate'].includes(String(path.at(-1))) && !isKeyOf(normalized))
+    context.fail([...path, 'key'], 'it is not the key of the first certificate in cert');
+  return normalized;
 }
 
 function normalizeText(written: string, path: PropertyKey[], context: Context): unknown {
@@ -83,7 +89,11 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
   }
   if (unset.length > 0) return substituteFor(shapes);
 
-  const text = written.replace(VARIABLE, (_, name) => env[name] ?? '');
+  const setting = path.join('.');
+  // A value that was made with `echo`, or written as a YAML block, has a line end.
+  const chomp = (value: string): string => (PLACES_OF_STORE.includes(setting) ? value : value.replace(/[\r\n]+$/, ''));
+  const text = chomp(written.replace(VARIABLE, (_, name) => chomp(env[name] ?? '')));
+  if (SECRET.test(setting)) return readSecret(setting, text, verdictOn(path, 'it', context));
   if (text === '' && isPath) warn(path, 'this path is empty; give it a value, or remove the line');
   else if (isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
@@ -93,21 +103,27 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
 }
 
 /** Looks in the working directory, then beside the settings file. */
-function resolvePath(text: string, path: PropertyKey[], { directory, warn, skip }: Context): unknown {
+function resolvePath(text: string, path: PropertyKey[], context: Context): unknown {
+  const { directory, warn, skip } = context;
   const setting = String(path.at(-1));
   const shapes = shapesAt(path);
   const [found, other] = [...new Set([resolve(text), resolve(directory, text)])].filter(existsSync);
   if (other) warn(path, `${found} is used, but ${other} exists too; write an absolute path`);
   if (/^(?:~\/|\$\w)/.test(text))
     warn(path, `~ and $NAME are not expanded in a path; write an absolute path, or begin it like \${HOME}/`);
-  const unseen = skip && shapes.some(({ format }) => format === 'file') && explainUnseenFile(setting, found ?? text);
+  const isFile = shapes.some(({ format }) => format === 'file');
+  const unseen = skip && isFile && explainUnseenFile(setting, found ?? text);
   if (unseen) {
     skip(path, unseen);
     return substituteFor(shapes);
   }
-  const problem = found && findFileProblem(setting, found);
-  if (problem) warn(path, `${found} ${problem}`);
+  if (found && isFile) checkFile(path.join('.'), found, verdictOn(path, found, context));
   return found ?? text;
+}
+
+/** @param subject begins each message */
+function verdictOn(path: PropertyKey[], subject: string, { fail, warn }: Context): Verdict {
+  return { fail: (text) => fail(path, `${subject} ${text}`), warn: (text) => warn(path, `${subject} ${text}`) };
 }
 
 /** Returns a text that is no hostname as it is. */

@@ -5,6 +5,7 @@ import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/clien
 import { describeConnectionError, isUnknownAuthority } from '../connection-errors.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Config } from '../settings/schema.ts';
+import { decodeText } from '../text.ts';
 
 export type BucketSettings = Config['s3'] & {
   /** Creates HTTP agents that use the egress proxy and the trusted CAs. Without this, the SDK connects directly. */
@@ -103,7 +104,7 @@ function credentialsOf({
   if (!accessKeyId) return undefined;
   if (!secretAccessKeyFile) return { accessKeyId, secretAccessKey: secretAccessKey ?? '' };
   return async () => {
-    const text = await readFile(secretAccessKeyFile, 'utf8').catch((cause) => {
+    const text = await readFile(secretAccessKeyFile).then(decodeText, (cause) => {
       throw new LarderError('STORAGE', 's3.secretAccessKeyFile cannot be read', { cause });
     });
     // The SDK reloads credentials that expire within five minutes, so it reads the file again after a second.

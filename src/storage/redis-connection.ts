@@ -4,7 +4,9 @@ import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
 import { atStep, describeConnectionError } from '../connection-errors.ts';
+import { decodePem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
+import { decodeText } from '../text.ts';
 
 export type RedisSettings = Config['redis'] & {
   /** The TLS settings for all outgoing connections. `redis.ca` replaces the CAs in them. */
@@ -124,7 +126,7 @@ export function reasonOf(error: unknown): string {
 }
 
 async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSettings): Promise<RedisClientOptions> {
-  const password = login.passwordFile ? (await readFile(login.passwordFile, 'utf8')).trim() : login.password;
+  const password = login.passwordFile ? decodeText(await readFile(login.passwordFile)).trim() : login.password;
   const socket = { connectTimeout: 1_000, socketTimeout: 3_000, reconnectStrategy: false } as const;
   return {
     ...(login.username && { username: login.username }),
@@ -132,7 +134,12 @@ async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSe
     disableOfflineQueue: true,
     pingInterval: 1_000,
     socket: hasTls
-      ? { ...socket, tls: true, ...settings.tlsOptions?.(), ...(settings.ca && { ca: await readFile(settings.ca) }) }
+      ? {
+          ...socket,
+          tls: true,
+          ...settings.tlsOptions?.(),
+          ...(settings.ca && { ca: decodePem(await readFile(settings.ca)) }),
+        }
       : socket,
   };
 }

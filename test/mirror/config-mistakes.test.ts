@@ -8,6 +8,8 @@ import { temporaryDirectory } from '../support/resources.ts';
 const directory = temporaryDirectory();
 const file = join(directory, 'larder.yaml');
 const [cert, key] = ['server.pem', 'server.key'].map((name) => join(inject('identity'), name));
+const tokenFile = join(temporaryDirectory(), 'token');
+writeFileSync(tokenFile, 'hunter2\n');
 const HOST = 'upstreams:\n  hosts:\n    a.example:\n';
 
 async function check(text: string, env: NodeJS.ProcessEnv = {}) {
@@ -194,8 +196,8 @@ test.for([
   [`warm: { mirrorNames: [\${N}.example, '\${N}.test'] }`, { warm: { mirrorNames: ['m.example', 'm.test'] } }],
   [`${HOST}      token: \${X}`, { upstreams: { hosts: { 'a.example': { credentials: { token: 'a, b}' } } } } }],
   [
-    `clis: { get.opentofu.org: { tokenFile: ${key} } }`,
-    { clis: { 'get.opentofu.org': { credentials: { tokenFile: key } } } },
+    `clis: { get.opentofu.org: { tokenFile: ${tokenFile} } }`,
+    { clis: { 'get.opentofu.org': { credentials: { tokenFile } } } },
   ],
 ] as const)('this spelling works: %j', ([text, expected]) => {
   expect(load(text, { X: 'a, b}', N: 'm' })).toMatchObject(expected);

@@ -33,7 +33,7 @@ test.for([
   [
     'a file that is not PEM',
     'tls: { mode: files, cert: utf16.txt, key: utf16.txt }',
-    /larder: .*utf16.txt holds no cert/,
+    /serve.yaml:1: tls.cert: .*utf16.txt holds no cert/,
   ],
   ['an unquoted star', 'upstreams:\n  hosts:\n    origin.test:\n      include: [*/aws]', /yaml:4: .*put it in quotes/],
 ] as const)('the start stops for %s', async ([, text, message]) => {
@@ -53,7 +53,7 @@ test('a certificate needs its own key and must not have expired', async () => {
   await expect(readCertificate({ cert: save('old.pem', old.cert), key })).rejects.toThrow('old.pem expired');
   const pem = readFileSync(cert, 'utf8');
   const saved = { cert: save('utf16.pem', utf16(pem)), key: join(cert, '../server.key') };
-  expect((await readCertificate(saved)).cert).toBe(pem);
+  expect((await readCertificate(saved)).cert.trim()).toBe(pem.replaceAll('\r', '').trim());
 });
 
 test.for([
@@ -70,7 +70,8 @@ test('a token file in UTF-16 is read, and one without a usable token is named', 
   const { access, warnings } = withFile('utf16.txt');
   expect(await readToken(access.tokens[0] ?? {}, 'ops')).toBe('example-token');
   expect(warnings).toEqual([]);
-  for (const content of ['', '# for ops\nsecret\n', '"secret"']) {
+  expect(() => withFile(save('token.txt', '# for ops\nsecret\n'))).toThrow('token.txt has several lines');
+  for (const content of ['', '"secret"']) {
     const file = save('token.txt', content);
     expect(withFile(file).warnings).toEqual([expect.stringContaining(file)]);
     expect(withFile(file).warnings[0]).not.toContain('secret');

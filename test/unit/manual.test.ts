@@ -25,7 +25,7 @@ function load(text: string) {
   const file = join(directory, 'larder.yaml');
   // The keys and tokens that the examples name have to exist.
   const present = join(directory, 'present');
-  writeFileSync(present, 'secret');
+  writeFileSync(present, '');
   writeFileSync(file, text.replace(NAMED_FILE, present));
   const variables = Array.from(text.matchAll(/\$\{(\w+)\}/g), ([, name]) => [name, `value-of-${name}`]);
   return loadConfig(file, Object.fromEntries(variables));

@@ -4,6 +4,7 @@ import type { Platform, Provider } from '../../address/address.ts';
 import { canonicalVersion } from '../../address/version.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { RegistryHosts } from '../../mirror/registry-hosts.ts';
+import { decodeText } from '../../text.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { verifySignature } from '../../upstream/signature.ts';
@@ -199,7 +200,7 @@ async function verifyPackages(
   { shasums, signature, signingKeys }: Checksums,
   packages: readonly Release['packages'][Platform][],
 ): Promise<void> {
-  const known = upstream.key && (await readFile(upstream.key, 'utf8')); // a configured key wins over keys in the release
+  const known = upstream.key && decodeText(await readFile(upstream.key)); // a configured key wins over keys in the release
   const keys = known ? [{ ascii_armor: known }] : signingKeys.gpg_public_keys;
   const signed = signature === undefined ? undefined : Buffer.from(signature, 'base64');
   await verifyShasums(upstream, name, keys, Buffer.from(shasums), signed);
