@@ -143,7 +143,7 @@ class Planner {
       for (const cli of this.chooseClients(clients)) await new Init(context, cli, directory).run(tree, unit);
     }
     const opened = new Set([...stacks.opened.flat(), ...roots.flatMap(({ unit }) => unit?.opened ?? [])]);
-    findings.report(findUnread(tree, roots, opened));
+    findings.report(findUnread(tree, roots, opened, (text) => findings.note(text)));
     return opened;
   }
 

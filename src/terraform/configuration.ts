@@ -9,7 +9,7 @@ import { problemOf } from './input.ts';
 import type { Parser } from './parser.ts';
 import { Scope } from './scope.ts';
 import { parseProviderSource } from './sources.ts';
-import { cannotEvaluate, force, knownText, lazy, objectOf } from './values.ts';
+import { cannotEvaluate, force, knownText, lazy, objectOf, withoutReasons } from './values.ts';
 import { applyType } from './variable-type.ts';
 
 /** What one directory of a configuration needs by itself. */
@@ -82,7 +82,10 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
         if (provider) requirements.providers.push({ provider, constraints });
       }
     } catch (error) {
-      problems.push({ file, message: `${kind === 'module' ? 'module' : 'provider'} "${name}": ${explain(error)}` });
+      problems.push({
+        file,
+        message: `${kind === 'module' ? 'module' : 'provider'} "${withoutReasons(name)}": ${explain(error)}`,
+      });
     }
   }
   return requirements;

@@ -7,6 +7,13 @@ export type Expression =
   /** The operands of an object are its keys and values in turn. */
   | { readonly type: 'template' | 'tuple' | 'object' | 'index' | 'conditional'; readonly operands: Expression[] }
   | { readonly type: 'operator' | 'function'; readonly name: string; readonly operands: Expression[] }
+  /** The operands are the collection, the value and perhaps a condition. `%{for}` joins the values to a text. */
+  | {
+      readonly type: 'for';
+      readonly names: [key: string, value: string];
+      readonly isText: boolean;
+      readonly operands: Expression[];
+    }
   /** Without a source, the first key is a name such as `local`. */
   | { readonly type: 'traversal'; readonly source?: Expression; readonly keys: string[] }
   | { readonly type: 'unsupported'; readonly what: string };
@@ -64,6 +71,14 @@ class Converter {
           converted.push({ type: 'template', operands: await this.convertAll(branch.children, isQuoted) });
         return { type, operands: converted };
       }
+      case 'for': {
+        if (meta.keyExpression) return unsupported('a for expression that makes an object');
+        const [names, isText] = [[meta.keyVar, meta.valVar] as [string, string], meta.value.startsWith('%{')];
+        if (!isText) return { type, names, isText, operands: await operands() };
+        const body = await this.convertAll(children[1]?.children ?? [], isQuoted);
+        const collection = await this.convertAll(children.slice(0, 1), isQuoted);
+        return { type, names, isText, operands: [...collection, { type: 'template', operands: body }] };
+      }
       case 'object':
         return { type, operands: await this.convertMembers(children, isQuoted) };
       case 'scopeTraversal':
@@ -84,9 +99,9 @@ class Converter {
         return { type, name: meta.name, operands: await operands() };
       default: {
         const [inner, ...others] = children;
-        const isWrapper = type === 'templateWrap' || (!type && others.length === 0); // parentheses
+        const isWrapper = /^template(?:Wrap|Join)$/.test(type) || (!type && others.length === 0); // parentheses
         if (isWrapper && inner) return this.convert(inner, isQuoted);
-        return unsupported(`a ${type === 'splat' ? type : 'for'} expression`);
+        return unsupported(type === 'splat' ? 'a splat expression' : 'this expression');
       }
     }
   }

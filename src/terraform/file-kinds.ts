@@ -36,7 +36,7 @@ export const TOOL_FILES = {
 
 /** What a file says about the needs of a job, by its name. The first pattern that matches counts. */
 const KINDS = [
-  ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.tf(?:mock|query|deploy)\.hcl$/],
+  ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.(?:tfmock|tfquery|tfdeploy|tm)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
   ['cliVersion', matchAny(TOOL_FILES.cliVersion)],
   ['toolVersion', matchAny(TOOL_FILES.toolVersion)],
@@ -61,8 +61,16 @@ export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion'
 
 export const LOCK_FILE = '.terraform.lock.hcl';
 
-/** Directories that hold what tools have fetched. */
-export const CACHES = ['.git', '.terraform', '.terragrunt-cache', '.external_modules', '.infracost', 'node_modules'];
+/** Directories that hold what tools have fetched, or the templates of `terragrunt scaffold`. */
+export const CACHES = [
+  '.git',
+  '.terraform',
+  '.terragrunt-cache',
+  '.boilerplate',
+  '.external_modules',
+  '.infracost',
+  'node_modules',
+];
 
 export function kindOf(path: string): FileKind | undefined {
   const name = path.slice(path.lastIndexOf('/') + 1);

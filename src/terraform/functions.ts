@@ -6,6 +6,7 @@ import {
   joinTexts,
   known,
   knownText,
+  listOf,
   loosen,
   numberOf,
   objectOf,
@@ -54,6 +55,19 @@ export const FUNCTIONS: Functions = {
   async coalesce(...values) {
     for (const value of values) if (((await known(value)) ?? '') !== '') return unify(value, values);
     throw cannotEvaluate('coalesce() without a value');
+  },
+
+  compact: withOneArgument(async (list) => {
+    const texts: string[] = [];
+    for (const item of await listOf(list)) if (((await known(item)) ?? '') !== '') texts.push(await textOf(item));
+    return texts;
+  }),
+
+  async concat(...lists) {
+    const items: unknown[][] = [];
+    for (const list of lists) items.push(await listOf(list));
+    if (items.length === 0) throw wrongArguments();
+    return loosen(items.flat()); // lists of different types are converted to one
   },
 
   async format(pattern, ...values) {

@@ -74,7 +74,7 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
   });
 }
 
-const READS_FILE = /\b(?:file|read_terragrunt_config)\s*\(/;
+const READS_FILE = /\b(?:file|fileexists|templatefile|read_terragrunt_config)\s*\(/;
 const NOT_READ =
   'it is no configuration, lock file, state, version file or Terragrunt file, and no file() has its name, so it was not sent';
 

@@ -62,20 +62,31 @@ export async function findRoots(
   const included = new Set([...units.values()].flatMap((unit) => unit.included));
   for (const [directory, { file }] of units) if (included.has(file)) units.delete(directory);
 
+  // What a unit reads with `file()` or `templatefile()` is a part of that unit, and need not be valid by itself.
+  const opened = new Set([...units.values()].flatMap((unit) => unit.opened));
   const roots: Root[] = [];
   for (const [directory, files] of tree.directories) {
     await parser.pause();
     const unit = units.get(directory);
     if (templates.has(directory)) continue;
-    if (!unit && !files.has(LOCK_FILE) && filesOf(files, 'module', 'test', 'state').length === 0) continue;
+    const isConfiguration = filesOf(files, 'module', 'test', 'state').some((file) => !opened.has(file));
+    if (!unit && !files.has(LOCK_FILE) && !isConfiguration) continue;
     const isChild = !unit && called.has(directory) && !standalone.has(directory);
     roots.push({ directory, clients: clientsOf(tree, directory, unit, isChosen), unit, isChild });
   }
   return roots.sort((a, b) => Number(a.isChild) - Number(b.isChild));
 }
 
-/** Lists the files that may hold a need, but belong to no root module. */
-export function findUnread(tree: FileTree, roots: readonly Root[], opened: ReadonlySet<ConfigFile>): Problem[] {
+/**
+ * Lists the files that may hold a need, but belong to no root module.
+ * @param note is told of a Terragrunt file that none of the units reads
+ */
+export function findUnread(
+  tree: FileTree,
+  roots: readonly Root[],
+  opened: ReadonlySet<ConfigFile>,
+  note: (text: string) => void,
+): Problem[] {
   const directories = new Set(roots.map(({ directory }) => directory));
   const findReason = (directory: string, file: ConfigFile): string | undefined => {
     if (kindOf(file.path) === 'unit' && lacksStack(tree, directory)) return NO_STACK;
@@ -88,7 +99,9 @@ export function findUnread(tree: FileTree, roots: readonly Root[], opened: Reado
       case 'component':
         return 'Terraform Stacks are not read; name their needs with --provider and --module, and leave this file out with --exclude';
       case 'shared':
-        return opened.size === 0 || hasTerragruntNeeds(file.text) ? 'no terragrunt.hcl includes it' : undefined;
+        if (opened.size === 0) return 'no terragrunt.hcl includes it';
+        if (hasTerragruntNeeds(file.text)) note(`${file.path}: no unit is known to include it, so it needs nothing`);
+        return undefined;
       case 'variables':
         return directories.has(directory) || isLoadedAutomatically(file.path) ? undefined : 'it is in no root module';
     }

@@ -12,12 +12,16 @@ import {
   known,
   knownText,
   lazy,
+  listOf,
   memberOf,
   peek,
   textOf,
-  UNKNOWN,
   unify,
+  unknownBecause,
 } from './values.ts';
+
+/** What one turn of a for expression counts as, so that nested ones soon reach the limit of the request. */
+const SCOPE_BYTES = 2_000;
 
 /**
  * Evaluates expressions as far as files alone decide them. A result is what the CLIs compute; everything else fails
@@ -52,11 +56,16 @@ export class Scope {
     });
   }
 
+  /** Returns a scope that has further names. */
+  with(names: Body): Scope {
+    return new Scope(this.parser, { ...this.names, ...names }, this.functions, this.file);
+  }
+
   /** Evaluates a template. Where a part of it cannot be evaluated, the text has `UNKNOWN`. */
   async render(json: unknown): Promise<string> {
-    const parts = isTemplate(json) ? await this.parse(json) : [];
-    if (parts.length <= 1) return textOf(this.value(json));
-    return joinTexts(parts.map((part) => async () => (await peek(this.defer(part))) ?? UNKNOWN));
+    const operands = isTemplate(json) ? await this.parse(json) : [];
+    if (operands.length <= 1 && operands[0]?.type !== 'for') return textOf(this.value(json));
+    return this.renderPart({ type: 'template', operands });
   }
 
   /**
@@ -69,6 +78,40 @@ export class Scope {
       await this.parser.spend(sizeOf(value));
       return value;
     });
+  }
+
+  /** Goes into `%{if}` and `%{for}`, so that an unknown argument there does not hide the block around it. */
+  private async renderPart(part: Expression): Promise<string> {
+    const [first, second, third] = 'operands' in part ? part.operands : [];
+    try {
+      if (part.type === 'template') return await joinTexts(part.operands.map((each) => () => this.renderPart(each)));
+      if (part.type === 'conditional' && first && second && third?.type === 'template')
+        return await this.renderPart((await isTrue(this.defer(first))) ? second : third);
+      if (part.type === 'for' && part.isText && second)
+        return await joinTexts((await this.iterate(part)).map((scope) => () => scope.renderPart(second)));
+      return await textOf(this.defer(part));
+    } catch (error) {
+      if (!(error instanceof LarderError)) throw error;
+      return unknownBecause(error);
+    }
+  }
+
+  /** Returns a scope for each item that a for expression keeps. */
+  private async iterate({
+    names,
+    operands: [collection, , condition],
+  }: Expression & { type: 'for' }): Promise<Scope[]> {
+    const items = collection && (await known(this.defer(collection)));
+    const entries = isBody(items)
+      ? Object.entries(items).sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
+      : (await listOf(items)).entries();
+    const scopes: Scope[] = [];
+    for (const [key, value] of entries) {
+      await this.parser.spend(SCOPE_BYTES);
+      const scope = this.with({ [names[0]]: key, [names[1]]: value });
+      if (!condition || (await isTrue(scope.defer(condition)))) scopes.push(scope);
+    }
+    return scopes;
   }
 
   private async parse(template: string): Promise<Expression[]> {
@@ -92,6 +135,12 @@ export class Scope {
     if (expression.type === 'literal') return expression.value;
     if (expression.type === 'unsupported') throw cannotEvaluate(expression.what);
     if (expression.type === 'traversal') return this.traverse(expression, isTried);
+    if (expression.type === 'for') {
+      const [, value] = expression.operands;
+      if (isTried || !value) throw cannotEvaluate('a for expression within try()');
+      const values = (await this.iterate(expression)).map((scope) => scope.defer(value));
+      return expression.isText ? joinTexts(values) : values;
+    }
     const name = 'name' in expression ? expression.name : '';
     const operands = expression.operands.map((operand) => this.defer(operand, isTried || name === 'try'));
     if (isTried && name !== 'try') await requireAll(expression.type, name, operands);
@@ -116,7 +165,7 @@ export class Scope {
   }
 
   private async traverse({ source, keys }: Expression & { type: 'traversal' }, isTried: boolean): Promise<unknown> {
-    if (!source && !Object.hasOwn(this.names, keys[0] ?? '')) throw cannotEvaluate(keys.join('.'));
+    if (!source && !Object.hasOwn(this.names, keys[0] ?? '')) throw cannotEvaluate(await knownText(keys.join('.')));
     let value = source ? this.defer(source, isTried) : this.names;
     for (const key of keys) value = await memberOf(value, key);
     return value;

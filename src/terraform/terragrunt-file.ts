@@ -8,7 +8,7 @@ import { problemOf } from './input.ts';
 import type { Parser } from './parser.ts';
 import { NOT_SENT } from './request.ts';
 import { Scope } from './scope.ts';
-import { blame, cannotEvaluate, findBlamed, force, knownText, lazy, shortText, UNKNOWN } from './values.ts';
+import { blame, cannotEvaluate, findBlamed, force, knownText, lazy, objectOf, shortText, UNKNOWN } from './values.ts';
 
 /** A Terragrunt file as one unit sees it. */
 export interface TerragruntFile {
@@ -30,7 +30,7 @@ interface Context {
   readonly parser: Parser;
   /** The directory of the unit. */
   readonly unit: string;
-  /** Where relative paths begin: in the unit, or beside a file that `read_terragrunt_config` reads. */
+  /** What `get_terragrunt_dir` returns: the unit, or the directory of a file that `read_terragrunt_config` reads. */
   readonly directory: string;
   /** Collects the files that are opened for the unit. */
   readonly opened: ConfigFile[];
@@ -56,7 +56,7 @@ export async function openFile(file: ConfigFile, context: Context, isIncluded = 
     return absolute(posix.dirname((parent?.file ?? file).path));
   };
   const names: Record<string, unknown> = {};
-  const scope = new Scope(parser, names, { ...FUNCTIONS, ...functionsOf(context, findParent) }, file.path);
+  const scope = new Scope(parser, names, { ...FUNCTIONS, ...functionsOf(context, file, findParent) }, file.path);
 
   const blocks = 'path' in argumentsOf(body['include']) ? blocksIn(body['include'], 0) : blocksIn(body['include'], 1);
   for (const [{ path, merge_strategy: strategy = 'shallow' }, label = ''] of blocks) {
@@ -92,8 +92,16 @@ export function resolvePath(tree: FileTree, directory: string, path: string): st
 }
 
 /** @param findParent returns the directory of an included file */
-function functionsOf(context: Context, findParent: (label: unknown) => Promise<string>): Functions {
-  const { tree, unit, directory } = context;
+function functionsOf(context: Context, caller: ConfigFile, findParent: (label: unknown) => Promise<string>): Functions {
+  const { tree, parser, unit, directory } = context;
+  // The functions that Terragrunt has from Terraform begin beside the file that calls them, also an included one.
+  const beside = posix.dirname(caller.path);
+  const read = async (path: unknown): Promise<ConfigFile> => {
+    const file = await getFile(tree, beside, path);
+    if (file.text.includes(NOT_SENT)) throw notAmongFiles(file.path);
+    if (!context.opened.includes(file)) context.opened.push(file);
+    return file;
+  };
   const here = absolute(directory);
   const relative = (from: string, to: string): string => posix.relative(from, to) || '.';
   const findRepository = (): string => {
@@ -102,7 +110,7 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
     return absolute(posix.dirname(marker.path));
   };
   // Fallbacks for absent files are not used: the file may exist without having been sent.
-  return {
+  const functions: Functions = {
     get_terragrunt_dir: async () => here,
     get_original_terragrunt_dir: async () => absolute(unit),
     get_parent_terragrunt_dir: findParent,
@@ -112,11 +120,19 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
     get_path_to_repo_root: async () => relative(here, findRepository()),
     get_path_from_repo_root: async () => relative(findRepository(), here),
 
-    async file(path) {
-      const file = await getFile(tree, directory, path);
-      if (file.text.includes(NOT_SENT)) throw notAmongFiles(file.path);
-      if (!context.opened.includes(file)) context.opened.push(file);
-      return file.text;
+    file: async (path) => (await read(path)).text,
+    fileexists: async (path) => Boolean(await getFile(tree, beside, path)),
+
+    async templatefile(path, variables) {
+      const { path: name, text } = await read(path);
+      // Only the parser of files removes the white space beside a `~`. The dot marks the end of the text.
+      const heredoc = { path: 'template', text: `text = <<END_OF_FILE\n${text}.\nEND_OF_FILE\n` };
+      const { body } = await parser
+        .parseFile(heredoc)
+        .catch(() => Promise.reject(cannotEvaluate(`the template ${name}`)));
+      const { templatefile: _, ...others } = functions; // a template may name itself
+      const scope = new Scope(parser, await objectOf(variables), { ...FUNCTIONS, ...others }, name);
+      return (await scope.render(body['text'])).slice(0, -2);
     },
 
     async find_in_parent_folders(name = 'terragrunt.hcl') {
@@ -126,10 +142,13 @@ function functionsOf(context: Context, findParent: (label: unknown) => Promise<s
     },
 
     async read_terragrunt_config(path) {
-      const file = await getFile(tree, directory, path);
+      const files = tree.filesIn(resolvePath(tree, directory, await shortText(path))); // a directory means its unit
+      const file =
+        files.get('terragrunt.hcl.json') ?? files.get('terragrunt.hcl') ?? (await getFile(tree, directory, path));
       return (await openFile(file, { ...context, directory: posix.dirname(file.path) })).exposed;
     },
   };
+  return functions;
 }
 
 async function getFile(tree: FileTree, directory: string, path: unknown): Promise<ConfigFile> {

@@ -4,12 +4,23 @@ import { argumentsOf, type Body, blocksIn } from './blocks.ts';
 import type { Inputs } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory, FileTree, Place } from './file-tree.ts';
-import type { CliName, ConfigFile, Problem } from './input.ts';
+import { type CliName, type ConfigFile, lineOf, type Problem } from './input.ts';
 import type { Parser } from './parser.ts';
 import type { Scope } from './scope.ts';
 import { isAddress, notAmongFiles, openFile, problemFor, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
 import { GENERATE_ARGUMENT } from './to-json.ts';
-import { cannotEvaluate, force, isTrue, knownText, loosen, objectOf, peek, shortText } from './values.ts';
+import {
+  cannotEvaluate,
+  explainUnknown,
+  force,
+  isTrue,
+  knownText,
+  loosen,
+  objectOf,
+  peek,
+  shortText,
+  UNKNOWN,
+} from './values.ts';
 
 /** What Terragrunt prepares before it runs `init`. */
 export interface Unit {
@@ -55,7 +66,8 @@ export async function readUnit(tree: FileTree, file: ConfigFile, parser: Parser)
     if (generated.some(hasComputedBlocks)) report('generate', cannotEvaluate('an expression in place of a block'));
     for (const [block, label = ''] of blocksIn(generated, 1)) {
       await parser.pause();
-      if (!labels.has(label)) await generate(unit, block, layer).catch((error) => report(`generate "${label}"`, error));
+      if (!labels.has(label))
+        await generate(unit, block, layer, parser).catch((error) => report(`generate "${label}"`, error));
       labels.add(label);
     }
     for (const [block, label] of blocksIn(body['dependency'], 1)) {
@@ -154,10 +166,21 @@ function hasComputedBlocks(blocks: unknown): boolean {
 }
 
 /** Adds the file of a `generate` block, if `init` reads it. */
-async function generate(unit: Unit, block: Body, { scope, file: origin }: TerragruntFile): Promise<void> {
+async function generate(
+  unit: Unit,
+  block: Body,
+  { scope, file: origin }: TerragruntFile,
+  parser: Parser,
+): Promise<void> {
   const name = posix.normalize(await knownText(scope.value(block['path'])));
   if (kindOf(name) === undefined || (await isTrue(scope.value(block['disable'] ?? false)))) return;
   const file = { path: `${origin.path}/${name}`, text: await scope.render(block['contents']) };
+  // An unknown part can stand for a value, but not for lines or blocks. The syntax error is then not the user's.
+  if (file.text.includes(UNKNOWN))
+    await parser.parseFile(file).catch((error) => {
+      const upToError = file.text.split('\n', lineOf(error)).join('\n');
+      throw explainUnknown(upToError.includes(UNKNOWN) ? upToError : file.text);
+    });
   unit.generated.push({ name, file, overwrites: (await knownText(scope.value(block['if_exists'] ?? ''))) !== 'skip' });
 }
 

@@ -3,7 +3,7 @@
  * locals of its file need the environment or a cloud. A symbol is a number or a bool that the CLIs may have converted
  * to a text; its description is that text.
  */
-import { LarderError } from '../errors.ts';
+import { explain, LarderError } from '../errors.ts';
 import { type Body, isBody } from './blocks.ts';
 
 type Lazy = () => Promise<unknown>;
@@ -11,6 +11,7 @@ type Lazy = () => Promise<unknown>;
 /** Stands in a text for a part that is not known. It is valid both inside and outside of quotes. */
 export const UNKNOWN = '__unknown__';
 
+const REASON = new RegExp(`(?<=${UNKNOWN})[0-9a-f]+_`, 'g');
 const MAX_TEXT_LENGTH = 2 ** 20;
 const MAX_ARGUMENT_LENGTH = 2_000;
 const PLAIN_NUMBER = /^-?(?=.{1,15}$)\d+(?:\.\d+)?$/;
@@ -37,9 +38,25 @@ export async function force(value: unknown): Promise<unknown> {
 /** Computes a value that must not have an unknown part. @throws INVALID_REQUEST */
 export async function known(value: unknown): Promise<unknown> {
   const forced = await force(value);
-  if (typeof forced === 'string' && forced.includes(UNKNOWN))
-    throw cannotEvaluate('a text that depends on the environment');
+  if (typeof forced === 'string' && forced.includes(UNKNOWN)) throw explainUnknown(forced);
   return forced;
+}
+
+/** Returns `UNKNOWN` with the reason in hexadecimal, so that the reason survives the parsing of a generated file. */
+export function unknownBecause(error: LarderError): string {
+  return `${UNKNOWN}${Buffer.from(explain(error).slice(0, 300)).toString('hex')}_`;
+}
+
+/** Returns why the last unknown part of a text is not known. */
+export function explainUnknown(text: string): LarderError {
+  const reason = text.match(REASON)?.at(-1);
+  if (!reason) return cannotEvaluate('a text that depends on the environment');
+  return new LarderError('INVALID_REQUEST', Buffer.from(reason.slice(0, -1), 'hex').toString());
+}
+
+/** Returns a name or a message without the reasons of its unknown parts. */
+export function withoutReasons(text: string): string {
+  return text.replace(REASON, '');
 }
 
 /** Converts a value to a text, which may have unknown parts. @throws INVALID_REQUEST */
@@ -128,6 +145,13 @@ export async function objectOf(value: unknown): Promise<Body> {
   const forced = (await force(value)) ?? {};
   if (isBody(forced)) return forced;
   throw new LarderError('INVALID_REQUEST', 'an object is expected');
+}
+
+/** @throws INVALID_REQUEST */
+export async function listOf(value: unknown): Promise<unknown[]> {
+  const forced = await known(value);
+  if (Array.isArray(forced)) return forced;
+  throw new LarderError('INVALID_REQUEST', 'a list is expected');
 }
 
 /** Returns a member of an object or a list. @throws NOT_FOUND when it is known that there is none */

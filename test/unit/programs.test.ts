@@ -10,6 +10,9 @@ const config = {
 test.for([
   ['opentofu', 'get.opentofu.org/opentofu/tofu'],
   ['github:opentofu/opentofu', 'get.opentofu.org/opentofu/tofu'],
+  ['aqua:terraform', 'releases.hashicorp.com/hashicorp/terraform'],
+  ['aqua:terragrunt', 'github.com/gruntwork-io/terragrunt'],
+  ['core:terragrunt', 'github.com/gruntwork-io/terragrunt'],
   ['aqua:hashicorp/terraform', 'releases.hashicorp.com/hashicorp/terraform'],
   ['packer', 'releases.hashicorp.com/hashicorp/packer'],
   ['terragrunt', 'github.com/gruntwork-io/terragrunt'],

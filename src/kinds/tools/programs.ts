@@ -7,8 +7,8 @@ import type { Config } from '../../settings/schema.ts';
 
 /** The `source` of a tflint plugin, and the backends of mise that download releases. aqua may add `/PROGRAM`. */
 const REPOSITORY = /^(?:(?:aqua|github|ubi):|github\.com\/)([\w-]+\/[\w.-]+)(?:\/[\w./-]+)?$/;
-/** A short name, also as the plugin of asdf that installs it, such as `asdf:asdf-community/asdf-terragrunt`. */
-const SHORT_NAME = /^(?:(?:asdf|vfox):(?:\S*\/)?(?:(?:asdf|mise|vfox)-)?)?([\w-]+)(?:\.git)?$/;
+/** A short name, also as `aqua:tflint`, or as the plugin of asdf that installs it: `asdf:asdf-community/asdf-terragrunt`. */
+const SHORT_NAME = /^(?:(?:aqua|core):|(?:asdf|vfox):(?:\S*\/)?(?:(?:asdf|mise|vfox)-)?)?([\w-]+)(?:\.git)?$/;
 
 /**
  * Finds the mirrored CLI or tool that a version manager means by a name, such as `opentofu`, `terragrunt` or

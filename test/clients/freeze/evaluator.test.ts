@@ -58,6 +58,9 @@ const USUAL = lines(String.raw`
   var.flag == true ? "a" : "b"
   (var.flag ? { on = true } : { on = false }).on ? "a" : "b"
   "%{ if var.nothing != null ~} a %{~ else ~} b %{~ endif }"
+  "%{ for k, v in { b = 1, a = "x", B = true, 10 = 1, 9 = 1 } ~} #{k}=#{v}\n %{~ endfor }"
+  join("\n", [for i, v in var.list : "#{i} \"#{v}\"" if v != "1"])
+  join(",", compact(concat(local.list, [""], var.list)))
   trimspace(" a\t\n")
   lower("\u0041\\n\"$#{a}%%{b}")
   "#{"$"}{local.text}"
@@ -86,6 +89,10 @@ const REFUSED = lines(`
   lower("a", "b")
   "a#{null}"
   coalesce("a", [])
+  [for v in "a" : v][0]
+  [for v in var.nothing : v][0]
+  compact("a")[0]
+  concat(["a"], "b")[0]
 `);
 
 const TEXTS = lines(String.raw`
@@ -106,6 +113,7 @@ const FORMS = lines(String.raw`
   "a#{_}"; "#{_}"; "#{_}#{_}"; " #{~ _ ~} "; "%{ if C }\t#{_}%{ else }\"%{ endif }"; "a#{C ? _ : _}"; (C ? _ : _); (C ? _ : _); C
   M[_]; M.a; M.b; M.c; M[0]; M[1]; lookup(M, _, _); lookup(M, "z", _); join(_, M); try(M.z, _); try(_, _); coalesce(_, _)
   format(_, _); format("%s", _); format("%d", _); format("%v", _); basename(_); dirname(_); lower(_); trimspace(_); tostring(_)
+  "%{ for k, v in M }#{k}#{v}%{ endfor }"; join(",", [for v in M : _ if C]); join(",", compact(M)); concat(M, M)[1]
 `).flatMap((line) => line.split('; '));
 const CONDITIONS = [
   'true',

@@ -31,7 +31,13 @@ test('three units are warmed, exported, imported into a sealed mirror, and initi
         region = get_env("REGION", "eu")
       }
       ${generate('versions', requires('random', '#{local.env.locals.random}'))}
+      generate "looped" {
+        path      = "looped.tf"
+        if_exists = "overwrite"
+        contents  = templatefile("./templates/looped.tf", { names = compact(["", "null"]) })
+      }
       ${generate('provider', 'provider "null" {\n region = "#{local.region}"\n tags = #{jsonencode({ a = 1 })}\n}')}`,
+    'templates/looped.tf': '%{ for name in names ~}\nprovider "#{name}" {\n alias = "looped"\n}\n%{ endfor ~}\n',
     'prod/env.hcl': 'locals {\n random = "~> 1.0"\n}',
     'prod/net/terragrunt.hcl': INCLUDE + source('"tfr:///acme/net/aws?version=1.1.0"'),
     'prod/keys/terragrunt.hcl': INCLUDE + source('"#{include.root.locals.acme}/net/aws?version=2.0.0"'),

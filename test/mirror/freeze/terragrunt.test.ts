@@ -60,6 +60,7 @@ test('a file of variables that is not sent may set those of a remote module', as
 });
 
 const UNIT = 'live/a/terragrunt.hcl';
+const generateFrom = (contents: string) => `generate "p" {\n path = "p.tf"\n contents = ${contents}\n}\n`;
 const absent = source('"tfr:///acme/absent/aws?version=1.0.0"');
 
 test.for<[promise: string, Texts, missing: string[], problem?: string]>([
@@ -114,6 +115,50 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     },
     ['tofu:absent/aws 1.0.0'],
   ],
+  [
+    'file() and fileexists() begin beside an included file, and read_terragrunt_config() in the unit',
+    {
+      [UNIT]: INCLUDE,
+      'root.hcl':
+        generateFrom('fileexists("./shared/p.tf") ? file("./shared/p.tf") : ""') +
+        generate('q', 'provider "#{read_terragrunt_config("../b").locals.name}" {}'),
+      'shared/p.tf': 'provider "beside" {}',
+      'live/b/terragrunt.hcl': 'locals {\n name = "sibling"\n}',
+    },
+    ['tf:beside', 'tf:sibling'],
+  ],
+  [
+    'a template is no module, and may have unknown values',
+    {
+      [UNIT]: INCLUDE,
+      'root.hcl': generateFrom('templatefile("templates/p.tf", { names = ["a", "b"], key = get_env("KEY") })'),
+      'templates/p.tf': '%{ for name in names ~}\nprovider "#{name}" {\n key = "#{key}"\n}\n%{ endfor ~}\n',
+    },
+    ['tf:a', 'tf:b'],
+  ],
+  [
+    'a generate block may have loops, conditions and compact()',
+    {
+      [UNIT]: generate(
+        'p',
+        `%{ for name, on in { a = true, off = false } }%{ if on }
+          provider "#{name}" { key = "#{get_env("KEY")}" }
+        %{ endif }%{ endfor }
+        #{join("\\n", compact(["provider \\"b\\" {}", "", null]))}`,
+      ),
+    },
+    ['tf:a', 'tf:b'],
+  ],
+  [
+    'a file that no program reads is no problem',
+    {
+      [UNIT]: absent,
+      '.boilerplate/terragrunt.hcl': 'inputs = { {{ .A }} }',
+      'unused.hcl': source('get_env("A")'),
+      'a.tm.hcl': 'generate_hcl "a" {\n terraform {\n}\n}',
+    },
+    ['tofu:absent/aws 1.0.0'],
+  ],
   ['tfr:// needs no version', { [UNIT]: source('"tfr:///acme/absent/aws"') }, ['tofu:absent/aws']],
   [
     'find_in_parent_folders finds directories',
@@ -161,9 +206,26 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     'so is a generated version',
     { [UNIT]: generate('v', requires('tls', '#{run_cmd("a")}')) },
     [],
-    'v.tf: provider "tls": a text that depends on the environment',
+    'v.tf: provider "tls": run_cmd() cannot be evaluated',
   ],
-  ['so is a generated block', { [UNIT]: generate('v', '#{run_cmd("a")}') }, [], 'terragrunt.hcl/v.tf: '],
+  [
+    'so is a generated block',
+    { [UNIT]: generate('v', '#{run_cmd("a")}') },
+    [],
+    'generate "v": run_cmd() cannot be evaluated',
+  ],
+  [
+    'so is the part that stands for lines, and not one that stands for a value',
+    { [UNIT]: generate('v', 'provider "a" {\n b = "#{get_env("B")}"\n #{run_cmd("c")}\n d = #{uuid()}\n}') },
+    [],
+    'generate "v": run_cmd() cannot be evaluated',
+  ],
+  [
+    'so is a template that was not sent',
+    { [UNIT]: generateFrom('templatefile("p.tftpl", {})') },
+    [],
+    'live/a/p.tftpl is not among the files',
+  ],
   ['so are computed generate blocks', { [UNIT]: 'generate = local.common.generate' }, [], 'generate: an expression'],
   ['so is an include that was not sent', { [UNIT]: INCLUDE }, [], 'root.hcl is not among the files'],
   [

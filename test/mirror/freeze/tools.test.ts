@@ -41,7 +41,7 @@ test('the tools of a repository are gaps until warm has stored them, and travel 
   const directory = writeFiles({
     '.tool-versions': 'opentofu 1.11\nnodejs lts\n',
     '.tflint.hcl': plugin(`github.com/${AWS}`, '0.38.0') + plugin('github.com/acme/tflint-ruleset-own', '1.0.0'),
-    '.config/mise/config.toml': '[tools]\n"aqua:terraform-linters/tflint" = "latest"\npacker = "1"',
+    '.config/mise/config.toml': '[tools]\n"aqua:tflint" = "latest"\npacker = "1"',
     'live/.terragrunt-version': '1.0.5\n',
     'live/main.tf': 'provider "null" {}',
   });
