@@ -12,6 +12,8 @@ import type { FirstSeenRecords } from './first-seen.ts';
 export interface Ages {
   /** In milliseconds since the epoch. A version with 0 counts as old. */
   readonly since: Record<Version, number>;
+  /** The versions that may be old, but count from when the mirror first saw them because they have no date. */
+  readonly undated?: readonly Version[];
   /** Why dates of publication are missing, if a version is held back for lack of one. */
   readonly missingDates?: LarderError | undefined;
 }
@@ -51,24 +53,30 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
   // If the mirror has seen a version appear, that time wins over a date of publication that the publisher could
   // backdate.
   const datable = held.filter((version) => !firstSeen[version] || !source?.canBeBackdated);
-  if (datable.length === 0 || !source) return { since };
+  const withoutDates = { since, undated: held.filter((version) => !firstSeen[version]) };
+  if (datable.length === 0 || !source) return withoutDates;
 
   const stored = new Set((await listStored()).map(({ version }) => version));
   const wanted = datable.filter((version) => !stored.has(version));
   if (wanted.length === 0) return { since };
   const canDoWithout = stored.size > 0 || held.length < listed.length;
   const publication = await readDates(parts, dated, { wanted, startedAt, canDoWithout });
-  if (!publication.hasDates) return { since: policy.holdsUndated ? since : firstSeen };
+  if (!publication.hasDates) return policy.holdsUndated ? withoutDates : { since: firstSeen };
   const { dates, problem } = publication;
   for (const version of wanted) since[version] = Math.min(dates[version] ?? seenAt(version), seenAt(version));
-  if (!problem || wanted.every((version) => dates[version])) return { since };
-  const message = `versions of ${address} count as new while their dates of publication cannot be read: ${problem}`;
-  return { since, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: source.hint }) };
+  const undated = wanted.filter((version) => !dates[version]);
+  if (!problem || undated.length === 0) return { since, undated };
+  const message = `versions of ${address} are held back while their dates of publication cannot be read: ${problem}`;
+  return { since, undated, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: source.hint }) };
 }
 
-/** Adds a hint to a refusal by the cooldown: the version may be old enough, but its date could not be read. */
-export function explainMissingDates(refusal: LarderError, missingDates: LarderError | undefined): LarderError {
-  if (!missingDates || !(refusal instanceof WithheldError) || !refusal.isCooldown) return refusal;
-  const { code, subject, reason } = refusal;
-  return new WithheldError(code, subject, reason, { hint: explain(missingDates), isCooldown: true });
+/** Applies all rules to a version. The cooldown does not call a version new whose date could not be read. */
+export function findRefusal(rules: ClientRules, version: Version, ages: Ages): LarderError | undefined {
+  const { since, undated, missingDates } = ages;
+  const refusal = rules.refusal(version, since[version]);
+  if (!(refusal instanceof WithheldError && refusal.isCooldown && undated?.includes(version))) return refusal;
+  const day = new Date(rules.heldUntil(version, since[version] ?? 0)).toISOString().slice(0, 10);
+  const reason = `held back until ${day}, because no date of publication could be read`;
+  const hint = missingDates && explain(missingDates);
+  return new WithheldError(refusal.code, refusal.subject, reason, { hint, isCooldown: true });
 }

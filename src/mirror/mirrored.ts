@@ -12,7 +12,7 @@ import type { HostHealth } from '../upstream/health.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import { ClientRules } from './client-rules.ts';
-import { type Ages, type CooldownParts, explainMissingDates, readAges } from './cooldown.ts';
+import { type Ages, type CooldownParts, findRefusal, readAges } from './cooldown.ts';
 import type { DatedAddress } from './dates.ts';
 import { type Publication, readDates } from './dates.ts';
 import type { Download } from './download.ts';
@@ -261,10 +261,9 @@ export abstract class Mirrored<
       // A stale list may lack a version that exists.
       throw stale ?? new LarderError('NOT_FOUND', `${this.upstream.hostname} does not list ${this.address} ${version}`);
     }
-    const { since, missingDates } = await this.readAges(value.versions, () => this.listStoredIfKnown());
-    const refusal = this.rules.refusal(version, since[version]);
-    if (refusal && !(await this.listStoredIfKnown()).some((stored) => stored.version === version))
-      throw explainMissingDates(refusal, missingDates);
+    const ages = await this.readAges(value.versions, () => this.listStoredIfKnown());
+    const refusal = findRefusal(this.rules, version, ages);
+    if (refusal && !(await this.listStoredIfKnown()).some((stored) => stored.version === version)) throw refusal;
     return found;
   }
 

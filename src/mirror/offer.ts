@@ -5,7 +5,7 @@ import { explain, type LarderError } from '../errors.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
-import { type Ages, explainMissingDates } from './cooldown.ts';
+import { type Ages, findRefusal } from './cooldown.ts';
 import type { News } from './new-versions.ts';
 import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
 
@@ -52,10 +52,9 @@ export function makeOffer(
   }
   const now = Date.now();
   const withheld = [...versions.keys()].flatMap((version): Withheld[] => {
-    const refusal = rules.refusal(version, since[version]);
+    const refusal = findRefusal(rules, version, ages);
     if (!(refusal instanceof WithheldError && refusal.isCooldown)) return refusal ? [{ version, refusal }] : [];
-    const heldUntil = rules.heldUntil(version, since[version] ?? 0);
-    return [{ version, refusal: explainMissingDates(refusal, missingDates), heldUntil }];
+    return [{ version, refusal, heldUntil: rules.heldUntil(version, since[version] ?? 0) }];
   });
   for (const { version, refusal } of withheld) {
     const heldUntil = rules.heldUntil(version, since[version] ?? 0);
