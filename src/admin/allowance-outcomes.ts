@@ -18,14 +18,15 @@ export type AllowanceOutcome = Infer<typeof allowanceOutcomeSchema>;
 /**
  * Returns an outcome for each registry that a pattern fits. If any registry lists the version, those that do not are
  * left out.
+ * @param patterns the patterns as rules know them, by the text that the operator has written
  */
 export async function findOutcomes(
-  patterns: readonly string[],
+  patterns: ReadonlyMap<string, string>,
   allowances: Allowances,
   browse: Browse,
 ): Promise<AllowanceOutcome[]> {
-  const findAll = async (pattern: string): Promise<AllowanceOutcome[]> => {
-    const finding = allowances.expand(pattern).map(async ({ address, version }) => ({
+  const findAll = async ([pattern, resolved]: [string, string]): Promise<AllowanceOutcome[]> => {
+    const finding = allowances.expand(resolved).map(async ({ address, version }) => ({
       pattern,
       release: `${address} ${version}`,
       ...(await findOutcome(browse, address, version)),
@@ -34,7 +35,7 @@ export async function findOutcomes(
     const isListed = outcomes.some(({ state }) => state === 'offered' || state === 'withheld');
     return isListed ? outcomes.filter(({ state }) => state !== 'absent') : outcomes;
   };
-  return (await Promise.all(patterns.map(findAll))).flat();
+  return (await Promise.all(Array.from(patterns, findAll))).flat();
 }
 
 /**

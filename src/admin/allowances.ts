@@ -3,9 +3,10 @@ import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import type { Browse } from '../inventory/browse.ts';
 import { type Allowances, allowanceSchema } from '../policy/allowances.ts';
+import { resolveMirrorName } from '../policy/mirror-names.ts';
 import { proposeAllRegistries } from '../policy/other-registries.ts';
 import type { Infer } from '../schemas.ts';
-import { blockReason } from '../settings/schema.ts';
+import { blockReason, type Config } from '../settings/schema.ts';
 import { allowanceOutcomeSchema, findOutcomes } from './allowance-outcomes.ts';
 import { proposalQuery, proposals } from './proposals.ts';
 
@@ -19,8 +20,8 @@ const outcomeListSchema = z.object({
 });
 export type OutcomeList = Infer<typeof outcomeListSchema>;
 
-/** @param registries the hostnames of `upstreams.hosts` */
-export function allowanceRoutes(allowances: Allowances, browse: Browse, registries: readonly string[]): Route[] {
+export function allowanceRoutes(allowances: Allowances, browse: Browse, config: Config): Route[] {
+  const registries = Object.keys(config.upstreams.hosts);
   const common = { path: '/allowed', role: 'admin' } as const;
   return [
     route({
@@ -42,9 +43,12 @@ export function allowanceRoutes(allowances: Allowances, browse: Browse, registri
       body: z.strictObject({ patterns, reason: blockReason.optional() }),
       isChange: true,
       answer: outcomeListSchema,
-      handle: async ({ body, res }) => {
-        await allowances.add(body.patterns, body.reason, clientOf(res).name);
-        return { outcomes: await findOutcomes(body.patterns, allowances, browse) };
+      handle: async ({ body, req, res }) => {
+        const resolved = new Map(
+          body.patterns.map((text) => [text, resolveMirrorName(text, config, req.headers.host)]),
+        );
+        await allowances.add([...resolved.values()], body.reason, clientOf(res).name);
+        return { outcomes: await findOutcomes(resolved, allowances, browse) };
       },
     }),
     route({
@@ -54,9 +58,13 @@ export function allowanceRoutes(allowances: Allowances, browse: Browse, registri
       body: z.strictObject({ patterns }),
       isChange: true,
       answer: outcomeListSchema,
-      handle: async ({ body }) => {
-        await allowances.remove(body.patterns);
-        return { outcomes: await findOutcomes(body.patterns, allowances, browse) };
+      handle: async ({ body, req }) => {
+        const listed = (await allowances.list()).map(({ pattern }) => pattern);
+        const resolve = (text: string) =>
+          listed.includes(text) ? text : resolveMirrorName(text, config, req.headers.host);
+        const resolved = new Map(body.patterns.map((text) => [text, resolve(text)]));
+        await allowances.remove([...resolved.values()]);
+        return { outcomes: await findOutcomes(resolved, allowances, browse) };
       },
     }),
   ];

@@ -101,7 +101,7 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     Browsing: browseRoutes(browse),
     Rules: [
       ...blockRoutes(blocks, access),
-      ...allowanceRoutes(allowances, browse, Object.keys(config.upstreams.hosts)),
+      ...allowanceRoutes(allowances, browse, config),
       ...heldRoutes({ config, kinds, mirrors, policy, usedLists, isSealed: base.isSealed }),
     ],
     Tokens: [...tokenRoutes(issued, tokenUses, jobNames, config), ...linkRoutes(tickets)],

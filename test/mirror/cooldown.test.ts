@@ -69,7 +69,7 @@ test("a later version counts from Terraform's date, but not from a tag's date at
   }
 });
 
-test('a version without a usable date is new, and is offered once its date is there', async () => {
+test('a version without a usable date is held back, and is offered once its date is there', async () => {
   const name = `${OPENTOFU}/acme/odd`;
   const versions = ['1.0.0', '1.1.0', '1.2.0', '1.3.0', '1.4.0'];
   publish(name, versions);
@@ -79,14 +79,31 @@ test('a version without a usable date is new, and is offered once its date is th
     registry.serve(`https://api.opentofu.org/registry/docs/${path}/index.json`, document);
   expect(await offered(name)).toEqual(['1.0.0']);
   const { warnings } = (await larder.get(`/registry/${OPENTOFU}/v1/providers/acme/odd/versions`)).json();
-  expect(warnings).toEqual([expect.stringContaining(dayIn(7))]);
+  expect(warnings).toEqual([
+    expect.stringContaining(`1.1.0, 1.2.0, 1.4.0 (held back until ${dayIn(7)}, because no date`),
+    expect.stringContaining(`1.3.0 (new and held back until ${dayIn(7)}`),
+  ]);
   publish(name, versions);
   await expect.poll(() => offered(name)).toEqual(versions);
 });
 
-test('a provider that the API for dates does not know yet is new', async () => {
+test('a provider that the API for dates does not know is held back, but not called new', async () => {
   registry.on(datesOf('typo'), status(404));
   expect(await offered(`${publish(`${OPENTOFU}/acme/typo`, ['1.0.0'])}`)).toEqual([]);
+  const reason = `held back until ${dayIn(7)}, because no date of publication could be read`;
+  const { warnings } = (await larder.get(`/registry/${OPENTOFU}/v1/providers/acme/typo/versions`)).json();
+  expect(warnings).toEqual([`This mirror does not offer 1.0.0 (${reason}).`]);
+  const location = await larder.get(`/registry/${OPENTOFU}/v1/modules/acme/typo/aws/1.0.0/download`);
+  expect(`${location.body}`).toContain(`1.0.0 is ${reason}`);
+});
+
+test("allow takes a module's source with the hostname of the mirror", async () => {
+  const name = `${OPENTOFU}/acme/hurried`;
+  publish(name, ['1.0.0'], { '1.0.0': new Date() });
+  const pattern = `${larder.host}/acme/hurried/aws 1.0.0`;
+  const allowed = await larder.command(['allow', pattern]);
+  expect(allowed).toEqual({ exitCode: 0, output: expect.stringMatching(`${name}/aws 1.0.0 +offered`) });
+  expect((await larder.command(['allow', '--remove', pattern])).output).toMatch(/not offered .*is new and held back/);
 });
 
 test('a failed lookup is an error that names the host, and no yes', async () => {
