@@ -103,7 +103,8 @@ describe.runIf(canRun)('a release', { timeout: 300_000 }, () => {
       `larder-chart-${version}.tgz`,
       `larder-image-${version}.tar`,
     ];
-    expectOutput(printed, releaseOutput);
+    // The log of the image build comes first. Its warnings depend on the builder and on the base image.
+    expectOutput(printed.slice(printed.lastIndexOf(`\nLarder ${version} is in`)), releaseOutput.replace('...', ''));
     expect(readdirSync(cwd).sort()).toEqual(['SHA256SUMS', ...files]);
     expect(await engine.run(checkSums, { cwd })).toBe(files.map((name) => `${name}: OK\n`).join(''));
   });
