@@ -20,6 +20,8 @@ export class Guard {
       readonly kind: 'redis' | 'embedded';
       readonly timeoutMs: number;
       readonly pauseMs: number;
+      /** Is called with the error of each call that fails. */
+      readonly onError?: (error: unknown) => void;
     },
     private readonly logger: Logger,
     private readonly metrics: Metrics,
@@ -40,6 +42,7 @@ export class Guard {
       if (error === this.late) this.pausedUntil = performance.now() + this.options.pauseMs;
       this.metrics.metadataFailures.inc({ operation });
       this.reportFailure(error);
+      this.options.onError?.(error);
       return undefined;
     } finally {
       endTimer();

@@ -19,6 +19,12 @@ const LEASE_POLL_MS = 200;
 /** Extends a lease if this process still holds it. Extending it by 0 ms releases it. */
 const EXTEND = `if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end`;
 
+/**
+ * The errors of a server that responds but is not a working primary. After a failover, managed Redis keeps the old
+ * connections open, and only a new connection reaches the new primary.
+ */
+const NOT_THE_PRIMARY = /^(?:READONLY|MASTERDOWN|LOADING|CLUSTERDOWN|NOAUTH)\b/;
+
 /** The Redis that all replicas share. It only makes Larder faster: everything also works while it is down. */
 export class Redis {
   readonly guard: Guard;
@@ -36,7 +42,10 @@ export class Redis {
     logger: Logger,
     private readonly metrics: Metrics,
   ) {
-    this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000 }, logger, metrics);
+    const onError = (error: unknown): void => {
+      if (isNotThePrimary(error)) this.life.abort(error);
+    };
+    this.guard = new Guard('Redis', { kind: 'redis', timeoutMs: 500, pauseMs: 5_000, onError }, logger, metrics);
     this.ready = new Promise((resolve) => void this.stayConnected(settings, resolve));
   }
 
@@ -99,7 +108,8 @@ export class Redis {
       this.life = new AbortController();
       const ended = once(this.life.signal, 'abort');
       try {
-        this.connection = await within(CONNECT_MS, connect(settings, this.life), () => new Error('no answer'));
+        const connecting = connect(settings, this.life).then(requirePrimary);
+        this.connection = await within(CONNECT_MS, connecting, () => new Error('no answer'));
         this.guard.reportSuccess();
         onAttempt();
       } catch (error) {
@@ -115,4 +125,14 @@ export class Redis {
       await delay(RECONNECT_AFTER_MS, undefined, { ref: false });
     }
   }
+}
+
+/** Tests a connection with a write that changes nothing, because a replica responds to PING and to reads too. */
+async function requirePrimary(client: RedisClientType): Promise<RedisClientType> {
+  await client.pExpire('larder1:probe', 1).catch((error) => isNotThePrimary(error) && Promise.reject(error));
+  return client;
+}
+
+function isNotThePrimary(error: unknown): boolean {
+  return error instanceof Error && NOT_THE_PRIMARY.test(error.message);
 }

@@ -1,10 +1,14 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { connect, createServer as createTcpServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { expect, inject, vi } from 'vitest';
+import { Metrics } from '../../../src/metrics.ts';
+import { Documents } from '../../../src/storage/documents.ts';
+import { DiskFiles } from '../../../src/storage/files.ts';
+import { silentLogger } from '../../support/parts.ts';
 import { openRedis, startRedis, startSentinel } from '../../support/redis.ts';
 import { atEnd, freePort, temporaryDirectory, testWith } from '../../support/resources.ts';
 
@@ -99,4 +103,56 @@ test('a cluster holds documents and leases, also after a node has restarted', as
   const end = await redis.lease('name');
   expect(await redis.lease('name')).toBeUndefined();
   expect(await end?.()).toBe(1);
+});
+
+/** Gives several servers one address, as managed Redis does. Open connections stay with their server. */
+async function startAddress(first: { port: number }) {
+  const address = { url: '', target: first };
+  const front = createTcpServer((socket) =>
+    pipeline(socket, connect(address.target.port, '127.0.0.1'), socket, () => {}),
+  );
+  const port = await freePort();
+  await once(front.listen(port, '127.0.0.1'), 'listening');
+  atEnd(() => front.close());
+  address.url = `redis://127.0.0.1:${port}`;
+  return address;
+}
+
+test.for([
+  ['READONLY', 'lease', []],
+  ['READONLY', 'document', []],
+  ['MASTERDOWN', 'document', ['--replica-serve-stale-data no']],
+] as const)('after a failover behind one address and %s, a %s reaches the new primary', async ([, what, options]) => {
+  const [old, promoted] = await Promise.all([startRedis(...options), startRedis()]);
+  const address = await startAddress(old);
+  const redis = await openRedis({ url: address.url });
+  const directory = temporaryDirectory();
+  const documents = new Documents(new DiskFiles(directory, directory), redis, silentLogger(), new Metrics());
+  const write = async (): Promise<string> => {
+    if (what === 'document') await documents.set('key', 'value', 60_000);
+    else atEnd((await redis.lease('name')) ?? (() => {}));
+    return promoted.command('dbsize');
+  };
+  address.target = promoted;
+  old.command('replicaof', '127.0.0.1', `${await freePort()}`);
+  await expect.poll(write).toBe('1');
+  expect(redis.guard.failure).toBeUndefined();
+});
+
+test('a replica does not count as connected, and is used once it is promoted', async () => {
+  const server = await startRedis(`--replicaof 127.0.0.1 ${await freePort()}`, `--dir ${temporaryDirectory()}`);
+  const redis = await openRedis({ url: server.url });
+  expect(redis.guard.failure).toContain('READONLY');
+  server.command('replicaof', 'no', 'one');
+  await expect.poll(() => redis.client.set('key', 'value')).toBe('OK');
+});
+
+test('a primary that is full keeps its connection, because it can still be read', async () => {
+  const server = await startRedis('--maxmemory 1 --maxmemory-policy noeviction');
+  const redis = await openRedis({ url: server.url });
+  const { client } = redis;
+  await redis.guard.attempt('write', () => client.set('key', 'value'));
+  expect(redis.guard.failure).toContain('OOM');
+  expect(await client.get('key')).toBeNull();
+  expect(redis.client).toBe(client);
 });
