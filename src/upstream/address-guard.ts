@@ -1,8 +1,8 @@
 import type { LookupAddress } from 'node:dns';
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { LarderError } from '../errors.ts';
+import { lookUpName } from './lookup.ts';
 import { learnPrefixes, translate } from './nat64.ts';
 import { hostOf } from './proxy.ts';
 import { LOOP_HINT } from './via.ts';
@@ -15,7 +15,7 @@ export function checkAddress(url: URL): void {
 
 /** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID when one is private and may not be */
 export async function lookUp(url: URL, mayBePrivate: boolean): Promise<LookupAddress[]> {
-  const addresses = await lookup(hostOf(url), { all: true });
+  const addresses = await lookUpName(hostOf(url));
   if (mayBePrivate) return addresses;
   if (addresses.some(({ family, address }) => family === 6 && address !== '::1')) await learnPrefixes();
   const hidden = addresses.find(({ address }) => !isPublic(address));

@@ -1,8 +1,8 @@
 /** On an IPv6-only network, DNS64 answers for an IPv4 host with an IPv6 address that has the IPv4 address in it. */
-import { lookup } from 'node:dns/promises';
 import ipaddr from 'ipaddr.js';
 import { type AddressRange, type Ip, isInRange, parseAddressRange, parseIp } from '../address/ip.ts';
 import { unlessLate } from '../async.ts';
+import { lookUpName } from './lookup.ts';
 
 const WELL_KNOWN_PREFIX = parseAddressRange('64:ff9b::/96');
 const PREFIX_BITS = [96, 64, 56, 48, 40, 32];
@@ -27,7 +27,7 @@ export async function learnPrefixes(): Promise<void> {
 }
 
 async function probe(): Promise<void> {
-  const answers = await lookup(PROBE.name, { all: true, family: 6 });
+  const answers = await lookUpName(PROBE.name, 6);
   ownPrefixes = answers.flatMap(({ address }) => prefixesIn(address));
 }
 
