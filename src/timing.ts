@@ -21,6 +21,10 @@ export interface Timing {
   readonly unavailableMs: number;
   /** For this long, GitHub may refuse a token that it has just issued to an App. */
   readonly newTokenMs: number;
+  /** How long one request waits for the store in all. The upstream needs the rest of the client's time. */
+  readonly storeMs: number;
+  /** The deadline for a document of a registry or of GitHub. Clients give up earlier, and get it at their next try. */
+  readonly documentMs: number;
   /** The pause between two probes of a host in trouble. */
   readonly probeMs: number;
   /**
@@ -44,6 +48,8 @@ export const TIMING: Timing = {
   suspectMs: 5_000,
   unavailableMs: 30_000,
   newTokenMs: 5_000,
+  storeMs: 3_000,
+  documentMs: 30_000,
   probeMs: 3_000,
   incompleteMs: 10_000,
   retryMs: 200,

@@ -6,178 +6,221 @@ import { upTo } from '../remember.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 
-/** How often a client that waits for a host learns whether the host has turned out to be in trouble. */
-const LOOK_EVERY_MS = 50;
-/** How long a client waits to learn whether another replica has a newer answer. The disk or Redis may stall. */
+/** How often a client that waits for a fetch checks whether the host has turned out to be in trouble. */
+const CHECK_EVERY_MS = 50;
+/** How long a client waits to learn whether another replica has cached a newer value. The disk or Redis may stall. */
 const REREAD_MS = 100;
+/** How many other cached values a fetch may need: a release needs the discovery document and the list of versions. */
+const MAX_NESTED_READS = 2;
 
-/** What an upstream said, and when. */
+/** A value from an upstream, and when it was fetched. */
 export interface Answer<T> {
   readonly value: T;
   /** Milliseconds since the epoch. */
   readonly fetchedAt: number;
-  /** Why the upstream could not confirm an answer that is no longer fresh. */
+  /** Set if the value is no longer fresh: the reason why it could not be fetched again. */
   readonly stale?: LarderError;
-  /** Set when `refresh` has found news. Such an answer is not fresh: the first client has it confirmed. */
+  /** Set if `refresh` has found news. The value is then not fresh, so the first client fetches it again. */
   readonly isUnconfirmed?: true;
 }
 
 export interface Trouble {
-  /** `slow`: it answers, but late. `silent`: an answer is overdue. `failing`: requests have failed. */
+  /** `slow`: the host responds, but late. `silent`: a response is overdue. `failing`: requests have failed. */
   readonly kind: 'slow' | 'silent' | 'failing';
   readonly error: LarderError;
 }
 
-/** How the hosts are that an answer comes from. */
+/** The health of the hosts that a value is fetched from. */
 export interface HostState {
   findTrouble(): Trouble | undefined;
-  /** Whether a request that nobody waits for may be sent now. For a host in trouble, that is true only now and then. */
+  /** Whether a background request may be sent now. For a host in trouble, that is true only now and then. */
   mayRefresh(): boolean;
 }
 
 /**
- * Asks the upstream. A result that is made from an earlier answer has `asOf`, the time of that answer, and counts as so old.
- * @param earlier its last answer, for a conditional request
+ * Fetches a value from the upstream. If the value has a time in `asOf`, it counts as fetched at that time.
+ * @param earlier the cached value, for a conditional request
  */
 type Load<T> = (earlier: T | undefined) => Promise<T>;
 
+interface CacheOptions {
+  /** How long a caller waits for a fetch if there is no stale value. */
+  readonly deadlineMs: number;
+  /** How long a client waits for a fetch before it gets a stale value. */
+  readonly patienceMs: number;
+  /** A job prefers a fresh value to a quick one. It takes a stale value only if the host fails. */
+  readonly isForJobs?: boolean;
+  /** How long "not found" is cached. */
+  readonly absentMs: number;
+  readonly keepMs: number;
+  /** How long an incomplete or doubtful value is fresh. */
+  readonly incompleteMs: number;
+}
+
 interface ReadOptions<T> {
+  /** When the client's request began, by `performance.now()`, so that all its reads share one deadline. */
   startedAt?: number;
+  /** Ends when the value is no longer fresh, or is replaced. */
   validity?: Validity;
+  /** Whether a value has what the caller wants. An incomplete value expires soon, and is never served stale. */
   isComplete?: (value: T) => boolean;
+  /** Whether a value may come from a temporary fault, such as an empty list. It expires soon. */
   isDoubtful?: (value: T) => boolean;
+  /** False if the value is known to have changed. It is then stale, however young it is. */
   isCurrent?: (value: T) => boolean;
+  /** Makes a stale value from the store, in case none is cached. */
   findStored?: () => Promise<T | undefined>;
+  /** While one of these hosts is in trouble, a stale value is served immediately. */
   hosts?: HostState;
 }
 
-interface Loading<T> {
-  readonly answer: Promise<Answer<T>>;
-  /** By `performance.now()`: whoever comes later does not wait for `patienceMs` again. */
+interface Fetch<T> {
+  readonly result: Promise<Answer<T>>;
+  /** By `performance.now()`. `patienceMs` counts from here, also for clients that join the fetch later. */
   readonly since: number;
 }
 
+/** What a cache shares with its forks. It is only in memory, because clients can ask for any name. */
+class Notes {
+  /** The `fetchedAt` of the value that was last returned for each key. */
+  readonly lastRead = new LRUCache<string, number>(upTo(10_000));
+  /** The NOT_FOUND errors of upstreams. */
+  readonly absent: LRUCache<string, LarderError>;
+  /** The `fetchedAt` of each cached value that its upstream no longer has. Such a value is never served stale. */
+  readonly deleted = new LRUCache<string, number>(upTo(10_000));
+
+  constructor(absentMs: number) {
+    this.absent = new LRUCache({ ...upTo(10_000), ttl: Math.max(1, absentMs) }); // 0 means no limit
+  }
+}
+
+/** The caller's deadline has passed. The fetch goes on. */
+class DeadlineError extends LarderError {
+  constructor(
+    message: string,
+    readonly fetching: Promise<unknown>,
+  ) {
+    super('UPSTREAM_UNREACHABLE', message);
+  }
+}
+
 /**
- * Caches answers of upstreams that may change. Serves a fresh answer from the cache, and asks for an old one again,
- * once for all who wait. Serves the old answer when the upstream is slow, unreachable or does not answer in its
- * protocol, and does so at once when its host is known to be in trouble.
+ * Caches values from upstreams that may change, such as lists of versions. Callers that need the same value share one
+ * fetch. A fetch does not end when they stop waiting, so its result is in the cache for their next try.
  */
 export class MetadataCache {
-  private readonly loading = new Map<string, Loading<unknown>>();
-  /** When the answer that was last read for a key had been fetched. */
-  private readonly latest = new LRUCache<string, number>(upTo(10_000));
-  /** What upstreams do not have. Only in memory, because clients can ask for any name. */
-  private readonly absent: LRUCache<string, LarderError>;
-  /** The `fetchedAt` of each cached answer that its upstream has since replaced by "not found". It is no stand-in. */
-  private readonly withdrawn = new LRUCache<string, number>(upTo(10_000));
+  private readonly fetches = new Map<string, Fetch<unknown>>();
 
   constructor(
     private readonly documents: Pick<Documents, 'get' | 'set'>,
-    private readonly options: {
-      deadlineMs: number;
-      /** How long an upstream may take when something else can stand in for its answer. */
-      patienceMs: number;
-      absentMs: number;
-      keepMs: number;
-      /** How old an answer may be that lacks what a client wants. */
-      incompleteMs: number;
-    },
+    readonly options: CacheOptions,
     private readonly metrics: Metrics,
-  ) {
-    this.absent = new LRUCache({ ...upTo(10_000), ttl: Math.max(1, options.absentMs) }); // 0 means no limit
+    private readonly notes = new Notes(options.absentMs),
+  ) {}
+
+  /** Returns a cache with the same values, whose callers share no fetch with the callers of this one. */
+  fork(changes: Partial<CacheOptions> = {}): MetadataCache {
+    return new MetadataCache(this.documents, { ...this.options, ...changes }, this.metrics, this.notes);
   }
 
   /**
-   * Returns an answer within `deadlineMs`. A load that takes longer goes on, and its answer is cached.
-   * @param startedAt when the client asked, by `performance.now()`, if this is not the first answer that it waits for
-   * @param key what is asked and the address, such as `versions registry.example.com/acme/widget`; details may follow
-   * @param freshMs how long an answer is served without asking again, in milliseconds
-   * @param isComplete tells whether an answer has what the client wants; if not, it is soon asked for again
-   * @param isDoubtful tells whether an answer may be a passing fault; it is soon asked for again, too, but may stand in
-   * @param isCurrent turns false when an answer is known to have changed; it then only stands in, however young it is
-   * @param findStored finds what stands in when there is no old answer
-   * @param hosts while they are in trouble, nobody waits for them who can have something else
-   * @param validity ends when the answer is no longer fresh, or is replaced
-   * @throws what `load` throws, unless something can stand in
+   * Returns a fresh value, a stale one or a newly fetched one within `deadlineMs`.
+   * @param key the type of the value and the address, such as `versions registry.example.com/acme/widget`; more may follow
+   * @param freshMs how long a value is served without fetching it again, in milliseconds
+   * @throws what `load` throws, unless there is a stale value
    */
   async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Answer<T>> {
-    const answer = await this.choose(key, freshMs, load, options);
-    const { value, fetchedAt, stale } = answer;
-    if (stale?.code === 'SEALED') return answer; // nothing replaces it until the seal is lifted
-    this.latest.set(key, fetchedAt);
+    const result = await this.choose(key, freshMs, load, options);
+    const { value, fetchedAt, stale } = result;
+    if (stale?.code === 'SEALED') return result; // nothing replaces it until the seal is lifted
+    const { lastRead } = this.notes;
+    lastRead.set(key, fetchedAt);
     options.validity?.until(stale ? 0 : fetchedAt + this.maxAgeOf(value, freshMs, options));
-    options.validity?.while(() => this.latest.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
-    return answer;
+    options.validity?.while(() => lastRead.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
+    return result;
   }
 
-  /** Lets upstreams be asked again for all that they did not have. */
+  /** Caches a value that has been fetched. */
+  put<T>(key: string, result: Answer<T>): void {
+    void this.documents.set(key, result, this.options.keepMs); // clients need not wait for the disk
+  }
+
+  /** Forgets every cached "not found". */
   forgetAbsent(): void {
-    this.absent.clear();
+    this.notes.absent.clear();
   }
 
-  /** Returns a cached answer, however old it is. Asks no upstream. */
+  /** Returns a cached value, however old it is. Fetches nothing. */
   async findCached<T>(key: string): Promise<T | undefined> {
     return (await this.documents.get<Answer<T>>(key))?.value;
   }
 
-  /** Returns when any replica has last fetched an answer, in milliseconds since the epoch; 0 when there is none. */
+  /** Returns when any replica has last fetched a value, in milliseconds since the epoch; 0 if none is cached. */
   async findFetchedAt(key: string): Promise<number> {
     return (await this.documents.get<Answer<unknown>>(key, 0))?.fetchedAt ?? 0;
   }
 
   /**
-   * Asks the upstream again, although no client has.
-   * @param hasNews tells whether the new answer could send clients to something that only the upstream has
+   * Fetches a value again before a client needs it, and waits for as long as that takes.
+   * @param hasNews tells whether the new value could send clients to something that only the upstream has
    * @throws what `load` throws
    */
   async refresh<T>(key: string, load: Load<T>, hasNews: (earlier: T, later: T) => boolean): Promise<void> {
-    const known = await this.documents.get<Answer<T>>(key);
-    const isUnconfirmed = (value: T): boolean => !known || known.isUnconfirmed || hasNews(known.value, value);
-    await this.load(key, known, load, isUnconfirmed).answer;
+    const cached = await this.documents.get<Answer<T>>(key);
+    const isUnconfirmed = (value: T): boolean => !cached || cached.isUnconfirmed || hasNews(cached.value, value);
+    await this.startOrJoin(key, () => this.fetch(key, cached, load, isUnconfirmed)).result;
   }
 
   private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
-    const { startedAt = performance.now(), isComplete = () => true, findStored, hosts } = options;
-    const isFresh = ({ value, fetchedAt, isUnconfirmed }: Answer<T>): boolean => {
-      if (options.isCurrent?.(value) === false) return false;
-      const maxAgeMs = this.maxAgeOf(value, freshMs, options);
-      return !isUnconfirmed && Math.abs(Date.now() - fetchedAt) < maxAgeMs; // the clock may have been ahead
-    };
-    const remembered = await this.documents.get<Answer<T>>(key);
-    const mayBeRenewed = remembered && freshMs > 0 && !isFresh(remembered); // by another replica
-    const reread = mayBeRenewed ? await unlessLate(REREAD_MS, this.documents.get<Answer<T>>(key, 0)) : undefined;
-    const known = reread ?? remembered;
-    const isHit = known && isFresh(known);
-    this.metrics.cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
-    if (isHit) return known;
+    const { startedAt = performance.now(), hosts } = options;
+    const { deadlineMs, isForJobs } = this.options;
 
-    const begin = (): Loading<T> => this.load(key, known, load);
-    const findStandIn = async (stale: LarderError): Promise<Answer<T> | undefined> => {
-      const isTrouble = !hasCode(stale, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
-      const isWithdrawn = this.withdrawn.get(key) === known?.fetchedAt;
-      if (known && isComplete(known.value) && isTrouble && !isWithdrawn) return { ...known, stale };
-      const value = await findStored?.();
-      return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale } : undefined;
-    };
+    // 1. A fresh value is served from the cache.
+    const cached = await this.readCached(key, freshMs, options);
+    const isHit = cached && this.isFresh(cached, freshMs, options);
+    this.metrics.cacheLookups.inc({ cache: 'metadata', result: isHit ? 'hit' : 'miss' });
+    if (isHit) return cached;
+
+    // 2. While the host is in trouble, a stale value is served immediately, and fetched again in the background.
+    const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetch(key, cached, load));
     const trouble = hosts?.findTrouble();
-    const atOnce = trouble && (await findStandIn(trouble.error));
-    if (atOnce) {
-      if (!this.loading.has(key) && hosts?.mayRefresh()) begin().answer.catch(() => {});
-      return atOnce;
+    const skipsHost = trouble && (!isForJobs || trouble.kind === 'failing');
+    const stale = skipsHost && (await this.findStale(key, cached, trouble.error, options));
+    if (stale) {
+      if (!this.fetches.has(key) && hosts?.mayRefresh()) startFetch().result.catch(() => {});
+      return stale;
     }
-    const loading = begin();
-    const [, address] = key.split(' ');
+
+    // 3. Otherwise the value is fetched. If that fails or is slow, a stale value is served.
+    const fetch = startFetch();
     const tooLate = (): LarderError => {
-      const which = hosts?.findTrouble()?.error.message;
-      const said = `the registry takes too long to answer for ${address}${which ? ` (${which})` : ''}`;
-      return new LarderError('UPSTREAM_UNREACHABLE', said);
+      const reason = hosts?.findTrouble()?.error.message;
+      const message = `the registry takes too long to answer for ${key.split(' ')[1]}${reason ? ` (${reason})` : ''}`;
+      return new DeadlineError(message, fetch.result);
     };
     try {
-      return await this.waitPatiently(loading, hosts, tooLate);
+      return await (isForJobs ? within(deadlineMs, fetch.result, tooLate) : this.waitBriefly(fetch, hosts, tooLate));
     } catch (error) {
-      const standIn = await findStandIn(error as LarderError);
-      return standIn ?? within(startedAt + this.options.deadlineMs - performance.now(), loading.answer, tooLate);
+      // 4. Without a stale value, the caller waits until its deadline.
+      const fallback = await this.findStale(key, cached, error as LarderError, options);
+      return fallback ?? within(startedAt + deadlineMs - performance.now(), fetch.result, tooLate);
     }
+  }
+
+  /** Returns the cached value. If the copy in memory has expired, another replica may have cached a newer one. */
+  private async readCached<T>(key: string, freshMs: number, options: ReadOptions<T>): Promise<Answer<T> | undefined> {
+    const cached = await this.documents.get<Answer<T>>(key);
+    if (!cached || freshMs === 0 || this.isFresh(cached, freshMs, options)) return cached;
+    return (await unlessLate(REREAD_MS, this.documents.get<Answer<T>>(key, 0))) ?? cached;
+  }
+
+  private isFresh<T>(
+    { value, fetchedAt, isUnconfirmed }: Answer<T>,
+    freshMs: number,
+    options: ReadOptions<T>,
+  ): boolean {
+    if (isUnconfirmed || options.isCurrent?.(value) === false) return false;
+    return Math.abs(Date.now() - fetchedAt) < this.maxAgeOf(value, freshMs, options); // the clock may have been ahead
   }
 
   private maxAgeOf<T>(value: T, freshMs: number, { isComplete, isDoubtful }: ReadOptions<T>): number {
@@ -185,55 +228,81 @@ export class MetadataCache {
     return isSound ? freshMs : Math.min(freshMs, this.options.incompleteMs);
   }
 
-  /** Waits for an answer for as long as a client would that can have something else. */
-  private async waitPatiently<T>(
-    { answer, since }: Loading<T>,
+  /**
+   * Returns the cached value, or else a value from the store, marked as stale. The cached value is not used if the
+   * upstream has said that the value does not exist, is refused or is corrupt.
+   */
+  private async findStale<T>(
+    key: string,
+    cached: Answer<T> | undefined,
+    reason: LarderError,
+    { isComplete = () => true, findStored }: ReadOptions<T>,
+  ): Promise<Answer<T> | undefined> {
+    const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
+    const isDeleted = this.notes.deleted.get(key) === cached?.fetchedAt;
+    if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
+    const value = await findStored?.();
+    return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale: reason } : undefined;
+  }
+
+  /** Waits for a fetch, and throws when `patienceMs` is over or one of the hosts turns out to be in trouble. */
+  private async waitBriefly<T>(
+    { result, since }: Fetch<T>,
     hosts: HostState | undefined,
     tooLate: () => LarderError,
   ): Promise<Answer<T>> {
     for (;;) {
       const leftMs = since + this.options.patienceMs - performance.now();
-      const arrived = await unlessLate(Math.min(leftMs, LOOK_EVERY_MS), answer);
+      const arrived = await unlessLate(Math.min(leftMs, CHECK_EVERY_MS), result);
       if (arrived) return arrived;
       const trouble = hosts?.findTrouble();
-      if (trouble || leftMs <= LOOK_EVERY_MS) throw trouble?.error ?? tooLate();
+      if (trouble || leftMs <= CHECK_EVERY_MS) throw trouble?.error ?? tooLate();
     }
   }
 
-  private load<T>(
-    key: string,
-    known: Answer<T> | undefined,
-    load: Load<T>,
-    isUnconfirmed?: (value: T) => boolean,
-  ): Loading<T> {
-    const present = this.loading.get(key) as Loading<T> | undefined;
-    if (present) return present;
-    const answer = this.fetch(key, known, load, isUnconfirmed).finally(() => this.loading.delete(key));
-    const loading = { answer, since: performance.now() };
-    this.loading.set(key, loading);
-    return loading;
+  private startOrJoin<T>(key: string, start: () => Promise<Answer<T>>): Fetch<T> {
+    const running = this.fetches.get(key) as Fetch<T> | undefined;
+    if (running) return running;
+    const fetch = { result: start().finally(() => this.fetches.delete(key)), since: performance.now() };
+    this.fetches.set(key, fetch);
+    return fetch;
   }
 
+  /** Fetches a value and caches it. "Not found" is cached too. */
   private async fetch<T>(
     key: string,
-    known: Answer<T> | undefined,
+    cached: Answer<T> | undefined,
     load: Load<T>,
     isUnconfirmed?: (value: T) => boolean,
   ): Promise<Answer<T>> {
-    const absent = this.absent.get(key);
-    if (absent) throw absent;
+    const { absent, deleted } = this.notes;
+    const notFound = absent.get(key);
+    if (notFound) throw notFound;
     try {
       const askedAt = Date.now();
-      const value = await load(known?.value);
-      const answer = { fetchedAt: (value as { asOf?: number } | undefined)?.asOf ?? askedAt, value };
-      const kept = isUnconfirmed?.(answer.value) ? { ...answer, isUnconfirmed: true } : answer;
-      void this.documents.set(key, kept, this.options.keepMs); // clients need not wait for the disk
-      return answer;
+      const value = await loadPastDeadlines(() => load(cached?.value));
+      const result = { fetchedAt: (value as { asOf?: number } | undefined)?.asOf ?? askedAt, value };
+      this.put(key, isUnconfirmed?.(value) ? { ...result, isUnconfirmed: true } : result);
+      return result;
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND') || error.isDerived) throw error;
-      this.absent.set(key, error);
-      if (known) this.withdrawn.set(key, known.fetchedAt);
+      absent.set(key, error);
+      if (cached) deleted.set(key, cached.fetchedAt);
       throw error;
     }
+  }
+}
+
+/**
+ * A load may read other cached values, and those reads have the deadline of a client. That deadline must not end the
+ * fetch, so this waits until the other value is in the cache, and then runs the load again.
+ */
+async function loadPastDeadlines<T>(load: () => Promise<T>, retries = MAX_NESTED_READS): Promise<T> {
+  try {
+    return await load();
+  } catch (error) {
+    if (!(error instanceof DeadlineError) || retries === 0) throw error;
+    await error.fetching;
+    return loadPastDeadlines(load, retries - 1);
   }
 }

@@ -38,6 +38,10 @@ export class Mirrors {
     return this.create(this.views.for(client));
   }
 
+  forJob(client: Client): Mirror {
+    return this.create(this.views.forJob(client));
+  }
+
   /** Returns what the client could have if the mirror were sealed. */
   sealedFor(client: Client): Mirror {
     return this.create(this.views.sealedFor(client));

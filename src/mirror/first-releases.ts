@@ -5,7 +5,7 @@ import type { Artifact } from '../cache/artifact.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { explain, hasCode, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
-import { computeSha256, type Files } from '../storage/files.ts';
+import type { Files } from '../storage/files.ts';
 import type { Layout } from '../storage/layout.ts';
 import type { RequestStore, StoreParts } from './request-store.ts';
 
@@ -144,27 +144,31 @@ export class FirstReleases<R> {
   private async confirm(version: Version, release: R, remains: string | undefined): Promise<void> {
     const { objection, isConfirmed } = await this.compareWithStore(version, release, remains);
     if (objection) throw this.damaged(version, objection, remains === undefined ? 'missing' : 'damaged');
-    if (remains !== undefined && !isConfirmed)
+    if (remains !== undefined && !isConfirmed && !this.store.outage)
       throw this.damaged(version, 'no stored file shows that the release is still the same');
   }
 
-  /** Compares a release with the stored artifacts of its version, and with the digests that a damaged record still has. */
+  /**
+   * Compares a release with the stored artifacts of its version, and with the digests that a damaged record still has.
+   * If the store fails meanwhile, the rest is not compared. The release is then served, but not recorded.
+   */
   private async compareWithStore(
     version: Version,
     release: R,
     remains: string | undefined,
   ): Promise<{ objection?: string; isConfirmed?: boolean }> {
+    const { store } = this;
     const { catalog, files } = this.parts;
     const { layout, address } = this.form;
     const directory = layout.directoryOf(address);
     let isConfirmed = false;
-    for (const name of (await catalog.list(directory)).keys()) {
+    for (const name of (await store.withoutOutage(catalog.list(directory)))?.keys() ?? []) {
       const path = `${directory}/${name}`;
       if (!layout.isArtifact(name) || layout.parse(path)?.version !== version) continue;
-      const sha256 = await this.form.sha256Of(version, release, path);
-      const file = sha256 && (await files.open(path));
+      const sha256 = await store.withoutOutage(Promise.resolve(this.form.sha256Of(version, release, path)));
+      const file = sha256 && !store.outage && (await store.hashFile(files.open(path)));
       if (!file) continue;
-      const actual = await computeSha256(file).finally(() => file.close());
+      const actual = file.sha256;
       // A file that is damaged too tells nothing, but its hash file still may.
       const hash = actual === sha256 ? undefined : await catalog.readText(layout.hashPathOf(path));
       if (actual === sha256 || hash?.includes(sha256)) isConfirmed = true;

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type * as z from 'zod';
 import { within } from '../async.ts';
 import type { Artifact } from '../cache/artifact.ts';
@@ -9,31 +10,33 @@ import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
+import type { OpenFile } from '../storage/files.ts';
+import type { Timing } from '../timing.ts';
 import type { Download } from './download.ts';
 import type { View } from './view.ts';
-
-/** How long one request waits for the store in all. The origin needs the rest of the client's time. */
-const STORE_PATIENCE_MS = 3_000;
 
 export interface StoreParts {
   readonly catalog: Catalog;
   readonly artifacts: ArtifactCache;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  readonly timing: Timing;
 }
 
 /** The store, as one request uses it. While the store fails, the request goes on with the origin alone. */
 export class RequestStore {
   /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
   outage: LarderError | undefined;
-  private patienceMs = STORE_PATIENCE_MS;
+  private patienceMs: number;
 
   /** @param validity of the request's answer, which must not be reused after an outage */
   constructor(
     private readonly parts: StoreParts,
     private readonly view: View,
     private readonly validity: Validity,
-  ) {}
+  ) {
+    this.patienceMs = parts.timing.storeMs;
+  }
 
   /**
    * Resolves to undefined when the store fails or is slow, and the origin can be asked instead. Operators wait and get
@@ -51,6 +54,30 @@ export class RequestStore {
       this.validity.until(0);
     } finally {
       this.patienceMs = Math.max(0, deadline - performance.now());
+    }
+  }
+
+  /**
+   * Reads a stored file and closes it. Returns undefined if it is missing, and in an outage. A large file may take long,
+   * so only a stall counts as an outage.
+   */
+  async hashFile(
+    opening: Promise<OpenFile | undefined>,
+  ): Promise<{ sha256: string; size: number | undefined } | undefined> {
+    const { patienceMs } = this;
+    const hash = createHash('sha256');
+    try {
+      const file = await this.withoutOutage(opening);
+      const chunks = file?.read()[Symbol.asyncIterator]();
+      while (chunks) {
+        const next = await this.withoutOutage(chunks.next());
+        if (!next) return undefined;
+        if (next.done) return { sha256: hash.digest('hex'), size: file?.size };
+        hash.update(next.value);
+        this.patienceMs = patienceMs;
+      }
+    } finally {
+      opening.then((file) => file?.close()).catch(() => {}); // it may open after the request has stopped waiting
     }
   }
 

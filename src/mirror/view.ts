@@ -1,6 +1,6 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
 import { LarderError } from '../errors.ts';
-import type { Client } from '../policy/client.ts';
+import { type Client, OPERATOR } from '../policy/client.ts';
 
 /** For whom something is opened, and whether upstreams may be asked for it. */
 export interface View {
@@ -11,17 +11,33 @@ export interface View {
   readonly metadata: MetadataCache;
 }
 
-/** Makes the views through which everything mirrored is opened. */
+/** How long a job waits for one value. Each request for it has a shorter deadline of its own. */
+const JOB_DEADLINE_MS = 300_000;
+
+/**
+ * Makes the views through which everything mirrored is opened. A fetch follows the rules of the view that began it: an
+ * operator's fails while the store does, and a sealed one always. So these views share cached values, but no fetches.
+ */
 export class Views {
-  /** @param sealedMetadata separate, so that a real client never joins a sealed lookup and gets its SEALED error */
+  private readonly operatorMetadata: MetadataCache;
+  private readonly jobMetadata: MetadataCache;
+
   constructor(
     private readonly isSealed: () => boolean,
     private readonly metadata: MetadataCache,
     private readonly sealedMetadata: MetadataCache,
-  ) {}
+  ) {
+    this.operatorMetadata = metadata.fork();
+    this.jobMetadata = metadata.fork({ deadlineMs: JOB_DEADLINE_MS, isForJobs: true });
+  }
 
   for(client: Client): View {
-    return { client, isSealed: this.isSealed, metadata: this.metadata };
+    return { client, isSealed: this.isSealed, metadata: client === OPERATOR ? this.operatorMetadata : this.metadata };
+  }
+
+  /** Waits for slow upstreams, because no client waits for a job. */
+  forJob(client: Client): View {
+    return { client, isSealed: this.isSealed, metadata: this.jobMetadata };
   }
 
   /** Shows what the client could have if the mirror were sealed. */
@@ -31,7 +47,7 @@ export class Views {
 
   /** Has no rules, so it must serve no client. */
   forMaintenance(): View {
-    return { client: undefined, isSealed: this.isSealed, metadata: this.metadata };
+    return { client: undefined, isSealed: this.isSealed, metadata: this.operatorMetadata };
   }
 }
 
