@@ -279,7 +279,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     {
       warm: (needs, job, signal) => {
         const client = forStarter(job.startedBy?.addresses, job.startedBy?.name);
-        const planning = { workers, config, client, mirror: mirrors.for(client), signal };
+        const planning = { workers, config, client, mirror: mirrors.forJob(client), signal };
         return warm(needs, job, { ...planning, limit: jobLimit, metrics, timing });
       },
       verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),

@@ -92,6 +92,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
   const client = new UpstreamClient({
     userAgent: `Larder/${version}`,
     timeoutMs: upstreamDeadline(config),
+    documentMs: timing.documentMs,
     downloads: config.limits.downloads,
     isSealed,
     github: config.github,
@@ -152,7 +153,7 @@ function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   ];
 }
 
-/** Returns how long an upstream may take for a document, in milliseconds. */
+/** Returns how long a client waits for a document of an upstream, in milliseconds. */
 export function upstreamDeadline({ limits }: Config): number {
   return Math.ceil(limits.metadataDeadline * UPSTREAM_SHARE);
 }

@@ -27,6 +27,8 @@ export interface HostRequest {
   readonly upstream: AskedFor;
   /** A healthy host may take long to respond to a download. A download is also sent while its host is down. */
   readonly isDownload: boolean;
+  /** Set while a request that has timed out is still waited for. It also goes on while its host is down. */
+  readonly isOverdue?: boolean;
   /** Sends a small request with a deadline, to find out whether the host is back. Throws as the request does. */
   readonly probe: () => Promise<unknown>;
   /**
@@ -87,6 +89,8 @@ export class Host {
   private lastProbed: HostRequest | undefined;
   /** Whether a document or a probe has timed out since the last prompt response. */
   private hasTimedOut = false;
+  /** A host that has just sent an overdue document may take as long for the next ones, so until then it is not down. */
+  private mayBeSlowUntil = 0;
   private isProbing = false;
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
@@ -146,7 +150,8 @@ export class Host {
     this.upstream = request.upstream;
     this.neededAt = performance.now();
     this.lastSent = request;
-    if (request.isDownload || this.lastState.name !== 'down') return;
+    if (request.isDownload || request.isOverdue || this.lastState.name !== 'down') return;
+    if (performance.now() < this.mayBeSlowUntil) return;
     const error = this.lastState.publicError;
     throw new LarderError('UPSTREAM_UNREACHABLE', `${error.message}; it is asked again in a few seconds`, error);
   }
@@ -169,6 +174,7 @@ export class Host {
     };
     try {
       const result = await send();
+      if (request.isOverdue) this.mayBeSlowUntil = performance.now() + this.timing.documentMs;
       end();
       return result;
     } catch (error) {

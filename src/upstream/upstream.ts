@@ -24,6 +24,8 @@ export interface Upstream {
   readonly accept?: string;
   /** Is asked in place of a document to find out whether the host is back, because other requests are rationed. */
   readonly probeUrl?: URL | undefined;
+  /** Whether its documents are cached. Their requests then go on after the client's deadline. */
+  readonly isCached?: boolean;
   /** Whether the token is the client's own, so that the registry decides what the client may have. */
   readonly forwardsToken: boolean;
   /** @throws UPSTREAM_UNREACHABLE */

@@ -205,7 +205,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
         if (upload) return upload;
         refuseIfSealed(this.view, `${this.address} ${version} for ${build}`);
         const listed = await this.find(version);
-        return this.ask((origin) => origin.openArchive(listed, build, offset, signal));
+        const { deadlineMs } = this.view.metadata.options;
+        return this.ask((origin) => origin.openArchive(listed, build, offset, signal, deadlineMs));
       },
       hash: (sha256) => (formatOf(build) === ZIP ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
     };

@@ -15,7 +15,14 @@ export interface ProviderOrigin extends Origin {
   release(listed: ListedVersion): Promise<Release>;
   /** Verifies a release that another mirror has exported, without asking the origin. @throws INTEGRITY */
   verifyImported(version: Version, release: Release): Promise<void>;
-  openArchive(listed: ListedVersion, build: Build, offset: number, signal: AbortSignal): Promise<Incoming>;
+  /** @param waitMs how long the caller waits for the URL of the archive */
+  openArchive(
+    listed: ListedVersion,
+    build: Build,
+    offset: number,
+    signal: AbortSignal,
+    waitMs: number,
+  ): Promise<Incoming>;
   /** Returns the size of an archive in bytes, without downloading it. */
   archiveSize(listed: ListedVersion, build: Build): Promise<number>;
 }
@@ -40,8 +47,14 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
     return verifyRelease(this.upstream, `${this.address} ${version}`, release);
   }
 
-  openArchive(listed: ListedVersion, platform: Platform, offset: number, signal: AbortSignal): Promise<Incoming> {
-    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, offset, signal));
+  openArchive(
+    listed: ListedVersion,
+    platform: Platform,
+    offset: number,
+    signal: AbortSignal,
+    waitMs: number,
+  ): Promise<Incoming> {
+    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, offset, signal, waitMs));
   }
 
   archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {

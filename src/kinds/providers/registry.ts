@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import * as z from 'zod';
 import type { Platform, Provider } from '../../address/address.ts';
 import { canonicalVersion } from '../../address/version.ts';
+import { within } from '../../async.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import type { RegistryHosts } from '../../mirror/registry-hosts.ts';
 import { decodeText } from '../../text.ts';
@@ -95,16 +96,25 @@ export class ProviderRegistry {
     });
   }
 
-  /** Starts the download of an archive. Asks the registry for its URL again if that has expired. */
+  /**
+   * Starts the download of an archive. Asks the registry for its URL again if that has expired.
+   * @param waitMs how long to wait for the URL. A later response is kept for the next try
+   */
   async openArchive(
     provider: Provider,
     listed: ListedVersion,
     platform: Platform,
     offset: number,
     signal: AbortSignal,
+    waitMs: number,
   ) {
+    const tooLate = (): LarderError =>
+      new LarderError(
+        'UPSTREAM_UNREACHABLE',
+        `the registry takes too long to answer for ${provider} ${listed.version}`,
+      );
     const open = async (maxAgeMs: number) => {
-      const document = await this.package(provider, listed, platform, maxAgeMs);
+      const document = await within(waitMs, this.package(provider, listed, platform, maxAgeMs), tooLate);
       this.noteFileHost(provider, document);
       const { url, needsToken } = this.archiveOf(document);
       return this.client.open(this.upstream, url, offset, signal, needsToken);

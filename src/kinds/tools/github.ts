@@ -40,6 +40,7 @@ export class GitHub {
     const list = new ToolList(tools);
     const common: Upstream = {
       ...(token || tokenFile ? own : inherited),
+      isCached: true,
       certificates: (ca ? own : inherited).certificates,
       isPublic: ({ pathname }) => {
         const [, repository] = /^\/repos(\/[^/]+\/[^/]+)/.exec(pathname) ?? [];
