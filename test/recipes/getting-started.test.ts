@@ -16,6 +16,7 @@ async function startInternet() {
   const registry = await startRegistry();
   registry.provider('registry.opentofu.org/hashicorp/random', { versions: ['3.7.1', '3.7.2'] });
   registry.provider('registry.opentofu.org/hashicorp/null', { versions: ['3.2.4'] });
+  registry.provider('registry.terraform.io/hashicorp/null', { versions: ['3.2.4'] });
   registry.provider(`${PRIVATE_HOST}/platform/vault`);
   registry.on(` ${PRIVATE_HOST}/v1/`, (req, res, next) =>
     req.headers.authorization === `Bearer ${PRIVATE_TOKEN}` ? next() : res.writeHead(401).end(),
@@ -116,7 +117,8 @@ testWith(
 
   // `npm start` builds the program, and then runs this.
   const command = `exec ${shellWord(process.execPath)} ${shellWord(MAIN)} serve`;
-  const serve = (line) => start('sh', ['-c', line], { cwd, env: { ...env, PORT: `${port}` } });
+  const NODE_EXTRA_CA_CERTS = join(inject('identity'), 'ca.pem');
+  const serve = (line) => start('sh', ['-c', line], { cwd, env: { ...env, NODE_EXTRA_CA_CERTS, PORT: `${port}` } });
   const server = serve(onTerminal(command));
   await vi.waitFor(() => expect(server.output()).toContain(setup.trim()), 60_000);
   expectOutput(server.output(), banner);
