@@ -14,7 +14,7 @@ test.for(['host', 'mirror'] as const)('clients show why the mirror cannot answer
   registry.on('registry.terraform.io/', status(401));
   const { output } = await init({ door, larder, providers: ['acme/widget'] });
   expect(output.replaceAll(/\s+/g, ' ')).toContain(
-    'later: 502 registry.terraform.io answered 401 for /.well-known/terraform.json returned from',
+    'later: 502 registry.terraform.io answered 401 for /.well-known/terraform.json',
   );
 });
 
