@@ -118,6 +118,7 @@ const DOORS = {
   '/tools/mise/products/packer': { '/releases': null, '/tags': { list: '/tools/mise/products/packer/tags' } },
   '/setup/providers': {
     '/': null, // setup-providers.test.ts has its refusals, which are lines of its response
+    '/lock': null,
   },
   '/setup/tools': {
     '/': null, // it tells a refusal in a line of its answer, and only names files that the routes above serve

@@ -4,7 +4,12 @@ import { startRegistry } from '../support/registry.ts';
 
 const registry = await startRegistry();
 const access = { anonymous: 'none', tokens: [{ name: 'ci', token: 'the-token-of-a-job', roles: ['read'] }] };
-const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
+const upstreams = {
+  hosts: {
+    'registry.example.test': { credentials: { forward: true } },
+    'registry.opentofu.org': { signatures: 'ignore' },
+  },
+};
 const larder = await startInProcess({ registry, config: { access, upstreams } });
 const provider = registry.provider('acme/locked', { versions: ['1.0.0', '2.0.0'] });
 
@@ -93,6 +98,29 @@ test('refuses a request without a token, with a bad platform, or with too many p
   expect((await post(locked, '../x')).status).toBe(400);
   const many = Array.from({ length: 201 }, (_, index) => entry(`other.test/a/n${index}`));
   expect((await post(many.join(''))).json().errors).toEqual([expect.stringContaining('limit of 200 providers')]);
+});
+
+test('locks what init has tried to download, unless it is blocked or its signature is not verified', async () => {
+  const [refused, unverified] = ['acme/refused', 'registry.opentofu.org/acme/unverified'].map((name) =>
+    registry.provider(name),
+  );
+  await larder.admin('PUT', '/blocks', { patterns: [`${refused}`], reason: 'it leaks' });
+  const download = (address: unknown) =>
+    `https://mirror.test/get/ticket/registry/${`${address}`.replace('/', '/v1/providers/')}/1.0.0/terraform-provider-x.zip:`;
+  const body = [
+    '- Finding acme/locked versions matching "~> 1.0"...',
+    '- Finding latest version of acme/refused...',
+    `- Finding latest version of ${unverified}...`,
+    ...[provider, refused, unverified].map(download),
+  ].join('\n');
+  const lock = (headers = {}) =>
+    larder.get('/setup/providers/lock?platform=linux_amd64', { method: 'POST', headers, body });
+  const text = `${(await lock({ authorization: `Bearer ${access.tokens[0].token}` })).body}`;
+  expect(text.match(/^provider.*\n.*\n.*/gm)).toEqual([
+    `provider "${provider}" {\n  version     = "1.0.0"\n  constraints = "~> 1.0"`,
+  ]);
+  expect(await linesFor(text)).toMatch(/^link .*\n$/);
+  expect((await lock()).status).toBe(401);
 });
 
 test("gaps gives one command for all lock files without the platform's h1:", async () => {

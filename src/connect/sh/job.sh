@@ -24,4 +24,5 @@ hand_over_variables() {
   fi
   printf '%s\n' "$variables" >>"$GITHUB_ENV"
   if is_used bin; then printf '%s\n' "$directory/bin" >>"$GITHUB_PATH"; fi
+  if [ -f "$wrappers/.setup.sh" ]; then printf '%s\n' "$wrappers" >>"$GITHUB_PATH"; fi
 }

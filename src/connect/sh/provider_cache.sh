@@ -3,7 +3,7 @@
 #   H1/files/        an unpacked provider, named by its h1: hash in hexadecimal; appears and disappears by a rename
 #   H1/fingerprint   the names, sizes, modes and times of those files when they were last known to be right
 #   H1/links         the paths of the links to those files
-#   H1/used          its time is that of the last use
+#   H1/used          an empty program; its time is that of the last use
 #   H1.lock/         exists while a job works on H1; has that job's unfinished files, and its heartbeat
 #   trash.*/         is being removed
 #
@@ -21,24 +21,33 @@ read_cache_limit() {
   case $provider_cache_size in *GB) limit_kb=$((number * 1000000000 / 1024)) ;; *) limit_kb=$((number * 1000000 / 1024)) ;; esac
 }
 
+# Sets $store; empty when the cache cannot be used. A cache that cannot be written still serves what it has.
 open_provider_cache() {
-  user=$(id -u) advice='Name another directory with --provider-cache.'
+  user=$(id -u)
   store=${provider_cache%/}/larder-user-$user
-  mkdir -p "$store" || fail "cannot write to $store. $advice"
-  [ -n "$(find "$store" -prune -type d -user "$user")" ] || fail "$store is a link, or belongs to another user. $advice"
-  # A CI cache may have restored the directory with another mode.
-  { chmod 700 "$store" && probe=$(mktemp "$store/trash.XXXXXX") && echo '#!/bin/sh' >"$probe"; } || fail "cannot write to $store. $advice"
-  # init only reads a provider, so without this check the first command to fail would be plan.
-  chmod 700 "$probe"
-  "$probe" 2>/dev/null || { rm -f "$probe"; fail "programs in $store cannot run, as on a file system that is mounted with noexec. $advice"; }
-  rm -f "$probe"
+  # Outside of a home directory, other users may want a part of the cache, too.
+  case $provider_cache in "$HOME"/*) ;; *) [ -e "$provider_cache" ] || (umask 022 && mkdir -p "$provider_cache" && chmod 1777 "$provider_cache") 2>/dev/null || : ;; esac
+  if ! failure=$(umask 077 && mkdir -p "$store" 2>&1); then :
+  elif [ -z "$(find "$store" -prune -type d -user "$user")" ]; then failure="$store is a link, or belongs to another user"
+  else chmod 700 "$store" 2>/dev/null || :; return 0; fi # a CI cache may have restored it with another mode
+  say "warning: all providers are left to init: $failure. Name another directory with --provider-cache."
+  store=
 }
 
-# Removes a directory of the cache in one step, as other jobs see it.
+# Removes a directory of the cache in one step, as other jobs see it. Needs no free space.
 discard() {
-  trash=$(mktemp -d "$store/trash.XXXXXX") || return 1
-  mv "$1" "$trash/" 2>/dev/null || : # another job was faster
-  rm -rf "$trash"
+  mv "$1" "$store/trash.${scratch##*.}.${1##*/}" 2>/dev/null || : # another job was faster
+  rm -rf "$store/trash.${scratch##*.}.${1##*/}"
+}
+
+# Whether the cache can be written. If not, prints the reason to stderr, and creates $scratch/full.
+has_room() {
+  probe=$store/trash.${scratch##*.}.${report##*.}
+  if head -c 1000000 /dev/urandom >"$probe"; then rm -f "$probe"; return 0; fi
+  rm -f "$probe" 2>/dev/null
+  echo "$store is full or read-only" >&2
+  : >"$scratch/full"
+  return 1
 }
 
 # Any write to a file changes its ctime, which programs cannot set back.
@@ -107,7 +116,8 @@ take_lock() {
 
 # Runs fill_entry under the lock, with a heartbeat. Stops when the script has ended, which removes $scratch.
 fill_entry_under_lock() {
-  take_lock && work=$(mktemp -d "$lock/work.XXXXXX") || return 1
+  take_lock || return 1
+  work=$(mktemp -d "$lock/work.XXXXXX") || { discard "$lock"; return 1; }
   fill_entry &
   filler=$! beats=0
   while kill -0 $filler 2>/dev/null; do
@@ -118,26 +128,42 @@ fill_entry_under_lock() {
   done
   wait $filler
   outcome=$?
+  [ $outcome = 0 ] || has_room # while the unfinished files still take up their space
   if [ -d "$work" ]; then discard "$lock"; else is_lock_lost=yes; fi
   return $outcome
+}
+
+obtain_entry() {
+  if is_unchanged "$entry"; then return 0; fi
+  if ! has_room; then work=$(mktemp -d "$report.XXXXXX") && has_right_hash "$entry"; return; fi
+  fill_entry_under_lock || { [ -n "$is_lock_lost" ] && fill_entry_under_lock; }
+}
+
+# Whether programs in $entry can run. init only reads a provider, so otherwise the first command to fail would be plan.
+can_run_programs() {
+  [ -e "$entry/used" ] || touch "$entry/used"
+  chmod 700 "$entry/used" 2>/dev/null
+  if [ ! -s "$entry/used" ] && "$entry/used" 2>/dev/null; then return 0; fi
+  echo "programs in $store cannot run, as on a file system that is mounted with noexec" >&2
+  return 1
 }
 
 # Makes sure that the cache has the archive $h1 $digest $path, and that the mirror has counted its use.
 provide_archive() {
   set +e
   entry=$store/$h1 lock=$store/$h1.lock report=$(mktemp "$scratch/provider.XXXXXX") is_lock_lost=''
-  touch -c "$entry/used"
+  touch -c "$entry/used" 2>/dev/null
   {
-    is_unchanged "$entry" || fill_entry_under_lock || { [ -n "$is_lock_lost" ] && fill_entry_under_lock; } &&
+    obtain_entry && can_run_programs &&
       # A request for one byte passes the same rules as a download, and counts as usage.
       { [ -f "$report.downloaded" ] || request_file "$report.byte" --range 0-0; }
   } 2>"$report"
   outcome=$?
   [ -d "$scratch" ] || return 0
   [ ! -f "$report.damaged" ] || say "warning: removed the cached copy of ${path##*/}, because its files had changed"
-  if [ $outcome != 0 ]; then say "warning: ${path##*/} is left to init: $(cat "$report")"; return; fi
+  if [ $outcome != 0 ]; then printf '%s\n' "warning: ${path##*/} is left to init: $(tail -n 3 "$report")" >>"$scratch/failures"; return; fi
   [ ! -f "$report.downloaded" ] || say "unpacked ${path##*/}"
-  touch "$entry/used"
+  touch -c "$entry/used" 2>/dev/null
   printf '%s\n' "$h1 $path" >>"$scratch/provided"
 }
 
@@ -153,24 +179,31 @@ remove_links_to() {
   done <"$2"
 }
 
-# Removes what killed jobs have left, and then the providers that were not used for longest, down to the size limit.
-trim_provider_cache() (
+# Removes what killed jobs have left, and then the providers that were not used for longest, down to a size in kB.
+# Fails when it has removed nothing.
+evict_down_to() (
   set +ef
-  cd "$store" || exit 0
+  cd "$store" || exit 1
+  outcome=1
   leftovers=$(find ./*.lock trash.* -prune -mmin +60 2>/dev/null)
-  for leftover in $leftovers; do discard "$leftover"; done
-  size_kb=$(print_size_kb .)
-  [ "$size_kb" -gt "$limit_kb" ] || exit 0
+  for leftover in $leftovers; do discard "$leftover" 2>/dev/null; [ -e "$leftover" ] || outcome=0; done
   # shellcheck disable=SC2045 # the names are hexadecimal
   for used in $(ls -tr ./*/used 2>/dev/null); do
     entry=${used%/used}
-    if is_in_use "$entry"; then break; fi
-    trash=$(mktemp -d trash.XXXXXX) && mv "$entry" "$trash/" 2>/dev/null
+    trash=trash.${scratch##*.}.${entry#./}
+    if is_in_use "$entry" || [ "$(print_size_kb .)" -le "$1" ]; then break; fi
+    mv "$entry" "$trash" 2>/dev/null || continue
     # A job may have begun to use the provider between the check and the move.
-    if is_in_use "$trash/$entry"; then mv "$trash/$entry" .; fi
-    remove_links_to "${entry#./}" "$trash/$entry/links"
+    if is_in_use "$trash" && [ ! -e "$entry" ] && mv "$trash" "$entry"; then continue; fi
+    remove_links_to "${entry#./}" "$trash/links"
     rm -rf "$trash"
-    [ "$(print_size_kb .)" -gt "$limit_kb" ] || exit 0
+    outcome=0
   done
-  say "note: the provider cache is over its limit of $provider_cache_size, because jobs may still run from the providers of the last $((IN_USE_MINUTES / 60)) hours"
+  exit $outcome
 )
+
+trim_provider_cache() {
+  evict_down_to "$limit_kb" || :
+  [ "$(print_size_kb "$store")" -le "$limit_kb" ] ||
+    say "note: the provider cache is over its limit of $provider_cache_size, because jobs may still run from the providers of the last $((IN_USE_MINUTES / 60)) hours"
+}

@@ -1,13 +1,14 @@
 # --providers links the providers of lock files from the provider cache into the directories in which init looks.
 # The mirror reads the lock files; POST /setup/providers describes its response. init verifies what is linked.
 
-# Prints the directories in and below those of --providers that have a lock file, or that init has run in.
+# Prints the directories in and below those of --providers that have a lock file or a unit, or that init has run in.
 list_roots() {
   set -- -name "*$NEWLINE*"
   for skipped in $CACHES; do set -- "$@" -o -name "$skipped"; done
   for top in $provider_folders; do
     # find names the directories that it cannot read, and goes on.
-    find "$top/." -name .terraform -prune -print -o \( "$@" \) -prune -o -name .terraform.lock.hcl -print || :
+    find "$top/." -name .terraform -prune -print -o \( "$@" \) -prune -o \
+      \( -name .terraform.lock.hcl -o -name terragrunt.hcl -o -name terragrunt.hcl.json \) -print || :
   done | sed 's|/[^/]*$||; s|/\.$||; s|/\./|/|' | sort -u
 }
 
@@ -19,12 +20,6 @@ choose_data_directory() {
     /*) data=$TF_DATA_DIR boundary=$data; [ "$root" = "$main_root" ]; return ;;
     *) data=$root/$TF_DATA_DIR boundary=$data ;;
   esac
-}
-
-# Whether Terragrunt runs init for $root in a copy, whose path is not known yet.
-is_terragrunt_unit() {
-  case ${TF_DATA_DIR:-} in /*) return 1 ;; esac
-  [ -f "$root/terragrunt.hcl" ] || [ -f "$root/terragrunt.hcl.json" ]
 }
 
 # Whether a path is a link from a run of this script, whichever provider cache that run had.
@@ -39,7 +34,9 @@ remove_old_links() {
   found=$(find "$data/providers/." -name "*$NEWLINE*" -prune -o -type l -print)
   for link in $found; do
     link=$data/providers/${link#"$data/providers/./"}
-    if ! is_listed "$1" "$link" && is_own_link "$link"; then rm -f "$link"; fi
+    if is_listed "$1" "$link" || ! is_own_link "$link"; then continue; fi
+    rm -f "$link"
+    (cd "$data/providers" && link=${link#"$data/providers/"} && rmdir -p "./${link%/*}") 2>/dev/null || :
   done
 }
 
@@ -63,9 +60,7 @@ plan_links() {
     [ ! -f "$lock_file" ] || sharing_roots=$sharing_roots$root$NEWLINE
     return 0
   fi
-  if [ ! -f "$lock_file" ]; then :
-  elif is_terragrunt_unit; then units=$units$root$NEWLINE
-  else request_locked_providers; fi
+  if [ -f "$lock_file" ] && [ -n "$store" ]; then request_locked_providers; fi
   for line in $answer; do
     IFS=' ' read -r kind h1 digest path place <<LINE
 $line
@@ -77,25 +72,27 @@ LINE
     esac
   done
   remove_old_links "$kept"
+  if [ -n "$answer" ] && [ -d "$wrappers" ]; then describe_root >>"$wrappers/.linked"; fi
 }
 
-# Whether $lock_file is OpenTofu's. Without the comment that init writes at its top, the registry decides.
+# Whether OpenTofu will read $lock_file. A wrapper knows. Otherwise the comment at the file's top tells, or else the registry.
 is_for_tofu() {
+  [ -z "$wrapped_cli" ] || { [ "$wrapped_cli" = tofu ]; return; }
   ! grep -q '"terraform init"' "$lock_file" && grep -q -e '"tofu init"' -e '^provider "registry.opentofu.org/' "$lock_file"
 }
 
 # Sets $link to the path for the link to $place, or fails when no path is safe.
 #
 # OpenTofu reads only the usual path, and leaves correct files there alone. Terraform unpacks through a link at the usual
-# path when it installs a provider again, and so overwrites files that other jobs run. Its links go below HOSTNAME:443,
-# which it reads but never writes to.
+# path when it installs a provider again, and so overwrites files that other jobs run. Its links go below the hostname with
+# a full-width dot (U+FF0E), which Terraform reads as the same hostname but never writes to.
 #
-# A hostname with a port has no such second name that is safe. Terraform would read any other spelling before the usual
-# one, prefer a changed copy to its own download, and add that copy's hash to the lock file.
+# That spelling must sort after the usual one. Otherwise Terraform would prefer a changed copy to its own download, and
+# add that copy's hash to the lock file. It also must have no colon, which the artifacts of GitHub Actions refuse.
 choose_link() {
   if is_for_tofu; then link=$data/providers/$place
-  elif contains "${place%%/*}" :; then return 1
-  else link=$data/providers/${place%%/*}:443/${place#*/}; fi
+  elif ! contains "${place%%/*}" .; then return 1
+  else link=$data/providers/${place%%.*}$(printf '\357\274\216')${place#*.}; fi
 }
 
 # Whether a path has a provider that this script has not linked.
@@ -103,7 +100,7 @@ is_installed() { [ -e "$1" ] && ! is_own_link "$1"; }
 
 plan_link() {
   case $h1 in '' | *[!0-9a-f]*) fail "$URL/setup/providers has sent a line that this script cannot read" ;; esac
-  choose_link || { say "note: $place is left to init, because Terraform cannot safely share a provider of a registry with a port"; return; }
+  choose_link || { say "note: $place is left to init, because Terraform cannot safely share a provider of a registry whose hostname has no dot"; return; }
   # What init has installed stays. So does a link that has become a directory, as it does in the artifact of a CI job.
   if is_installed "$data/providers/$place" || is_installed "$link"; then
     installed_count=$((installed_count + 1))
@@ -117,19 +114,30 @@ plan_link() {
   is_listed "$archives" "$h1 $digest $path" || archives=$archives$h1\ $digest\ $path$NEWLINE
 }
 
-# Provides all of $archives, eight at a time. Adds the line "H1 URL_PATH" to $scratch/provided for each success.
-provide_archives() {
-  : >"$scratch/provided"
-  running=0
+# Provides the rest of $archives, eight at a time. Adds the line "H1 URL_PATH" to $scratch/provided for each success.
+provide_remaining_archives() {
+  rm -f "$scratch/full" "$scratch/failures"
+  provided=$(cat "$scratch/provided") running=0
   for line in $archives; do
     IFS=' ' read -r h1 digest path <<LINE
 $line
 LINE
+    if is_listed "$provided" "$h1 $path"; then continue; fi
     provide_archive </dev/null >/dev/null &
     running=$((running + 1))
     if [ $running = 8 ]; then wait; running=0; fi
   done
   wait
+}
+
+# Nobody knows the size of a provider before it is unpacked, so on a full volume the cache is halved until all of them fit.
+provide_archives() {
+  : >"$scratch/provided"
+  provide_remaining_archives
+  while [ -f "$scratch/failures" ] && [ -f "$scratch/full" ] && evict_down_to $(($(print_size_kb "$store") / 2)); do
+    provide_remaining_archives
+  done
+  [ ! -f "$scratch/failures" ] || say "$(cat "$scratch/failures")"
 }
 
 create_links() {
@@ -141,7 +149,7 @@ create_links() {
     if [ ! -L "$link" ] || [ "$(readlink "$link")" != "$store/$h1/files" ]; then
       { mkdir -p "${link%/*}" && ln -sfn "$store/$h1/files" "$link"; } || [ -L "$link" ] || continue
     fi
-    grep -qsxF -e "$link" "$store/$h1/links" || printf '%s\n' "$link" >>"$store/$h1/links"
+    grep -qsxF -e "$link" "$store/$h1/links" || (printf '%s\n' "$link" >>"$store/$h1/links") 2>/dev/null || :
     linked_count=$((linked_count + 1))
   done
   say "providers linked from $provider_cache: $linked_count"
@@ -154,15 +162,12 @@ name_slow_roots() {
     say "note: some providers have no h1: hash for $platform in their lock file, so they cannot be linked. To make init fast, run this with an admin token and commit the result:
     larder lock --server $(quote_for_sh "$URL") --fetch --platform $platform$files"
   fi
-  [ -z "$units" ] ||
-    say "note: these Terragrunt units are not sped up, because Terragrunt runs init in a copy. For a single unit, set TF_DATA_DIR to an absolute path.$NEWLINE$(indent "$units")"
-  [ -z "$sharing_roots" ] ||
+  [ -z "$sharing_roots" ] || [ -n "$has_wrappers" ] ||
     say "note: these directories are not sped up, because TF_DATA_DIR is an absolute path, which serves one root module. Give --providers that module, or make the path relative.$NEWLINE$(indent "$sharing_roots")"
 }
 
 # Checks the options before anything is changed, and makes their paths absolute.
 validate_provider_options() {
-  for program in find stat readlink; do has $program || fail "--providers needs $program"; done
   named=$provider_folders provider_folders=''
   for folder in $named; do
     case $folder in /*) absolute=$folder ;; *) absolute=$PWD/$folder ;; esac
@@ -173,28 +178,57 @@ validate_provider_options() {
   read_cache_limit
 }
 
-# Runs in a subshell, which keeps its variables apart from those of the set-up.
-link_providers() (
-  platform=$(print_platform) roots=$(list_roots)
-  archives='' links='' unhashed='' units='' sharing_roots='' installed_count=0 locked_roots=''
+# Links the providers of the directories in $roots.
+link_roots() {
+  archives='' links='' unhashed='' sharing_roots='' installed_count=0 store=''
   for root in $roots; do
-    if [ -f "$root/.terraform.lock.hcl" ]; then locked_roots=$locked_roots${locked_roots:+$NEWLINE}$root; fi
+    if [ -f "$root/.terraform.lock.hcl" ]; then open_provider_cache; break; fi
   done
-  [ -n "$locked_roots" ] || say 'warning: --providers has found no .terraform.lock.hcl, so init downloads the providers as usual'
-  if [ -n "$is_dry" ]; then
-    for root in $locked_roots; do say "would link the providers of $root from $provider_cache"; done
-    exit 0
-  fi
-  # An absolute TF_DATA_DIR belongs to the only root module, or else to the first directory of --providers.
-  main_root=$locked_roots
-  if [ -z "$main_root" ] || contains "$main_root" "$NEWLINE"; then main_root=${provider_folders%%"$NEWLINE"*}; fi
-  is_listed "$roots" "$main_root" || roots=$roots$NEWLINE$main_root
-
-  [ -z "$locked_roots" ] || open_provider_cache
   for root in $roots; do plan_links; done
-  [ -n "$locked_roots" ] || exit 0
+  [ -n "$store" ] || return 0
   provide_archives
   create_links
   name_slow_roots
   trim_provider_cache
-)
+}
+
+# Sets $roots, $locked_roots and $units. A unit gets no links, because Terragrunt would then skip its init.
+find_roots() {
+  roots='' locked_roots='' units=''
+  for root in $(list_roots); do
+    if [ -f "$root/terragrunt.hcl" ] || [ -f "$root/terragrunt.hcl.json" ]; then units=$units$root$NEWLINE; continue; fi
+    roots=$roots$root$NEWLINE
+    if [ -f "$root/.terraform.lock.hcl" ]; then locked_roots=$locked_roots${locked_roots:+$NEWLINE}$root; fi
+  done
+  # An absolute TF_DATA_DIR belongs to the only root module, or else to the first directory of --providers.
+  main_root=$locked_roots
+  if [ -z "$main_root" ] || contains "$main_root" "$NEWLINE"; then main_root=${provider_folders%%"$NEWLINE"*}; fi
+  if [ -n "$units" ]; then main_root=''; elif ! is_listed "$roots" "$main_root"; then roots=$roots$main_root; fi
+}
+
+link_providers() {
+  for program in find stat readlink; do has $program || fail "--providers needs $program"; done
+  find_roots
+  if [ -n "$is_dry" ]; then
+    for root in $locked_roots; do say "would link the providers of $root from $provider_cache"; done
+    return 0
+  fi
+  [ -z "$is_job" ] || install_wrappers
+  if [ -n "$has_wrappers" ]; then require_init_of_units
+  elif [ -n "$units" ]; then say "note: these Terragrunt units are not sped up, which needs --job, bash and an installed CLI:$NEWLINE$(indent "$units")"
+  elif [ -z "$locked_roots" ]; then say 'warning: --providers has found no .terraform.lock.hcl, so init downloads the providers as usual'; fi
+  link_roots
+}
+
+# Runs --providers, or its part for a wrapper, whose arguments it gets. A failure is only a warning.
+speed_up_init() {
+  platform=$(print_platform) has_wrappers=''
+  set +e
+  (
+    set -e
+    fail() { say "warning: $*"; exit 1; }
+    if [ -n "$wrapped_cli" ]; then prepare_init "$@"; else link_providers; fi
+  )
+  case $? in 0) ;; *) say 'warning: --providers has stopped, and leaves the remaining providers to init' ;; esac
+  set -e
+}

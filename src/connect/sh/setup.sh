@@ -18,7 +18,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --install .       install what the version files of this directory name, and the plugins in its .tflint.hcl
   --providers DIRECTORY
                     make init fast: for each lock file in and below this directory, unpack the providers once for this
-                    machine, and link them into .terraform; may be repeated
+                    machine, and link them into .terraform; may be repeated. In a job, every other init gets them, too
   --provider-cache DIRECTORY
                     where they are unpacked; default: LARDER_PROVIDER_CACHE, or larder/providers in XDG_CACHE_HOME or ~/.cache
   --provider-cache-size SIZE
@@ -74,6 +74,7 @@ END='# Larder: end'
 . ./install.sh
 . ./providers.sh
 . ./provider_cache.sh
+. ./wrappers.sh
 . ./check.sh
 . ./passed_checks.sh
 
@@ -83,7 +84,7 @@ action=setup is_dry='' is_job='' is_github='' skips_check='' install='' download
 rollback='' saved_paths='' saved_count=0 causes='' passed_check=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
-provider_folders='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
+provider_folders='' wrapped_cli='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
 provider_cache=${LARDER_PROVIDER_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/larder/providers}
 while [ $# -gt 0 ]; do
   case $1 in --job | --install | --direct | --providers | --provider-cache | --provider-cache-size) [ -n "${2:-}" ] || fail "$1 needs a value; see --help" ;; esac
@@ -99,6 +100,7 @@ while [ $# -gt 0 ]; do
     --providers) provider_folders=$provider_folders$2$NEWLINE; shift ;;
     --provider-cache) provider_cache=$2; shift ;;
     --provider-cache-size) provider_cache_size=$2; shift ;;
+    --before) wrapped_cli=$2; shift 2; break ;; # for the wrappers; the CLI's arguments follow
     -h | --help) usage; exit ;;
     *) fail "unknown option ${1%%=*}; see --help" ;;
   esac
@@ -116,6 +118,8 @@ env_file=$(quote_for_sh "$directory/env")
 system=$(uname -s | tr '[:upper:]' '[:lower:]')
 case $system in mingw* | msys* | cygwin*) fail "on Windows, run this in PowerShell: irm $URL/setup.ps1 | iex" ;; esac
 [ -z "$provider_folders" ] || validate_provider_options
+wrappers=$directory/init-wrappers user_umask=$(umask)
+remove_wrappers_from_path
 umask 077
 
 if [ "$action" = undo ]; then
@@ -140,6 +144,7 @@ if [ -n "$AUTHORITY" ]; then
   { [ -z "$system_bundle" ] || cat "$system_bundle"; printf '\n%s\n' "$AUTHORITY"; } >"$scratch/ca-bundle.pem"
 fi
 
+if [ -n "$wrapped_cli" ]; then speed_up_init "$@"; exit; fi
 if [ "$action" = check ]; then
   check_mirror
   if [ -f "$directory/url" ] && [ ! -f "$directory/token" ]; then leave_git_alone_without_token; fi
@@ -177,7 +182,7 @@ if [ -z "$is_dry$skips_check" ]; then
   check
 fi
 [ "$problems" = 0 ] || exit 1
-[ -z "$provider_folders" ] || link_providers # after the check, because a rollback does not remove links
+[ -z "$provider_folders" ] || speed_up_init # after the check, because a rollback does not remove links
 [ -z "$is_dry" ] || exit 0
 save_passed_check
 [ -z "$is_job" ] || hand_over_variables

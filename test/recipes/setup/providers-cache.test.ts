@@ -129,15 +129,14 @@ test('a dry run, a wrong option and a link out of the project change nothing', a
   expect(await runner.run('sh "$SETUP" --dry-run --providers .')).toEqual(succeeds(/would link the providers of/));
   expect(await failureOf('--providers nowhere')).toContain('--providers nowhere: there is no such directory');
   expect(await failureOf('--providers . --provider-cache-size 5')).toContain('must be written like 500MB or 10GB');
-  expect(await failureOf('--providers . --provider-cache main.tf')).toContain(
-    'Name another directory with --provider-cache',
+  expect(await runner.job('--providers . --provider-cache main.tf')).toEqual(
+    succeeds(/left to init: .*Name another directory with --provider-cache/),
   );
-  // Without a working chmod, no file can run, as with noexec, which a test cannot mount.
+  // Without a working chmod, no file can run, as with noexec, which only root can mount.
   const PATH = `${createPath([], { chmod: '' })}:${process.env['PATH']}`;
-  expect(await runner.job('--providers . --provider-cache ../noexec', '', { PATH })).toEqual({
-    exitCode: 1,
-    output: expect.stringContaining('mounted with noexec'),
-  });
+  expect(await runner.job('--providers . --provider-cache ../noexec', '', { PATH })).toEqual(
+    succeeds(/left to init: .*mounted with noexec/),
+  );
   expect(snapshot(runner.project)).toEqual(before);
   expect(snapshot(runner.home)).toEqual({});
 
@@ -171,7 +170,7 @@ test('a lock file without its comment gets the link that Terraform does not writ
   const runner = await createRunner(larder, Object.fromEntries(files));
   await runner.job('--providers .');
   expect(runner.links().sort()).toEqual([
-    expect.stringContaining('/registry.terraform.io:443/acme/bare/'),
+    expect.stringContaining('/registry\uFF0Eterraform.io/acme/bare/'),
     expect.stringContaining('/registry.opentofu.org/acme/bare/'),
   ]);
 });

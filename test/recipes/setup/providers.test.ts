@@ -15,7 +15,7 @@ import {
 } from './providers-world.ts';
 import { ca, startMirror, TOKEN, takeLeaks, upstream, WITH_TOKENS, writeFiles } from './world.ts';
 
-const test = testWith('terraform', 'tofu', 'terragrunt', 'curl');
+const test = testWith('terraform', 'tofu', 'curl');
 const larder = await startMirror({ access: WITH_TOKENS }, { [upstream.host]: { ca, privateNetwork: true } });
 const createJobs = (files: Record<string, string>) => createRunner(larder, files, { LARDER_TOKEN: TOKEN });
 
@@ -121,8 +121,8 @@ describe.for(CLIS)('%s', (cli) => {
     const inits = `${cli} init -upgrade; rm .terraform.lock.hcl; ${cli} init; rm .terraform.lock.hcl`;
     expect(await runner.job('', inits)).toEqual(succeeds(/previously-installed.*Installing/s));
     expect(statSync(file).ctimeMs).toBe(ctimeMs);
-    expect(await runner.job('--providers .', `${cli} init`)).toEqual(
-      succeeds(/found no \.terraform\.lock\.hcl.*Installing/s),
+    expect(await runner.run('sh "$SETUP" --no-check --providers .')).toEqual(
+      succeeds(/found no \.terraform\.lock\.hcl/),
     );
     expect(runner.links()).toEqual([]);
   });
@@ -135,13 +135,13 @@ describe.for(CLIS)('%s', (cli) => {
     );
   });
 
-  test('a registry with a port is linked only for OpenTofu, and a host that is not mirrored is named', async () => {
+  test('a registry without a dot is linked only for OpenTofu, and a host that is not mirrored is named', async () => {
     const provider = publish(`${upstream.host}/acme/ported-${cli}`);
     const other = 'provider "other.test:8443/acme/other" {\n  version = "1.0.0"\n}\n';
     const runner = await createJobs({ ...(await rootOf(provider, { cli })), 'other/.terraform.lock.hcl': other });
     const job = await runner.job('--providers .', `${cli} init`);
     expect(job.output).toContain('other.test:8443/acme/other 1.0.0 is left to init');
-    expect(job).toEqual(succeeds(cli === 'tofu' ? REUSED : /registry with a port.*linked from .*: 0\n.*Installing/s));
+    expect(job).toEqual(succeeds(cli === 'tofu' ? REUSED : /has no dot.*linked from .*: 0\n.*Installing/s));
     expect(takeLeaks()).toEqual([]);
   });
 
@@ -153,20 +153,10 @@ describe.for(CLIS)('%s', (cli) => {
     });
     expect(await runner.job('--providers .', `cd b; ${cli} init`, { TF_DATA_DIR: 'data' })).toEqual(succeeds(REUSED));
     const absolute = { TF_DATA_DIR: join(runner.root, 'data') };
-    expect(await runner.job('--providers .', '', absolute)).toEqual(succeeds(/: 0\n.*not sped up.*\/a\n.*\/b\n/s));
+    expect(await runner.run('sh "$SETUP" --no-check --providers .', absolute)).toEqual(
+      succeeds(/: 0\n.*not sped up.*\/a\n.*\/b\n/s),
+    );
     expect(await runner.job('--providers a', `cd a; ${cli} init`, absolute)).toEqual(succeeds(REUSED));
-  });
-
-  test('a Terragrunt unit is named as not sped up, unless TF_DATA_DIR is absolute', async () => {
-    const files = await rootOf(publishFor('unit'));
-    const runner = await createJobs({
-      'module/main.tf': files['./main.tf'],
-      'unit/.terraform.lock.hcl': files['./.terraform.lock.hcl'],
-      'unit/terragrunt.hcl': 'terraform {\n  source = "../module"\n}\n',
-    });
-    expect(await runner.job('--providers .')).toEqual(succeeds(/Terragrunt units are not sped up.*\n.*\/unit\n/));
-    const absolute = { TF_DATA_DIR: join(runner.root, 'data'), TG_TF_PATH: cli };
-    expect(await runner.job('--providers unit', 'cd unit; terragrunt init', absolute)).toEqual(succeeds(REUSED));
   });
 
   test('a sealed mirror serves what it has cached, and the script names the rest', async () => {
