@@ -213,8 +213,9 @@ link_providers() {
     for root in $locked_roots; do say "would link the providers of $root from $provider_cache"; done
     return 0
   fi
+  require_init_of_units
   [ -z "$is_job" ] || install_wrappers
-  if [ -n "$has_wrappers" ]; then require_init_of_units
+  if [ -n "$has_wrappers" ]; then :
   elif [ -n "$units" ]; then say "note: these Terragrunt units are not sped up, which needs --job, bash and an installed CLI:$NEWLINE$(indent "$units")"
   elif [ -z "$locked_roots" ]; then say 'warning: --providers has found no .terraform.lock.hcl, so init downloads the providers as usual'; fi
   link_roots

@@ -28,7 +28,7 @@ install_wrappers() {
     return 0
   fi
   ask /setup.sh
-  [ "$status" = 200 ] || fail "$URL/setup.sh answered $(reason)"
+  [ "$status" = 200 ] || { say "warning: only root modules with a lock file are sped up, because $URL/setup.sh answered $(reason)"; return 0; }
   cp "$scratch/answer" "$wrappers/.setup.sh"
   # Terragrunt uses tofu if PATH has it, so a CLI that is not installed gets no wrapper.
   for cli in tofu terraform; do
@@ -50,9 +50,10 @@ remove_wrappers_from_path() {
 require_init_of_units() {
   for unit in $units; do
     [ -d "$unit/.terragrunt-cache" ] || continue
-    found=$(find "$unit/.terragrunt-cache" -name "*$NEWLINE*" -prune -o -name .terraform -type d -prune -print)
-    for data in $found; do
-      [ -L "${data%/*}/.terragrunt-init-required" ] || touch "${data%/*}/.terragrunt-init-required"
+    found=$(find "$unit/.terragrunt-cache" -name "*$NEWLINE*" -prune -o -type l -path '*/.terraform/providers/*' -print || :)
+    for link in $found; do
+      mark=${link%/.terraform/providers/*}/.terragrunt-init-required
+      if is_own_link "$link" && [ ! -L "$mark" ]; then touch "$mark"; fi
     done
   done
 }
