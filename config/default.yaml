@@ -208,9 +208,9 @@ access:
       #tokenFile: /run/secrets/ci-token
       #sha256: 0000000000000000000000000000000000000000000000000000000000000000
       # What the client may do: `read` to download, `warm` to run `larder warm` as well, `refresh` to tell Larder about
-      # new git tags, and `admin` to manage the mirror.
+      # new git tags, `publish` to publish your own providers and download, and `admin` to manage the mirror.
       #roles: [read, warm]
-      # Patterns that limit what the client may read, such as `registry.corp.example/platform/*`. By default, all addresses.
+      # Patterns that limit what the client may read and publish, such as `registry.corp.example/platform/*`. By default, all addresses.
       #addresses: [registry.corp.example/platform/*]
   # The OIDC issuers whose tokens CI jobs may send in place of a static token.
   issuers: []
@@ -318,6 +318,16 @@ warm:
   # expression such as `"30 2 * * 1-5"`, and optional `platforms`.
   schedules: []
 
+# Your own providers. See docs/providers.md.
+providers:
+  # The namespaces for `larder publish`, as `NAMESPACE` under `modules.hostname`, or as `HOSTNAME/NAMESPACE`.
+  namespaces: {}
+    #platform:
+      # With `read`, clients need no token for these providers, unless `access.anonymous` is `none`.
+      #anonymous: read
+      # If another Larder publishes this namespace, set the hostname in its addresses here.
+      #registry: larder.dmz.example
+
 # Your own modules, and limits for all modules. See docs/modules.md.
 modules:
   # Publishes modules from git tags as `HOSTNAME/NAMESPACE/NAME/SYSTEM`. If a namespace needs no setting but `repository`,
@@ -339,7 +349,7 @@ modules:
       #anonymous: read
       # If another Larder publishes this namespace, set its hostname here, and leave out `repository`.
       #registry: larder.dmz.example
-  # The hostname in the addresses of your own modules. By default, the hostname in `publicUrl`.
+  # The hostname in the addresses of your own modules and providers. By default, the hostname in `publicUrl`.
   hostname: null
   # Larder cannot mirror modules whose source is `s3`, `gcs`, `hg` or `oci`. With `pass`, clients fetch them from the
   # source. With `refuse`, they get an error.

@@ -37,7 +37,7 @@ import { verify } from './inventory/verify.ts';
 import { Jobs } from './jobs/jobs.ts';
 import { Schedules } from './jobs/schedules.ts';
 import { createKinds, KIND_CLASSES, listStandIns } from './kinds/index.ts';
-import type { Kind, SharedParts } from './kinds/kind.ts';
+import { type Kind, listStores, type SharedParts } from './kinds/kind.ts';
 import { Mirrors } from './kinds/mirrors.ts';
 import { createModulePages } from './kinds/modules/page/module-pages.ts';
 import { createLogger, type Logger } from './logger.ts';
@@ -156,7 +156,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
       app.locals.audit.recordInherited(host, changes);
     },
   });
-  const layouts = KIND_CLASSES.map(({ layout }) => layout);
+  const layouts = KIND_CLASSES.flatMap(({ layout, ownLayout }) => (ownLayout ? [layout, ownLayout] : layout));
   const catalog = new Catalog(
     files,
     layouts,
@@ -205,6 +205,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const views = new Views(isSealed, metadata, new MetadataCache(documents, cacheTiming, metrics));
   const parts: SharedParts = {
     config,
+    version,
     views,
     upstreams,
     ownNamespaces: rules.ownNamespaces,
@@ -221,6 +222,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     redis,
     scratch,
     requireData,
+    requireRoom: (bytes) => retention.selectEvicted(bytes),
     firstSeen,
     usedLists,
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
@@ -243,7 +245,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   };
   const kinds = createKinds(parts);
   const allKinds: Kind[] = Object.values(kinds);
-  const inventory: Store = { catalog, kinds: allKinds.map(({ stored }) => stored) };
+  const inventory: Store = { catalog, kinds: allKinds.flatMap(listStores) };
   await storeGitMirrors(kinds.repository.clones, logger);
   for (const kind of allKinds) kind.start?.(background);
 

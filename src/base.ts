@@ -8,7 +8,7 @@ import { listStandIns } from './kinds/index.ts';
 import type { Logger } from './logger.ts';
 import { Metrics } from './metrics.ts';
 import { Upstreams } from './mirror/upstreams.ts';
-import { ADDED_ROLES_FILE } from './policy/added-roles.ts';
+import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from './policy/added-roles.ts';
 import { ALLOWANCES_FILE } from './policy/allowances.ts';
 import { BLOCKS_FILE } from './policy/blocks.ts';
 import { ADMIN_TOKEN_FILE } from './policy/clients.ts';
@@ -148,6 +148,7 @@ function listStateFiles({ access, tls }: Config): StateFile<unknown>[] {
   return [
     ...[SEAL_FILE, BLOCKS_FILE, INHERITED_BLOCKS_FILE, NAMESPACE_HISTORY_FILE, ALLOWANCES_FILE, PINS_FILE, TOKENS_FILE],
     ...[ADDED_ROLES_FILE, ADMIN_TOKEN_FILE, JOB_NAMES_FILE, JOB_TOKEN_KEY_FILE, TICKET_KEY_FILE, TICKET_KEYS_FILE],
+    PUBLISHERS_FILE,
     ...(tls.mode === 'selfsigned' ? [AUTHORITY_FILE] : []),
     ...access.issuers.filter(({ keysFile }) => !keysFile).map(keysFileOf),
   ];

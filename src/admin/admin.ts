@@ -42,9 +42,10 @@ function respond({ run, isChange, answer, status }: Route): RequestHandler {
 /** @throws UNAUTHENTICATED, FORBIDDEN */
 function requireRole({ role, isForSignIns }: Route): RequestHandler {
   return (_req, res, next) => {
-    const { name, token, addresses, isAdmin, refreshAddresses, mayWarm, isSession, isAnonymous, refusal } =
-      clientOf(res);
-    const has = { admin: isAdmin, read: addresses.length > 0, refresh: refreshAddresses !== undefined, warm: mayWarm };
+    const client = clientOf(res);
+    const { name, token, addresses, isAdmin, isSession, isAnonymous, refusal } = client;
+    const { refreshAddresses: refresh, publishAddresses: publish, mayWarm: warm } = client;
+    const has = { admin: isAdmin, read: addresses.length > 0, refresh, publish, warm };
     if (isAdmin || has[role] || (isForSignIns && isSession)) return next();
     if (refusal) throw refusal;
     const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;

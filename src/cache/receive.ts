@@ -5,7 +5,7 @@ import type { GrowingFile } from './growing-file.ts';
 
 const MAX_ATTEMPTS = 4;
 /** The largest providers have a few hundred MB. Without a limit, an endless answer would fill the disk. */
-const MAX_BYTES = 4 * 2 ** 30;
+export const MAX_ARTIFACT_BYTES = 4 * 2 ** 30;
 /** A host that stays just above the minimum rate could otherwise keep a download slot for weeks. */
 const LONGEST_HOURS = 6;
 /** A connection that has brought less before it stalled has never worked, and another one would only stall again. */
@@ -39,7 +39,7 @@ export async function receive(
   const divides = mayDivide && canResume && size !== undefined && size >= DIVIDED_FROM_BYTES;
   const starts = divides ? [1, 2, 3].map((part) => Math.floor((size * part) / CONNECTIONS)) : [];
   const free = new Set(starts); // parts that no connection has begun
-  const { path, maxBytes = MAX_BYTES } = artifact;
+  const { path, maxBytes = MAX_ARTIFACT_BYTES } = artifact;
   const deadline = performance.now() + LONGEST_HOURS * 3_600_000;
   const checkLimits = (bytes: number): void => {
     if (bytes > maxBytes) throw new LarderError('UPSTREAM_INVALID', `${path} has more than ${maxBytes} bytes`);

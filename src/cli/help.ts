@@ -14,7 +14,7 @@ export interface About {
   /** When the command exits with 1, such as `something is missing`. Without it, the command never does. */
   readonly exitsWith1?: string;
   /** The role that a token needs for this command. */
-  readonly role?: 'read' | 'warm' | 'refresh' | 'admin';
+  readonly role?: 'read' | 'warm' | 'refresh' | 'publish' | 'admin';
 }
 
 /** The heading of the options that all commands have which work on a mirror or a store. */

@@ -1,5 +1,6 @@
 import { Pattern } from '../address/pattern.ts';
 import { checkNamespaces } from '../kinds/modules/own/check-settings.ts';
+import { checkProviderNamespaces } from '../kinds/providers/own/check-settings.ts';
 import { checkRules, isOnRegistry, listRights } from '../policy/rules.ts';
 import type { SettingsCheck } from '../settings/load.ts';
 import { loadSettings } from '../settings/load.ts';
@@ -22,6 +23,7 @@ export function loadConfig(
 
 export const checkPolicy: SettingsCheck = (config, { fail, warn }) => {
   checkNamespaces(config, { fail, warn });
+  checkProviderNamespaces(config, { fail, warn });
   checkPrivateGitHosts(config, fail);
   const problems = checkRules(config);
   for (const { path, message } of problems) fail(path, message);

@@ -20,6 +20,7 @@ import { lockCommand } from './lock.ts';
 import { loginCommand, logoutCommand } from './login.ts';
 import { pinCommand, unpinCommand } from './pins.ts';
 import { printError } from './print.ts';
+import { publishCommand } from './publish.ts';
 import { refreshCommand } from './refresh.ts';
 import { resumeCommand } from './resume.ts';
 import { sealCommand, unsealCommand } from './seal.ts';
@@ -34,7 +35,7 @@ import { warmCommand } from './warm.ts';
 /** The commands by their headings, in the order of the help. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   'Run a mirror:': [serveCommand, statusCommand, doctorCommand, resumeCommand],
-  'Fill the cache:': [warmCommand, jobsCommand, gapsCommand, refreshCommand],
+  'Fill the cache:': [warmCommand, jobsCommand, gapsCommand, refreshCommand, publishCommand],
   'Manage the cache:': [listCommand, usageCommand, pinCommand, unpinCommand, purgeCommand, verifyCommand],
   'Control which versions clients get:': [blockCommand, unblockCommand, allowCommand],
   'Work without the internet:': [sealCommand, unsealCommand, exportCommand, importCommand],

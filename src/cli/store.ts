@@ -77,6 +77,7 @@ export const purgeCommand = serverCommand<PurgeOptions>(
         outcome + (value.despitePins.includes(name) ? ', although it is pinned' : ''),
       ]),
       ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
+      ...(value.own ?? []).map((name) => [name, 'is an own provider and stays; a purge of just its name removes it']),
     ];
     const isBad = value.purged.length === 0;
     return {

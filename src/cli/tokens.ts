@@ -28,6 +28,7 @@ export const createTokenCommand: Command = serverCommand<{
   admin?: true;
   refresh?: true;
   warm?: true;
+  publish?: true;
   address?: string[];
   lifetime?: string;
 }>(
@@ -38,8 +39,9 @@ export const createTokenCommand: Command = serverCommand<{
     arguments: { name: 'who will use the token; logs and larder usage show this name' },
     examples: ["larder create-token renovate --address 'registry.terraform.io/hashicorp/*' --lifetime 30d"],
   },
-  async (server, [name], { admin, refresh, warm, address: addresses, lifetime }) => {
-    const roles = refresh ? ['refresh'] : ['read', ...(warm ? ['warm'] : []), ...(admin ? ['admin'] : [])];
+  async (server, [name], { admin, refresh, warm, publish, address: addresses, lifetime }) => {
+    const given = Object.entries({ read: !refresh, refresh, warm, publish, admin });
+    const roles = given.flatMap(([role, isGiven]) => (isGiven ? role : []));
     const request = { name, roles, addresses, lifetime };
     const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
     const notes = [`the token expires on ${formatTime(value.expiresAt)}`];
@@ -48,11 +50,13 @@ export const createTokenCommand: Command = serverCommand<{
 )
   .option('--address <pattern>', 'limit the token to these addresses (repeatable); by default all', collect)
   .option('--warm', 'also allow larder warm, for the addresses that the token can read')
+  .option('--publish', 'also allow larder publish, for the addresses that the token can read')
   .option('--admin', 'allow every command; --address does not limit an admin')
   .addOption(
     new Option('--refresh', 'allow only larder refresh and the webhook for your own modules').conflicts([
       'admin',
       'warm',
+      'publish',
     ]),
   )
   .option('--lifetime <time>', 'how long the token is valid: 90d by default, 730d at most');

@@ -30,8 +30,10 @@ export interface Connection {
   readonly skipsMiseVerification?: boolean;
   /** Whether every client needs a token. */
   readonly needsToken: boolean;
-  /** Whether some of the company's own modules need a token, even if nothing else does. */
+  /** Whether some of the company's own modules or providers need a token, even if nothing else does. */
   readonly hasPrivateModules?: boolean;
+  /** The hostnames in the addresses of the own providers that need a token. */
+  readonly privateProviderHosts?: readonly string[];
   /** The hostname in the addresses of own modules, if there are any. */
   readonly ownHostname?: string | undefined;
   /** Whether people can sign in at the company's OIDC provider. */
@@ -57,7 +59,8 @@ export function tokenOf({ token }: Connection): string {
 export function hostBlocks(connection: Connection): string {
   const logins = hostLogins(connection);
   const withToken = connection.registries.filter((hostname) => connection.needsToken && !logins.includes(hostname));
-  return hostBlocksOnly(connection) + withToken.map((hostname) => credentials(connection, hostname)).join('');
+  const hostnames = new Set([...withToken, ...(connection.privateProviderHosts ?? [])]);
+  return hostBlocksOnly(connection) + Array.from(hostnames, (hostname) => credentials(connection, hostname)).join('');
 }
 
 /**
@@ -110,7 +113,10 @@ function toHcl(value: unknown, indent = ''): string {
 export function networkMirror(connection: Connection): string {
   const { url, needsToken, hasLogin } = connection;
   const block = installationFrom(connection, 'network_mirror', 'url', `${url}/providers/`);
-  return block + (needsToken && !hasLogin ? credentials(connection, new URL(url).host) : '');
+  return (
+    block +
+    ((needsToken || connection.privateProviderHosts) && !hasLogin ? credentials(connection, new URL(url).host) : '')
+  );
 }
 
 /** Returns the block that makes OpenTofu take the mirror for a registry of container images, for providers only. */
@@ -119,7 +125,7 @@ export function ociMirror(connection: Connection): string {
   const template = `${host}/providers/\${hostname}/\${namespace}/\${type}`;
   const login = `oci_credentials "${host}" {\n  username = "me"\n  password = "${tokenOf(connection)}"\n}\n`;
   const block = installationFrom(connection, 'oci_mirror', 'repository_template', template);
-  return block + (connection.needsToken ? login : '');
+  return block + (connection.needsToken || connection.privateProviderHosts ? login : '');
 }
 
 /** Registries with a port are left out, because no CLI can ask a mirror for them. */

@@ -130,14 +130,21 @@ function listRemote(dependencies: Dependencies, targets: readonly string[]): Exa
       throw new LarderError('INVALID_ADDRESS', `${address.hostname} is an own namespace, and no hostname`, {
         hint: `write ${namespaces.hostname}/${address}`,
       });
-    if (!(address instanceof Module)) return [address];
+    if (!(address instanceof Module)) {
+      const refusal = namespaces.providers.refusalAtPublicRegistry(`${address}`);
+      if (refusal) throw refusal;
+      return namespaces.providers.isPublishedHere(`${address}`) ? [] : [address];
+    }
     const module = namespaces.resolve(address);
     const refusal = namespaces.refusalAtPublicRegistry(`${module}`);
     if (refusal) throw refusal;
     return module.hostname === namespaces.hostname ? [] : [module]; // `Modules` checks own modules
   });
   const registries = new Set([...Object.keys(config.upstreams.hosts), ...addresses.map(({ hostname }) => hostname)]);
-  const remote: Examination[] = [];
+  const published = named.filter((one) => !(one instanceof Module) && namespaces.providers.isPublishedHere(`${one}`));
+  const notChecked =
+    'an own provider has no upstream; larder ls lists its versions, and larder verify checks its files';
+  const remote = published.map((provider) => single(`${provider}`, 'versions', async () => ({ notChecked })));
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
     remote.push(withCooldown(ofRegistry(client, upstreams.get(host), own), config, client, upstreams.get(host)));

@@ -81,18 +81,26 @@ export function application(
 /** Describes the mirror for its clients, as far as the settings tell. */
 export function connectionTo(url: string, config: Config): Connection {
   const { access, git, tls, upstreams, warm } = config;
+  const own = new OwnNamespaces(config);
+  const privateProviderHosts = [...new Set(own.providers.all.flatMap((one) => (one.isPrivate ? one.hostname : [])))];
+  // The mirror's own name needs no `host` block, because service discovery leads here.
+  const isNew = (hostname: string): boolean => !upstreams.hosts[hostname] && hostname !== URL.parse(url)?.host;
+  const ownHosts = [...new Set(own.providers.all.map(({ hostname }) => hostname))].filter(isNew);
   return {
     url,
-    registries: Object.keys(upstreams.hosts),
-    otherServices: PUBLIC_SERVICES,
+    registries: [...Object.keys(upstreams.hosts), ...ownHosts],
+    otherServices: { ...PUBLIC_SERVICES, ...Object.fromEntries(ownHosts.map((hostname) => [hostname, {}])) },
     gitHosts: Object.keys(git).filter((host) => git[host]?.serve.length),
     servesTerragrunt: new ToolList(config.tools).includes(`${Tool.parse('terragrunt')}`),
     products: listClis(config.clis).flatMap(({ hostname, name }) => (hostname === HASHICORP ? [name] : [])),
     tools: listPublicTools(config),
     skipsMiseVerification: !config.tools.miseVerifies,
     needsToken: access.anonymous === 'none',
-    ownHostname: new OwnNamespaces(config).hostname,
-    hasPrivateModules: Object.values(config.modules.namespaces).some(({ anonymous }) => anonymous === 'none'),
+    ownHostname: own.hostname,
+    hasPrivateModules: [config.modules, config.providers].some(({ namespaces }) =>
+      Object.values(namespaces).some(({ anonymous }) => anonymous === 'none'),
+    ),
+    ...(privateProviderHosts.length > 0 && { privateProviderHosts }),
     hasLogin: access.login !== null,
     forwarded: Object.keys(upstreams.hosts).filter((host) => upstreams.hosts[host]?.credentials.forward),
     hasOwnAuthority: tls.mode === 'selfsigned',

@@ -20,7 +20,7 @@ export interface Route {
   /** Whether it exists only for programs that were written for an earlier release. */
   readonly isDeprecated?: boolean;
   /** With `read`, the handler must show only the addresses that the client may read. */
-  readonly role: 'read' | 'admin' | 'refresh' | 'warm';
+  readonly role: 'read' | 'admin' | 'refresh' | 'warm' | 'publish';
   /** Whether a person who has signed in may use it with any role. */
   readonly isForSignIns?: boolean;
   readonly query?: z.ZodObject;

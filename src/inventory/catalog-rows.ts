@@ -149,6 +149,7 @@ export class CatalogRows {
     const [hostname = '', namespace = ''] = address.split('/');
     if (KIND_RULES[kind].isPrivate(rules, address)) return true;
     if (kind === 'module' && rules.ownNamespaces.includes({ hostname, namespace })) return true;
+    if (kind === 'provider' && rules.ownNamespaces.providers.find(address)) return true;
     if ((kind !== 'module' && kind !== 'provider') || isPublicRegistry(hostname) || Cli.at(address)) return false;
     const { token, tokenFile, forward } = config.upstreams.hosts[hostname]?.credentials ?? {};
     return Boolean(token ?? tokenFile ?? forward);

@@ -1,12 +1,12 @@
 import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import { platformOf } from '../address/format.ts';
-import { parsePatterns } from '../address/pattern.ts';
+import { Pattern, parsePatterns } from '../address/pattern.ts';
 import { LarderError } from '../errors.ts';
 import { type Infer, patterns } from '../schemas.ts';
 import { duration } from '../settings/units.ts';
 import type { Content } from '../storage/layout.ts';
-import type { StoredFile } from '../storage/stored-files.ts';
+import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
 import { listStoredFiles, removeStored } from '../storage/stored-files.ts';
 import type { Store } from './inventory.ts';
 
@@ -24,6 +24,7 @@ export const purgedSchema = z.object({
   dryRun: z.boolean(),
   purged: z.array(z.string()).describe('The versions and repositories that lose a file or a record'),
   pinned: z.array(z.string()).describe('What stays because it is pinned'),
+  own: z.array(z.string()).optional().describe('The own providers that stay, because this may be the only copy'),
   despitePins: z.array(z.string()).describe('What is removed although it is pinned'),
   files: z.array(z.string()),
   bytes: z.number(),
@@ -33,7 +34,7 @@ export type Purged = Infer<typeof purgedSchema>;
 /**
  * Removes what the request selects. Without `platform` and `unused` it also removes the records of the versions, so that
  * one which its registry has published again can be fetched. Only `rebind` ends bindings. A package stays while another
- * version needs it.
+ * version needs it. An own provider is removed only whole, and only by a pattern that spells out its namespace.
  * @throws INVALID_ADDRESS, INVALID_REQUEST, STORAGE
  */
 export async function purge(
@@ -46,6 +47,9 @@ export async function purge(
   if (rebind && !isWhole) throw new LarderError('INVALID_REQUEST', 'rebind cannot be combined with platform or unused');
   const isNamed = parsePatterns(patterns);
   const isSpared = parsePatterns((request.pinned ?? isWhole) ? [] : pins);
+  const namesOwn = parsePatterns(
+    isWhole ? patterns.filter((text) => /^[^*]+$/.test(new Pattern(text).parts[1] ?? '')) : [],
+  );
   const isMeant = ({ contents, platform: built, usedAt }: StoredFile): boolean =>
     contents.length > 0 &&
     contents.every(isNamed) &&
@@ -59,8 +63,11 @@ export async function purge(
 
   catalog.expireAll(); // to see files that were copied in by hand, and the latest downloads at other replicas
   const meant = (await listStoredFiles(kinds)).filter(isMeant);
-  const named = isWhole ? (await Promise.all(kinds.map((kind) => kind.listRecords()))).flat().filter(isNamed) : [];
-  const files = meant.filter(({ contents }) => !contents.some(isSpared));
+  const listNamed = async (kind: StoredFiles) =>
+    (await kind.listRecords()).filter(kind.layout.isOnlyCopy ? namesOwn : isNamed);
+  const named = isWhole ? (await Promise.all(kinds.map(listNamed))).flat() : [];
+  const own = meant.filter(({ isOnlyCopy, contents }) => isOnlyCopy && !contents.every(namesOwn));
+  const files = meant.filter((file) => !file.contents.some(isSpared) && !own.includes(file));
   const keepsFiles = new Set(meant.flatMap(({ contents }) => contents.filter(isSpared)).map(({ address }) => address));
   // A record without a version is about the whole address, so it stays with the last file.
   const records = named.filter((record) => !isSpared(record) && (record.version || !keepsFiles.has(record.address)));
@@ -76,6 +83,7 @@ export async function purge(
     purged: namesOf(purged),
     despitePins: namesOf(purged.filter(parsePatterns(pins))),
     pinned: namesOf([...named, ...bound, ...meant.flatMap(({ contents }) => contents)].filter(isSpared)),
+    ...(own.length > 0 && { own: namesOf(own.flatMap(({ contents }) => contents)) }),
     files: files.map(({ path }) => path).sort(),
     bytes: files.reduce((sum, { size }) => sum + size, 0),
   };

@@ -33,27 +33,29 @@ export class Retention {
 
   /**
    * Moves a local file into the store when there is room for it, one after the other. Removes what was not used for the
-   * longest time, but nothing that is pinned, and nothing while the mirror is sealed or its pins cannot be read.
+   * longest time, but nothing that is pinned or may be the only copy, and nothing while the mirror is sealed or its pins cannot be read.
    * @throws STORAGE
    */
   readonly add = (localFile: string, path: string, bytes: number): Promise<void> => {
     if (this.limitBytes === null) return this.catalog.add(localFile, path, bytes);
-    const limit = this.limitBytes;
     return this.turns.run('store', async () => {
-      await this.makeRoom(path, bytes, limit);
+      const evicted = await this.selectEvicted(bytes, path);
+      await removeStored(this.catalog, evicted);
+      this.metrics.evictions.inc(evicted.length);
       await this.catalog.add(localFile, path, bytes);
     });
   };
 
-  private async makeRoom(path: string, bytes: number, limit: number): Promise<void> {
-    const { catalog } = this;
-    const replaced = (await catalog.find(path))?.size ?? 0;
-    if (bytes <= replaced) return;
+  /** Returns the files that have to go for so many bytes. @param path the file that they replace @throws STORAGE */
+  async selectEvicted(bytes: number, path?: string): Promise<StoredFile[]> {
+    const { catalog, limitBytes: limit } = this;
+    const replaced = path ? ((await catalog.find(path))?.size ?? 0) : 0;
+    if (limit === null || bytes <= replaced) return [];
     let free = limit - (await catalog.survey()).bytes + replaced;
-    if (free >= bytes) return;
+    if (free >= bytes) return [];
     const isPinned = parsePatterns(await this.pins.read());
     const stored = this.isSealed() ? [] : await this.listStored();
-    const removable = stored.filter((file) => file.path !== path && !file.contents.some(isPinned));
+    const removable = stored.filter((file) => file.path !== path && !file.isOnlyCopy && !file.contents.some(isPinned));
     if (removable.reduce((sum, { size }) => sum + size, free) < bytes) {
       throw new LarderError('STORAGE', `limits.disk leaves no room for ${bytes} bytes`, {
         hint: this.isSealed() ? 'raise it, or purge: a sealed mirror removes nothing' : 'raise it, or remove pins',
@@ -65,8 +67,7 @@ export class Retention {
       evicted.push(file);
       free += file.size;
     }
-    await removeStored(catalog, evicted);
-    this.metrics.evictions.inc(evicted.length);
+    return evicted;
   }
 }
 

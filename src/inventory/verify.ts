@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
 import { explain } from '../errors.ts';
 import type { ItemProgress, Job } from '../jobs/jobs.ts';
-import type { Damage, Kind } from '../kinds/kind.ts';
+import { type Damage, type Kind, listStores } from '../kinds/kind.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
@@ -19,7 +19,7 @@ interface VerifyOptions {
 /** Reads every stored artifact again. Keeps what is damaged in `damaged/` and replaces it. */
 export async function verify(job: Job, options: VerifyOptions): Promise<void> {
   options.catalog.expireAll();
-  const stored = await listStoredFiles(Object.values(options.kinds).map((kind) => kind.stored));
+  const stored = await listStoredFiles(Object.values(options.kinds).flatMap(listStores));
   const items: ItemProgress[] = stored.map(({ path }) => ({ item: path, state: 'waiting' }));
   job.items = items;
   for (const [index, file] of stored.entries()) {

@@ -29,6 +29,8 @@ import type { ModuleDetails } from './modules/details.ts';
 /** What the server offers to every kind. A kind passes on only what each of its classes names. */
 export interface SharedParts extends VersionParts, RegistryParts {
   readonly config: Config;
+  /** Of Larder. */
+  readonly version: string;
   readonly views: Views;
   readonly upstreams: Upstreams;
   readonly ownNamespaces: OwnNamespaces;
@@ -39,6 +41,8 @@ export interface SharedParts extends VersionParts, RegistryParts {
   readonly scratch: string;
   /** Rejects while nothing may be written to the data directory. */
   readonly requireData: () => Promise<void>;
+  /** Rejects if `limits.disk` leaves no room for so many bytes, even after evictions. */
+  readonly requireRoom: (bytes: number) => Promise<unknown>;
   /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
   readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
   readonly packer: Packer;
@@ -89,6 +93,8 @@ export interface Versioned<M extends Mirrored = Mirrored> {
 /** One kind of content in a running server. Operations ask it, so that none of them has a branch for each kind. */
 export interface Kind {
   readonly stored: StoredFiles;
+  /** What it keeps apart from the cache, under `KindClass.ownLayout`. */
+  readonly ownStored?: StoredFiles;
   /** Recognize the requests of its protocols, for metrics and errors. */
   readonly doors: readonly Door[];
   /** Undefined for a kind without versions. */
@@ -112,9 +118,14 @@ export interface Kind {
   close?(): Promise<void>;
 }
 
+export function listStores({ stored, ownStored }: Kind): StoredFiles[] {
+  return ownStored ? [stored, ownStored] : [stored];
+}
+
 /** What is known of a kind without a server. These are the static members of its class. */
 export interface KindClass {
   readonly layout: Layout;
+  readonly ownLayout?: Layout;
   /**
    * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
    * messages, and the blocks of those that are Larders are followed.

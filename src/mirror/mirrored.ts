@@ -75,7 +75,7 @@ export abstract class Mirrored<
   constructor(
     protected readonly parts: P,
     protected readonly view: View,
-    layout: Layout,
+    readonly layout: Layout,
     protected readonly origin: O,
     readonly address: A,
   ) {

@@ -26,7 +26,7 @@ import { Resolver } from './resolver.ts';
 /** The parts of the server that every plan needs. */
 export interface Planning {
   readonly workers: Workers;
-  readonly config: Pick<Config, 'warm' | 'modules' | 'upstreams' | 'clis' | 'tools' | 'publicUrl'>;
+  readonly config: Pick<Config, 'warm' | 'modules' | 'providers' | 'upstreams' | 'clis' | 'tools' | 'publicUrl'>;
 }
 
 export interface PlanOptions extends Planning {

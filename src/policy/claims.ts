@@ -29,7 +29,7 @@ export function grantFor(rules: readonly Rule[], payload: object, defaultName: s
   if (fitting.length === 0) return undefined;
   const name = fitting[0]?.name?.replace(/\{([^{}]+)\}/g, (written, claim) => claims.get(claim)?.[0] ?? written);
   const roles = [...new Set(fitting.flatMap((rule) => rule.roles))];
-  const addressesFor = (role: 'read' | 'refresh'): string[] => [
+  const addressesFor = (role: 'read' | 'refresh' | 'publish'): string[] => [
     ...new Set(fitting.flatMap((rule) => (rule.roles.includes(role) ? (rule.addresses ?? ['*']) : []))),
   ];
   return {
@@ -37,6 +37,7 @@ export function grantFor(rules: readonly Rule[], payload: object, defaultName: s
     roles,
     addresses: addressesFor('read'),
     ...(roles.includes('refresh') && { refreshAddresses: addressesFor('refresh') }),
+    ...(roles.includes('publish') && { publishAddresses: addressesFor('publish') }),
   };
 }
 

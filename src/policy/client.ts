@@ -11,6 +11,8 @@ export interface Client {
   readonly isAdmin?: boolean;
   /** The own modules whose new tags it may announce; undefined without the role refresh. */
   readonly refreshAddresses?: readonly Pattern[] | undefined;
+  /** The own providers that it may publish; undefined without the role publish. */
+  readonly publishAddresses?: readonly Pattern[] | undefined;
   /** Whether it may start jobs that fetch what it may read. */
   readonly mayWarm?: boolean;
   /** Set for a job token. */
@@ -38,7 +40,7 @@ export interface Exchange {
 }
 
 export interface Rights {
-  readonly roles: readonly ('read' | 'admin' | 'refresh' | 'warm')[];
+  readonly roles: readonly ('read' | 'admin' | 'refresh' | 'warm' | 'publish')[];
   /** Patterns; all addresses when there is no list. */
   readonly addresses?: readonly string[] | undefined;
 }
@@ -48,6 +50,8 @@ export interface Grant extends Rights {
   readonly name: string;
   /** For the role refresh, when other rules give it than those that give read; by default `addresses`. */
   readonly refreshAddresses?: readonly string[] | undefined;
+  /** The same for the role publish. */
+  readonly publishAddresses?: readonly string[] | undefined;
 }
 
 export const EVERYTHING = [new Pattern('*')];
@@ -55,7 +59,7 @@ export const EVERYTHING = [new Pattern('*')];
 export const OPERATOR: Client = { name: 'operator', id: '', addresses: EVERYTHING, isAdmin: true };
 
 export function createClient(id: string, grant: Grant, expiresAt?: number): Client {
-  const { name, roles, addresses, refreshAddresses = addresses } = grant;
+  const { name, roles, addresses, refreshAddresses = addresses, publishAddresses = addresses } = grant;
   const toPatterns = (texts: Grant['addresses']) => texts?.map((text) => new Pattern(text)) ?? EVERYTHING;
   return {
     name,
@@ -63,6 +67,7 @@ export function createClient(id: string, grant: Grant, expiresAt?: number): Clie
     addresses: roles.includes('read') ? toPatterns(addresses) : [],
     isAdmin: roles.includes('admin'),
     refreshAddresses: roles.includes('refresh') ? toPatterns(refreshAddresses) : undefined,
+    publishAddresses: roles.includes('publish') ? toPatterns(publishAddresses) : undefined,
     mayWarm: roles.includes('warm'),
     expiresAt,
   };

@@ -99,7 +99,7 @@ export const TOKENS_FILE: StateFile<readonly Entry[]> = {
 export class IssuedTokens {
   private readonly state: State<readonly Entry[]>;
   private readonly added: AddedRoles;
-  private indexed: { readonly entries: readonly Entry[]; readonly added: object } | undefined;
+  private indexed: { readonly entries: readonly Entry[]; readonly added: readonly object[] } | undefined;
   /** By the SHA-256 of the token. */
   private clients = new Map<string, { readonly id: string; readonly client: Client }>();
   /** A read that is under way may miss a token that another replica has just issued. */
@@ -117,7 +117,7 @@ export class IssuedTokens {
   /** Lists the tokens that have not expired, the newest first. @throws STORAGE */
   async list(): Promise<IssuedToken[]> {
     const entries = (await this.state.read()).filter((entry) => isValid(entry) && !entry.code);
-    await this.readAdded();
+    await this.added.read();
     return entries.map(this.describe).reverse();
   }
 
@@ -136,10 +136,11 @@ export class IssuedTokens {
   find(sha256: string): Client | undefined {
     if (!this.state.isKnown) return undefined; // `confirm` says why
     const { value } = this.state;
-    if (value !== this.indexed?.entries || this.added.entries !== this.indexed.added) {
+    const added = this.added.entries;
+    if (value !== this.indexed?.entries || this.indexed.added.some((entries, index) => entries !== added[index])) {
       const tokens = value.filter(({ code }) => !code);
       this.clients = new Map(tokens.map((one) => [one.sha256, { id: one.id, client: this.toClient(one) }]));
-      this.indexed = { entries: value, added: this.added.entries };
+      this.indexed = { entries: value, added };
     }
     const found = this.clients.get(sha256);
     const client = unlessExpired(found?.client);
@@ -150,7 +151,7 @@ export class IssuedTokens {
   /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
   async confirm(sha256: string): Promise<Client | undefined> {
     await this.readAgain();
-    if (this.find(sha256)) await this.readAdded();
+    if (this.find(sha256)) await this.added.read();
     return this.find(sha256);
   }
 
@@ -238,7 +239,7 @@ export class IssuedTokens {
     const pending = findCode(this.state.value);
     const token = createToken();
     const entry = { ...createEntry(token, pending, pending.code.lifetimeMs), id: pending.id }; // for `AddedRoles`
-    await this.readAdded();
+    await this.added.read();
     await this.state.update((entries) => {
       const { id } = findCode(entries);
       return add(
@@ -282,22 +283,16 @@ export class IssuedTokens {
     return true;
   }
 
-  /** Reads the added roles. If that fails, `StateStore` reports it, and tokens keep the roles that were read last. */
-  private async readAdded(): Promise<void> {
-    await this.added.state.read().catch(() => {});
-  }
-
   /**
    * Returns all roles of a token. A created token without any stored role has the role refresh, because 0.4 stores it so.
    * That does not hold for a sign-in, which has no `by`.
    */
   private rolesOf({ id, roles, by }: Entry): Entry['roles'] {
-    return roles.length === 0 && by !== undefined ? ['refresh'] : [...roles, ...(this.added.entries[id]?.roles ?? [])];
+    return roles.length === 0 && by !== undefined ? ['refresh'] : [...roles, ...this.added.of(id).roles];
   }
 
   private toClient(entry: Entry): Client {
-    const { refreshAddresses } = this.added.entries[entry.id] ?? {};
-    const grant = { ...entry, roles: this.rolesOf(entry), refreshAddresses };
+    const grant = { ...entry, ...this.added.of(entry.id), roles: this.rolesOf(entry) };
     return { ...createClient(entry.sha256, grant, Date.parse(entry.expiresAt)), isSession: entry.isSession };
   }
 

@@ -74,7 +74,7 @@ export class Issuers {
     return token;
   }
 
-  /** Returns the owner of a job token, who has neither the role admin nor refresh. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
+  /** Returns the owner of a job token, who has none of the roles admin, refresh and publish. @throws TOKEN_REFUSED, UPSTREAM_UNREACHABLE, STORAGE */
   async verifyJobToken(id: string, token: string): Promise<Client> {
     const gone = (): LarderError => new LarderError('TOKEN_REFUSED', "the job's issuer is not in access.issuers");
     if (this.all.length === 0) throw gone();
@@ -87,7 +87,14 @@ export class Issuers {
       throw new LarderError('TOKEN_REFUSED', "the job's token has been revoked", { hint: 'run the job again' });
     // A replica of 0.4 notes no name, and no replica does while the store is down.
     if (!this.jobNames.has(job.name, expiresAt)) void this.noteName(job.name, expiresAt);
-    const client = { ...job, isAdmin: false, refreshAddresses: undefined, exchange, expiresAt };
+    const client = {
+      ...job,
+      isAdmin: false,
+      refreshAddresses: undefined,
+      publishAddresses: undefined,
+      exchange,
+      expiresAt,
+    };
     this.verified.set(id, client);
     return client;
   }

@@ -28,11 +28,23 @@ interface KindRules {
 
 export const KIND_RULES: Record<KindName, KindRules> = {
   provider: {
-    notMirrored: notIncluded,
-    isPrivate: () => false,
-    hasPrivate: () => false,
-    listMirrored: listIncluded,
-    forwardsToken: registryForwardsToken,
+    notMirrored: (rules, subject) => {
+      const { providers } = rules.ownNamespaces;
+      if (providers.isPublishedHere(subject.address)) return undefined;
+      return providers.refusalAtPublicRegistry(subject.address) ?? notIncluded(rules, subject);
+    },
+    // A block such as `*/acme/widget` is listed for the public registries too, where it would tell the name.
+    isPrivate: ({ ownNamespaces: { providers } }, address) =>
+      address.split('/').length <= 3 && (providers.findMeant(address)?.isPrivate || providers.isPrivate(address)),
+    hasPrivate: ({ ownNamespaces }, host) => ownNamespaces.providers.listPrivate(host).length > 0,
+    listMirrored: (rules, host) => [
+      ...listIncluded(rules, host),
+      ...rules.ownNamespaces.providers.all.flatMap((own) => (own.hostname === host ? new Pattern(own.name) : [])),
+    ],
+    forwardsToken: (rules, address) => {
+      const { providers } = rules.ownNamespaces;
+      return !providers.isPublishedHere(address) && registryForwardsToken(rules, address);
+    },
     listAddresses: (rules, pattern, path) => (path.split('/').length === 2 ? atRegistries(rules, pattern, path) : []),
   },
   module: {

@@ -12,8 +12,9 @@ import {
   type NamespaceHistory,
   type NamespaceName,
 } from './namespace-history.ts';
+import { ProviderNamespaces } from './provider-namespaces.ts';
 
-type Settings = Pick<Config, 'modules' | 'upstreams' | 'publicUrl' | 'warm'>;
+type Settings = Pick<Config, 'modules' | 'providers' | 'upstreams' | 'publicUrl' | 'warm'>;
 
 /** A namespace of the settings. `hostname` is the one in the addresses of its modules. */
 interface Namespace extends NamespaceName {
@@ -24,11 +25,13 @@ interface Namespace extends NamespaceName {
 
 /**
  * Tells what an address under one of the mirror's own hostnames stands for. A namespace of `modules.namespaces` has the
- * company's own modules. Every other namespace is that of the default registry.
+ * company's own modules, and one of `providers.namespaces` its own providers. Every other namespace is that of the default
+ * registry. The methods are about modules, unless they say otherwise.
  */
 export class OwnNamespaces {
-  /** The hostname of the modules that this mirror makes from git tags; undefined when it has no own namespace. */
+  /** The mirror's name in the addresses of own modules and providers; undefined when no namespace is served under it. */
   readonly hostname: string | undefined;
+  readonly providers: ProviderNamespaces;
   /** By the namespace in lower case. */
   private readonly namespaces = new Map<string, Namespace>();
   private readonly ownNames = new Set<string>();
@@ -37,13 +40,16 @@ export class OwnNamespaces {
 
   /** @param state left out by callers that only ask about the settings */
   constructor(
-    { modules, upstreams, publicUrl, warm }: Settings,
+    { modules, providers, upstreams, publicUrl, warm }: Settings,
     private readonly state?: State<NamespaceHistory>,
   ) {
     this.defaultRegistry = upstreams.default;
     this.registries = Object.keys(upstreams.hosts);
     const entries = Object.entries(modules.namespaces);
-    if (entries.length === 0 || !modules.hostname) return;
+    this.providers = new ProviderNamespaces({ providers, modules }, state);
+    const hasProviders = this.providers.all.some(({ hostname }) => hostname === modules.hostname);
+    if (!modules.hostname || (entries.length === 0 && (!hasProviders || this.registries.includes(modules.hostname))))
+      return;
     this.hostname = modules.hostname;
     for (const [namespace, { registry = modules.hostname, anonymous, repository, tag, directory }] of entries) {
       const address = repository?.replace(/^https:\/\//i, '');

@@ -12,6 +12,7 @@ import type { Rights } from './client.ts';
 import { resolveMirrorName } from './mirror-names.ts';
 import type { NamespaceHistory } from './namespace-history.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
+import { ProviderNamespaces } from './provider-namespaces.ts';
 
 /** What one entry of `upstreams.hosts` or `clis` lets through. An empty `include` stands for everything. */
 export interface Filter {
@@ -187,8 +188,9 @@ function withHost(text: string, config: Config): Pattern {
 /** Lists the hosts whose addresses have versions. */
 function registriesOf(config: Config): string[] {
   const { clis, upstreams, tools } = config;
+  const ownProviders = new ProviderNamespaces(config).all;
   const hosts: Record<KindName, string[]> = {
-    provider: Object.keys({ ...clis, ...upstreams.hosts }),
+    provider: [...Object.keys({ ...clis, ...upstreams.hosts }), ...ownProviders.map(({ hostname }) => hostname)],
     module: [...Object.keys(upstreams.hosts), ...listOwnHosts(config)],
     repository: [],
     tool: tools.releases.length > 0 ? [TOOL_HOST] : [],

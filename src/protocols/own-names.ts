@@ -14,6 +14,9 @@ export function routeOwnNames(namespaces: OwnNamespaces): RequestHandler {
     const [, hostname, path] = /^\/registry\/([^/]+)\/(v[12]\/.*)/s.exec(req.url) ?? [];
     if (!hostname || !path || !namespaces.isOwnName(canonicalHostname(decode(hostname)))) return next();
     const [, service, namespace = ''] = readSegments(path);
+    // An own provider has one address, which is in every state. Under another name of the mirror it is not found.
+    const hasOwnProviders = namespaces.providers.all.some((own) => own.namespace === namespace.toLowerCase());
+    if (hasOwnProviders && service?.toLowerCase() === 'providers') return next();
     const target = namespaces.hostnameOf(namespace);
     if (target === namespaces.hostname && service?.toLowerCase() !== 'modules')
       throw new LarderError('NOT_FOUND', `${namespace} is an own namespace, which has only modules`);
@@ -23,25 +26,32 @@ export function routeOwnNames(namespaces: OwnNamespaces): RequestHandler {
 }
 
 /**
- * Refuses to pass a request on that would tell a public registry about own modules, such as a search for them. Also
+ * Refuses to pass a request on that would tell a public registry about own modules or providers, such as a search for them. Also
  * refuses anonymous clients the other APIs of a registry that has a private namespace, because a search would show it.
  * @param path such as `v1/modules/search?q=platform/network`
  * @throws NOT_FOUND, NOT_ALLOWED, UNAUTHENTICATED
  */
 export function refuseOwnNames(namespaces: OwnNamespaces, client: Client, hostname: string, path: string): void {
-  if (namespaces.isOwnName(hostname))
-    throw new LarderError('NOT_FOUND', 'own modules have no other API than the module registry protocol');
-  if (client.isAnonymous && namespaces.hasPrivate(hostname))
+  const { providers } = namespaces;
+  if (namespaces.isOwnName(hostname)) throw noOtherApi();
+  const hasPrivateProviders = providers.listPrivate(hostname).some((name) => !providers.isPublishedHere(name));
+  if (client.isAnonymous && (namespaces.hasPrivate(hostname) || hasPrivateProviders))
     throw client.refusal ?? new LarderError('UNAUTHENTICATED', 'this mirror needs a token');
   const [, service, namespace = ''] = readSegments(path);
   const query = new URLSearchParams(path.replace(/^[^?]*/, ''));
   const inQuery = [...query].flatMap(([key, value]) =>
     key.includes('namespace') ? value.split(',') : (value.match(/(?<![\w-])[\w-]+(?=\/)/g) ?? []),
   );
-  for (const name of service?.toLowerCase() === 'modules' ? [namespace, ...inQuery] : []) {
-    const refusal = namespaces.refusalAtPublicRegistry(`${hostname}/${name}`);
+  const isForModules = service?.toLowerCase() === 'modules';
+  for (const name of [namespace, ...inQuery].map((each) => `${hostname}/${each}`)) {
+    if (!isForModules && providers.isPublishedHere(name)) throw noOtherApi();
+    const refusal = (isForModules ? namespaces : providers).refusalAtPublicRegistry(name);
     if (refusal) throw refusal;
   }
+}
+
+function noOtherApi(): LarderError {
+  return new LarderError('NOT_FOUND', 'own modules and providers have no other API than the registry protocols');
 }
 
 /** Reads a path as the most lenient server would: some ignore empty segments, and parameters after a semicolon. */

@@ -202,11 +202,14 @@ const github = z
     'set one of token, tokenFile and app',
   );
 
-/** What a client may do. Without addresses it may read all of them. The role warm includes read. */
+/** What a client may do. Without addresses it may read all of them. The roles warm and publish include read. */
 export const rights = {
   roles: z
-    .array(z.enum(['read', 'admin', 'refresh', 'warm']))
-    .overwrite((roles) => (roles.includes('warm') && !roles.includes('read') ? ['read' as const, ...roles] : roles))
+    .array(z.enum(['read', 'admin', 'refresh', 'warm', 'publish']))
+    .overwrite((roles) => {
+      const includesRead = roles.includes('warm') || roles.includes('publish');
+      return includesRead && !roles.includes('read') ? ['read' as const, ...roles] : roles;
+    })
     .default(['read']),
   addresses: z.array(z.string()).optional(),
 };
@@ -293,6 +296,17 @@ const ownNamespace = z.preprocess(
 const namespaceName = z
   .string()
   .regex(/^[a-z0-9](?:[a-z0-9_-]{0,62}[a-z0-9])?$/, 'write lower-case letters, digits, dashes and underscores');
+
+const providerNamespaceName = z
+  .string()
+  .regex(
+    /^(?:[a-z0-9][a-z0-9.-]*(?::(?!443\/)[1-9]\d*)?\/)?[a-z0-9]+(?:-[a-z0-9]+)*$/,
+    'write it like platform or terraform.local/acme, in lower case and without underscores',
+  );
+const providerNamespace = z.strictObject({
+  registry: hostname.optional(),
+  anonymous: z.enum(['read', 'none']).default('none'),
+});
 
 export const schema = z.strictObject({
   listen: z.strictObject({
@@ -397,6 +411,7 @@ export const schema = z.strictObject({
     concurrency: z.number().int().min(1).nullable(),
     schedules: z.array(z.strictObject({ file, cron, platforms: platforms.optional() })),
   }),
+  providers: z.strictObject({ namespaces: z.record(providerNamespaceName, providerNamespace) }),
   modules: z.strictObject({
     namespaces: z.record(namespaceName, ownNamespace),
     hostname: hostname.nullable(),

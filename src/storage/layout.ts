@@ -24,6 +24,8 @@ export interface Layout {
   readonly kind: KindName;
   /** The top directory, such as `providers`. */
   readonly root: string;
+  /** Set if no upstream may have these files, so that only an explicit purge removes them. */
+  readonly isOnlyCopy?: true;
   /** Returns the directory that has the files of an address. */
   directoryOf(address: string): string;
   /** Whether a file name belongs to an artifact. The catalog calls this for every file, so it must be fast. */

@@ -16,6 +16,7 @@ export interface StoredFile {
   /** When it was written to the store, in milliseconds since the epoch. */
   readonly cachedAt: number;
   readonly platform?: Platform | undefined;
+  readonly isOnlyCopy?: true | undefined;
   /**
    * The versions that use this file. Modules can share a package. The list is empty if a package's records are gone.
    */
@@ -94,7 +95,8 @@ export class StoredFiles {
     const hash = listing.get(hashPath.slice(directory.length + 1));
     const usedAt = this.catalog.lastUse(path, (hash ?? entry).modifiedAt);
     const { size, modifiedAt: cachedAt } = entry;
-    return { kind, path, hashPath, size, usedAt, cachedAt, platform, contents: [{ kind, address, version }] };
+    const contents = [{ kind, address, version }];
+    return { kind, path, hashPath, size, usedAt, cachedAt, platform, isOnlyCopy: this.layout.isOnlyCopy, contents };
   }
 
   private describeAll(directory: string, listing: Listing): StoredFile[] {

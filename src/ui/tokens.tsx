@@ -63,7 +63,7 @@ function NewToken({ onCreated }: { onCreated: () => void }): VNode {
   const [name, setName] = useState('');
   const [patterns, setPatterns] = useState('');
   const [lifetime, setLifetime] = useState('90d');
-  const [role, setRole] = useState<'read' | 'warm' | 'admin' | 'refresh'>('read');
+  const [role, setRole] = useState<'read' | 'warm' | 'publish' | 'admin' | 'refresh'>('read');
   const [created, setCreated] = useState<IssuedToken & { token: string }>();
   const create = async (): Promise<void> => {
     const addresses = patterns.match(/[^\s,]+/g) ?? undefined;
@@ -78,7 +78,7 @@ function NewToken({ onCreated }: { onCreated: () => void }): VNode {
         <Field name="Name" example="renovate" value={name} onChange={setName} isRequired />
         <Field name="Addresses" example="all" value={patterns} onChange={setPatterns} />
         <Field name="Lifetime" value={lifetime} onChange={setLifetime} isRequired />
-        <Choice name="Role" options={['read', 'warm', 'admin', 'refresh']} value={role} onChange={setRole} />
+        <Choice name="Role" options={['read', 'warm', 'publish', 'admin', 'refresh']} value={role} onChange={setRole} />
       </Form>
       {created && (
         <div class="secret">

@@ -22,7 +22,7 @@ import { temporaryDirectory } from '../support/resources.ts';
 
 const { registry, github, entries, settingsOfFirst, settingsOfInner, start } = await startBorders();
 
-const [PROVIDER, MODULE, OWN, REPOSITORY, TOOL] = entries.map(({ name }) => name);
+const [PROVIDER, MODULE, OWN, REPOSITORY, TOOL, OWN_PROVIDER] = entries.map(({ name }) => name);
 const PROMISES = ['private', 'blocked', 'first bytes'] as const;
 const PATIENCE_MS = 15_000;
 const REASON = 'it deletes volumes';
@@ -34,6 +34,7 @@ const fetchAs = (larder: Larder, entry: Entry, role: Role) => entry.fetch(larder
 
 async function store(larder: Larder, ...roles: Role[]): Promise<void> {
   const samples = roles.flatMap((role) => samplesOf(role).map((entry) => [entry, role] as const));
+  if (larder === first) for (const [entry, role] of samples) await entry.upload?.(first, entry.addresses[role]);
   await Promise.all(samples.map(([entry, role]) => fetchAs(larder, entry, role)));
   const listStored = async () =>
     (await larder.admin('GET', '/inventory')).map(({ address, version }) => `${address} ${version}`.trim());
@@ -159,7 +160,7 @@ function answer<Place>(names: string[], same: Answer<Place>): Record<string, Ans
   return Object.fromEntries(names.map((name) => [name, same]));
 }
 
-const FIVE = [PROVIDER, MODULE, OWN, REPOSITORY, TOOL];
+const ALL = entries.map(({ name }) => name);
 const NEVER_PRIVATE = answer(
   [PROVIDER, MODULE],
   'nothing at a registry is private by itself: access.anonymous and credentials.forward of each mirror decide',
@@ -168,10 +169,10 @@ const TAGS_MOVE = { [REPOSITORY]: 'a repository has no first bytes: its branches
 /** The only private repositories are those that clients cannot clone, so only their names can get out. */
 const PRIVATE = {
   ...NEVER_PRIVATE,
-  ...answer([OWN, TOOL], expectPrivate),
+  ...answer([OWN, TOOL, OWN_PROVIDER], expectPrivate),
   [REPOSITORY]: (larder: Larder) => expectUnnamed(larder, SECRET_REPOSITORY),
 };
-const BLOCKED = answer(FIVE, expectBlocked);
+const BLOCKED = answer(ALL, expectBlocked);
 
 const upper = (address: string) => address.replace(/\/.*/, (path) => path.toUpperCase());
 const inNamespace = (address: string, namespace: string) => address.replace(/\/\w+/, `/${namespace}`);
@@ -182,6 +183,7 @@ const renameOfContent: Border = {
   private: {
     ...PRIVATE,
     [OWN]: (larder, entry) => expectPrivate(larder, entry, upper(inNamespace(entry.addresses.secret, 'shut'))),
+    [OWN_PROVIDER]: (larder, entry) => expectPrivate(larder, entry, upper(entry.addresses.secret)),
     [TOOL]: async (larder, entry) => {
       await expectPrivate(larder, entry, upper(entry.addresses.secret));
       await entry.publish('github.com/acme/once-public', 'first');
@@ -190,7 +192,9 @@ const renameOfContent: Border = {
     },
   },
   blocked: {
-    ...answer([PROVIDER, MODULE], (larder, entry) => expectBlocked(larder, entry, upper(entry.addresses.blocked))),
+    ...answer([PROVIDER, MODULE, OWN_PROVIDER], (larder, entry) =>
+      expectBlocked(larder, entry, upper(entry.addresses.blocked)),
+    ),
     [OWN]: (larder, entry) => expectBlocked(larder, entry, upper(inNamespace(entry.addresses.blocked, 'public'))),
     [REPOSITORY]: async (larder, entry) => {
       registry.on(` ${GIT_HOST}/acme/former.git/`, movedTo(`https://${entry.addresses.blocked}.git`));
@@ -205,7 +209,9 @@ const renameOfContent: Border = {
   },
   'first bytes': {
     ...TAGS_MOVE,
-    ...answer([PROVIDER, TOOL], (larder, entry) => expectFirst(larder, entry, upper(entry.addresses.kept))),
+    ...answer([PROVIDER, TOOL, OWN_PROVIDER], (larder, entry) =>
+      expectFirst(larder, entry, upper(entry.addresses.kept)),
+    ),
     [MODULE]: 'a registry may tell spellings apart, so another spelling is another module',
     [OWN]: async (larder, entry) => {
       const address = inNamespace(entry.addresses.kept, 'public');
@@ -234,7 +240,7 @@ const renameOfMirror: Border = {
   },
   'first bytes': {
     ...TAGS_MOVE,
-    ...answer([PROVIDER, MODULE, TOOL], expectFirst),
+    ...answer([PROVIDER, MODULE, TOOL, OWN_PROVIDER], expectFirst),
     [OWN]: async (larder, entry) => {
       await expectFirst(larder, entry, atHost(entry.addresses.kept, NEW_HOST));
       const words = `earlier name ${OWN_HOST}/open are not served; to serve and export them, set modules.hostname to ${OWN_HOST};`;
@@ -253,10 +259,11 @@ const chain: Border = {
   open: async () => second,
   private: {
     ...PRIVATE,
-    [OWN]: async (larder, entry) => {
+    ...answer([OWN, OWN_PROVIDER], async (larder: Larder, entry) => {
       await expectPrivate(larder, entry);
       await expectPrivate(careless, entry); // the first request is the one from which it learns that
-    },
+      expect(existsSync(join(careless.data, 'providers', entry.addresses.secret))).toBe(false); // 0.5 would serve that
+    }),
     [TOOL]: async (larder, entry) => {
       await expectPrivate(larder, entry);
       await expect(entry.fetch(careless, entry.addresses.secret)).rejects.toThrow(/^404 .*private: true/);
@@ -266,6 +273,10 @@ const chain: Border = {
   blocked: BLOCKED,
   'first bytes': {
     ...TAGS_MOVE,
+    [OWN_PROVIDER]: async (larder, entry) => {
+      await evict(larder, entry); // an inner mirror keeps it too
+      await expectFirst(larder, entry);
+    },
     [MODULE]: expectFirst, // as long as its package is stored, as at any mirror
     ...answer([PROVIDER, TOOL], async (larder, entry) => {
       await expectFirst(larder, entry);
@@ -288,6 +299,7 @@ type Verdicts = Awaited<ReturnType<typeof importInto>>;
 const OTHER_BYTES = {
   [PROVIDER]: /other bytes/,
   [TOOL]: /other bytes/,
+  [OWN_PROVIDER]: /other bytes/,
   [OWN]: /is bound to commit \w+, and in the export to/,
 };
 
@@ -305,6 +317,8 @@ const exportOfChained: Border<{ third: Larder; ofRebound: Verdicts; open: Larder
   },
   private: {
     ...NEVER_PRIVATE,
+    // A mirror whose settings say nothing learns it from the export.
+    [OWN_PROVIDER]: ({ third, open }, entry) => Promise.all([third, open].map((at) => expectPrivate(at, entry))),
     [REPOSITORY]: ({ open }) => expectUnnamed(open, SECRET_REPOSITORY),
     ...answer([OWN, TOOL], async ({ third, open, atOpen }, entry) => {
       await expectPrivate(third, entry);
@@ -314,11 +328,11 @@ const exportOfChained: Border<{ third: Larder; ofRebound: Verdicts; open: Larder
       await expectFirst(open, entry);
     }),
   },
-  blocked: answer(FIVE, ({ third }, entry) => expectBlocked(third, entry)),
+  blocked: answer(ALL, ({ third }, entry) => expectBlocked(third, entry)),
   'first bytes': {
     ...TAGS_MOVE,
     [MODULE]: ({ third }, entry) => expectFirst(third, entry),
-    ...answer([PROVIDER, OWN, TOOL], async ({ third, ofRebound }, entry) => {
+    ...answer([PROVIDER, OWN, TOOL, OWN_PROVIDER], async ({ third, ofRebound }, entry) => {
       expect(ofRebound(entry, 'kept')).toMatch(OTHER_BYTES[entry.name]);
       await expectFirst(third, entry);
     }),
@@ -338,6 +352,11 @@ const purgeAndImport: Border = {
   'first bytes': {
     ...TAGS_MOVE,
     [MODULE]: 'a registry has no checksum of a module, so its first bytes end with its package',
+    [OWN_PROVIDER]: async (larder, entry) => {
+      await evict(larder, entry);
+      expect((await importInto(larder, rebound))(entry, 'kept')).toMatch(OTHER_BYTES[OWN_PROVIDER]);
+      await expectFirst(larder, entry);
+    },
     // A plain purge is how an operator accepts their new bytes. Their records outlast only a purge of the files.
     ...answer([PROVIDER, TOOL], async (larder, entry) => {
       await evict(larder, entry);
@@ -367,7 +386,7 @@ const restore: Border = {
   blocked: BLOCKED,
   'first bytes': {
     ...TAGS_MOVE,
-    ...answer([PROVIDER, MODULE, TOOL], expectFirst),
+    ...answer([PROVIDER, MODULE, TOOL, OWN_PROVIDER], expectFirst),
     [OWN]: async (larder, entry) => {
       const words =
         /kept\/aws\/1\.0\.0\.json says .* commit \w{12}, and state\/own-modules\/open\/kept\/aws\.json binds it to \w{12}/;
@@ -388,7 +407,7 @@ const damagedRecord: Border = {
     }),
   private: {
     ...PRIVATE,
-    ...answer([OWN, TOOL], async (larder, entry) => {
+    ...answer([OWN, TOOL, OWN_PROVIDER], async (larder, entry) => {
       await expect(entry.fetch(larder, entry.addresses.secret)).rejects.toThrow(/^401 /);
       await expectUnnamed(larder, entry.addresses.secret);
     }),
@@ -396,7 +415,7 @@ const damagedRecord: Border = {
   blocked: BLOCKED,
   'first bytes': {
     ...TAGS_MOVE,
-    ...answer([PROVIDER, TOOL], async (larder, entry) => {
+    ...answer([PROVIDER, TOOL, OWN_PROVIDER], async (larder, entry) => {
       const record = entry.recordOf(entry.addresses.kept);
       await expect(fetchAs(larder, entry, 'kept')).rejects.toThrow(`${record} is damaged`);
       expect(await verify(larder, entry)).toMatchObject({ state: 'failed', reason: expect.stringContaining(record) });
@@ -432,6 +451,11 @@ const earlierImporter: Border<string[]> = {
         expect(readExported(directory, recordOf(addresses.kept))).toMatchObject({ package: 'open/kept/aws/1.0.0' });
       }
     },
+    // Releases before 0.6 refuse a record without `shasums`, and the archives beside it.
+    [OWN_PROVIDER]: async (exports, { addresses }) => {
+      for (const directory of exports)
+        expect(readExported(directory, `${addresses.secret}/1.0.0.release.json`)).not.toHaveProperty('shasums');
+    },
     // 0.3 takes no tool, and 0.4 heeds this field.
     [TOOL]: async (exports, { addresses }) => {
       for (const directory of exports)
@@ -439,7 +463,7 @@ const earlierImporter: Border<string[]> = {
     },
   },
   // 0.3 ignores the blocks of an export, so what is blocked must not be in it.
-  blocked: answer(FIVE, async (_exports, entry) => {
+  blocked: answer(ALL, async (_exports, entry) => {
     expect(listExported(chainedWithBlocks, entry.addresses.blocked)).toEqual([]);
     const { format, blocks } = readExported(chainedWithBlocks, 'larder-export.json');
     expect(format).toBe(2);
@@ -447,7 +471,7 @@ const earlierImporter: Border<string[]> = {
   }),
   'first bytes': {
     ...TAGS_MOVE,
-    ...answer([PROVIDER, MODULE, TOOL], async ([ofFirst, ofSecond], { addresses }) => {
+    ...answer([PROVIDER, MODULE, TOOL, OWN_PROVIDER], async ([ofFirst, ofSecond], { addresses }) => {
       const readDigests = (directory: string) =>
         Object.entries(readExported(directory, 'larder-export.json').files).filter(
           ([path]) => path.includes(`${addresses.kept}/`) && !path.endsWith('.json'),

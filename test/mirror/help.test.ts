@@ -1,6 +1,6 @@
 /** Reads the help of every command, runs its examples, and tries each other spelling. */
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Subcommand } from '../../src/cli/help.ts';
@@ -8,6 +8,7 @@ import { writeFiles } from '../support/freeze.ts';
 import { program, runCommand, startInProcess } from '../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';
 import { GIT_HOST, startCompanyGit } from '../support/own-modules.ts';
+import { writeRelease } from '../support/own-providers.ts';
 import { freePort } from '../support/resources.ts';
 import { atTerminal } from '../support/terminal.ts';
 
@@ -23,6 +24,7 @@ repositories.commit('platform/network.git', { 'main.tf': '' }, 'v1.0.0');
 const larder = await startInProcess({
   registry,
   config: {
+    providers: { namespaces: { 'terraform.local/acme': {} } },
     clis: { 'releases.hashicorp.com': null, 'get.opentofu.org': { ca } },
     git: { [GIT_HOST]: { ca, username: 'git', token: 'token-of-git' } },
     modules: {
@@ -67,13 +69,19 @@ test('every example in the help works, with a token that has only the role which
     'larder.yaml': readFileSync(larder.configFile, 'utf8'),
   });
   writeFileSync(join(directory, 'terraform-provider-random_3.7.2_linux_amd64.zip'), archive);
+  cpSync(writeRelease('widget').directory, join(directory, 'dist'), { recursive: true });
   const before = process.cwd();
   process.chdir(directory);
   onTestFinished(() => process.chdir(before));
   atTerminal(`${LARDER_ADMIN_TOKEN}\n`); // for login
   for (const version of ['3.0.0', '5.1.0']) await larder.command(['warm', '--provider', `${aws} ${version}`]);
   const tokens = { admin: LARDER_ADMIN_TOKEN };
-  for (const [role, roles] of Object.entries({ read: ['read'], warm: ['read', 'warm'], refresh: ['refresh'] }))
+  for (const [role, roles] of Object.entries({
+    read: ['read'],
+    warm: ['read', 'warm'],
+    refresh: ['refresh'],
+    publish: ['publish'],
+  }))
     tokens[role] = (await larder.admin('POST', '/tokens', { name: role, roles })).token;
 
   for (const command of commands) {

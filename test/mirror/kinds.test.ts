@@ -11,6 +11,7 @@ import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { startInProcess } from '../support/in-process.ts';
 import type { Larder } from '../support/larder.ts';
+import { writeRelease } from '../support/own-providers.ts';
 import { startRegistry, status } from '../support/registry.ts';
 import { atEnd, start, temporaryDirectory } from '../support/resources.ts';
 import { zip } from '../support/zip.ts';
@@ -26,6 +27,8 @@ interface Sample {
   readonly content: Buffer | string;
   /** The repository that it is made from. The mirror stores that too, and the tests purge it to look at the sample alone. */
   readonly source?: string;
+  /** Publishes it at a mirror, which then has the only copy. Set for what no upstream has. */
+  upload?(larder: Larder): Promise<unknown>;
 }
 
 const SIZE = 200_000;
@@ -45,6 +48,7 @@ const SETTINGS = {
     hostname: 'larder.example.test',
     namespaces: { own: { repository: 'git.example.test/own/terraform-{system}-{name}.git', anonymous: 'read' } },
   },
+  providers: { namespaces: { 'terraform.local/inhouse': { anonymous: 'read' } } },
   tools: toolSettings(['terragrunt']),
 };
 
@@ -58,6 +62,18 @@ const ENTRIES: { name: string; kind: KindName; publish(): Promise<Sample> }[] = 
       const { name, bytes } = provider.archive();
       const fetch = (larder) => download(larder, `/providers/${provider}/${name}`);
       return { address: `${provider}`, version: '1.0.0', fetch, content: bytes };
+    },
+  },
+  {
+    name: 'an own provider',
+    kind: 'provider',
+    async publish() {
+      const options = { content: randomBytes(SIZE) };
+      const [[name, content]] = Object.entries(writeRelease('widget', options).zips);
+      const address = 'terraform.local/inhouse/widget';
+      const fetch = (larder) => download(larder, `/providers/${address}/${name}`);
+      const upload = (larder) => larder.command(['publish', 'inhouse', writeRelease('widget', options).directory]);
+      return { address, version: '1.0.0', fetch, content, upload };
     },
   },
   {
@@ -159,6 +175,7 @@ describe.for(ENTRIES)('$name', (entry) => {
     await mirror.admin('PUT', '/seal', { sealed: false });
     const others = (await listStored(mirror)).filter((each) => each !== name);
     if (others.length > 0) await mirror.admin('POST', '/purge', { patterns: others });
+    if (sample.upload && !(await listStored(mirror)).includes(name)) await sample.upload(mirror);
     await expectServed(mirror);
     await purgeSource();
     await expect.poll(() => listStored(mirror)).toEqual([name]);
@@ -181,8 +198,12 @@ describe.for(ENTRIES)('$name', (entry) => {
     expect((await mirror.admin('GET', `/search?kind=${kind}`)).items).toMatchObject([{ kind, address }]);
   });
 
-  test('is evicted when limits.disk is reached', async () => {
+  test('is evicted when limits.disk is reached, unless it is the only copy', async () => {
     const file = join(mirror.data, await findFile());
+    if (sample.upload) {
+      for (const half of halves) await fillWith(half);
+      return expect(await listStored(mirror)).toEqual([name, `${halves[1]} 1.0.0`].sort());
+    }
     await fillWith(nearlyAll);
     expect(await listStored(mirror)).toEqual([`${nearlyAll} 1.0.0`]);
     expect(existsSync(file)).toBe(false);
@@ -200,8 +221,10 @@ describe.for(ENTRIES)('$name', (entry) => {
     const damage = 'x'.repeat(statSync(join(mirror.data, item)).size);
     writeFileSync(join(mirror.data, item), damage);
     expect(await verify(false)).toMatchObject([{ item, state: 'failed', reason: 'it is damaged' }]);
-    expect(await verify(true)).toMatchObject([{ item, state: 'stored' }]);
-    expect(readFileSync(join(mirror.data, 'damaged', item), 'utf8') === damage).toBe(true);
+    expect(await verify(true)).toMatchObject([{ item, state: sample.upload ? 'failed' : 'stored' }]);
+    // The only copy stays in its place until it is published again.
+    expect(readFileSync(join(mirror.data, sample.upload ? '' : 'damaged', item), 'utf8') === damage).toBe(true);
+    await sample.upload?.(mirror);
     await purgeSource();
     expect(await verify(false)).toMatchObject([{ item, state: 'present' }]);
     await expectServed(mirror);
@@ -243,6 +266,7 @@ describe.for(ENTRIES)('$name', (entry) => {
     const missing = [{ subject: { kind, address: sample.address }, code: 'SEALED' }];
     expect(await findGaps()).toMatchObject({ missing, problems: [] });
     atEnd(() => mirror.admin('POST', '/purge', { patterns: [name] })); // warm may store more files than the sample's
+    await sample.upload?.(mirror);
     const warm = await mirror.command(['warm', option, '--platform=linux_amd64', '--client=terraform']);
     expect(warm).toMatchObject({ exitCode: 0 });
     expect(await findGaps()).toMatchObject({ missing: [], problems: [] });
@@ -264,6 +288,7 @@ test('every kind is served while its hosts accept connections and never answer',
   const freshness = { discovery: '0s', versions: '0s', packages: '0s' };
   const larder = await startInProcess({ registry, config: { ...SETTINGS, freshness } });
   const all = await Promise.all(ENTRIES.map(sampleOf));
+  for (const sample of all) await sample.upload?.(larder);
   await Promise.all(all.map((sample) => sample.fetch(larder)));
   const names = all.map(({ address, version }) => `${address} ${version}`.trim());
   await expect.poll(() => listStored(larder)).toEqual(expect.arrayContaining(names));

@@ -8,6 +8,7 @@ import { GitRepositories } from './git-host.ts';
 import { GITHUB_TOKEN, GitHub, toolSettings } from './github.ts';
 import { InProcessLarder } from './in-process.ts';
 import type { Larder } from './larder.ts';
+import { writeRelease } from './own-providers.ts';
 import { startRegistry } from './registry.ts';
 import { atEnd, freePort, temporaryDirectory } from './resources.ts';
 import { zip } from './zip.ts';
@@ -26,6 +27,8 @@ export interface Entry {
   readonly addresses: Partial<Record<Role, string>>;
   /** Publishes the version, in place of what it was before. */
   publish(address: string, content: string): unknown;
+  /** For what no upstream has: sends what `publish` has made to the first Larder. */
+  upload?(larder: Larder, address: string): Promise<{ output: string }>;
   /** Downloads it as a client does, and returns the content that was published. Rejects with the status and the body. */
   fetch(larder: Larder, address: string, token?: string): Promise<string | undefined>;
   /** The path of its record in the store. */
@@ -58,6 +61,13 @@ export async function startBorders() {
     recordOf: (address) => `modules/${address}/1.0.0.json`,
   } as const;
 
+  /** The content of each own provider, by address. */
+  const releasesOfOwn = new Map<string, string>();
+  const fetchProvider: Entry['fetch'] = async (larder, address, token) => {
+    const name = `terraform-provider-${address.split('/')[2].toLowerCase()}_1.0.0_linux_amd64.zip`;
+    return contents.get((await get(larder, `/providers/${address}/${name}`, token)).body.toString('hex'));
+  };
+
   const entries: Entry[] = [
     {
       name: 'a provider',
@@ -68,10 +78,7 @@ export async function startBorders() {
         const { bytes } = registry.provider(address, { content, platforms: ['linux_amd64'] }).archive();
         contents.set(bytes.toString('hex'), content);
       },
-      async fetch(larder, address, token) {
-        const name = `terraform-provider-${address.split('/')[2].toLowerCase()}_1.0.0_linux_amd64.zip`;
-        return contents.get((await get(larder, `/providers/${address}/${name}`, token)).body.toString('hex'));
-      },
+      fetch: fetchProvider,
       recordOf: (address) => `providers/${address}/1.0.0.release.json`,
     },
     {
@@ -116,6 +123,28 @@ export async function startBorders() {
         `${(await get(larder, `/tools/${address}/releases/download/v1.0.0/program`, token)).body}`,
       recordOf: (address) => `tools/${address}/1.0.0@release.json`,
     },
+    {
+      name: 'an own provider',
+      kind: 'provider',
+      version: '1.0.0',
+      addresses: {
+        secret: `${OWN_HOST}/inner/secret`,
+        blocked: `${OWN_HOST}/shared/blocked`,
+        kept: `${OWN_HOST}/shared/kept`,
+      },
+      publish(address, content) {
+        const { zips } = writeRelease(address.split('/')[2], { content });
+        contents.set(Object.values(zips)[0].toString('hex'), content);
+        releasesOfOwn.set(address, content);
+      },
+      upload(larder, address) {
+        const [, namespace, type] = address.split('/');
+        const { directory } = writeRelease(type, { content: releasesOfOwn.get(address) });
+        return larder.command(['publish', namespace, directory]);
+      },
+      fetch: fetchProvider,
+      recordOf: (address) => `own-providers/${address}/1.0.0.release.json`,
+    },
   ];
   for (const entry of entries)
     for (const address of Object.values(entry.addresses)) await entry.publish(address, 'first');
@@ -134,6 +163,7 @@ export async function startBorders() {
         [open]: { repository: `${GIT_HOST}/open/{name}.git`, system: 'aws', anonymous: 'read' },
       },
     },
+    providers: { namespaces: { [`${OWN_HOST}/inner`]: {}, [`${OWN_HOST}/shared`]: { anonymous: 'read' } } },
     tools: toolSettings(releases, { token: GITHUB_TOKEN }),
   });
 
@@ -155,6 +185,7 @@ export async function startBorders() {
         hostname: 'plant.example.test',
         namespaces: isCareless ? { open } : { open, closed: { registry: OWN_HOST } },
       },
+      providers: { namespaces: isCareless ? {} : { inner: { registry: OWN_HOST }, shared: open } },
       tools: toolSettings(isCareless ? ['acme/*'] : releases, first ? { url: first, token: TOKEN } : {}),
     };
   };

@@ -6,6 +6,18 @@ import { readZip } from '../../upstream/zip.ts';
 const MAX_BYTES = 4e9;
 const MAX_FILES = 100_000;
 
+/** Returns a function that counts the entries of one zip by their unpacked sizes, and throws RangeError past a limit. */
+export function createZipLimits(): (size: number) => void {
+  let files = 0;
+  let bytes = 0;
+  return (size) => {
+    files += 1;
+    bytes += size;
+    if (files > MAX_FILES) throw new RangeError(`the zip has more than ${MAX_FILES} files`);
+    if (bytes > MAX_BYTES) throw new RangeError(`the zip unpacks to more than ${MAX_BYTES / 1e9} GB`);
+  };
+}
+
 /**
  * Computes the `h1:` hash of a zip as Go's `dirhash.HashZip` does: the SHA-256 of one line for each entry, directories
  * included, sorted by the entry's name. Returns an empty text when the file cannot be read as a zip. Reads all of it,
@@ -17,16 +29,8 @@ const MAX_FILES = 100_000;
 export async function hashZip(file: string | number, { directories = true } = {}): Promise<string> {
   const names: string[] = []; // in latin1, so that the names sort like their bytes
   const digests = new Map<string, string>();
-  let files = 0;
-  let bytes = 0;
-  const count = (size: number): void => {
-    files += 1;
-    bytes += size;
-    if (files > MAX_FILES) throw new RangeError(`the zip has more than ${MAX_FILES} files`);
-    if (bytes > MAX_BYTES) throw new RangeError(`the zip unpacks to more than ${MAX_BYTES / 1e9} GB`);
-  };
   try {
-    for await (const { entry, open } of readZip(file, count)) {
+    for await (const { entry, open } of readZip(file, createZipLimits())) {
       const name = entry.fileNameRaw.toString('latin1');
       if (!directories && name.endsWith('/')) continue;
       const hash = createHash('sha256');

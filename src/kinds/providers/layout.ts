@@ -6,6 +6,7 @@ import type { Layout, ParsedPath } from '../../storage/layout.ts';
 import { splitPath } from '../../storage/listing.ts';
 
 const ROOT = 'providers';
+const OWN_ROOT = 'own-providers';
 const OCI_ROOT = 'oci';
 const RECORD = '.release.json';
 
@@ -21,7 +22,7 @@ export const providerLayout: Layout = {
   hashPathOf: (artifact) => `${artifact}.h1`,
   parse(path): ParsedPath | undefined {
     const [directory, name] = splitPath(path);
-    const address = directory.slice(ROOT.length + 1);
+    const address = directory.slice(directory.indexOf('/') + 1);
     const recorded = parseRecordName(name);
     if (recorded) return { role: 'record', kind: 'provider', address, version: recorded };
     const archive = providerLayout.isArtifact(name) ? parseArchivePath(path) : undefined;
@@ -29,6 +30,17 @@ export const providerLayout: Layout = {
       archive && { role: 'artifact', kind: 'provider', address, version: archive.version, platform: archive.build }
     );
   },
+};
+
+/**
+ * The same for own providers. Releases before 0.6 would serve them to anonymous clients and evict them, so they have a
+ * directory that those releases do not read.
+ */
+export const ownProviderLayout: Layout = {
+  ...providerLayout,
+  root: OWN_ROOT,
+  isOnlyCopy: true,
+  directoryOf: (address) => `${OWN_ROOT}/${address}`,
 };
 
 /** Returns the name of a version's record, which is the same in the store, in an export and in the admin API. */
@@ -41,12 +53,12 @@ export function parseRecordName(name: string): Version | undefined {
   return name.endsWith(RECORD) && isVersion(version) ? version : undefined;
 }
 
-export function recordPath(program: Program, version: Version): string {
-  return `${providerLayout.directoryOf(`${program}`)}/${recordName(version)}`;
+export function recordPath(program: Program, version: Version, layout: Layout = providerLayout): string {
+  return `${layout.directoryOf(`${program}`)}/${recordName(version)}`;
 }
 
-export function archivePath(archive: Archive): string {
-  return `${providerLayout.directoryOf(`${archive.program}`)}/${archiveName(archive)}`;
+export function archivePath(archive: Archive, layout: Layout = providerLayout): string {
+  return `${layout.directoryOf(`${archive.program}`)}/${archiveName(archive)}`;
 }
 
 /** Returns the path that a stored file has in an export. */
@@ -57,7 +69,7 @@ export function exportedPath(path: string): string {
 /** The inverse of `archivePath`; undefined for any other path. */
 export function parseArchivePath(path: string): Archive | undefined {
   const [root, hostname = '', namespace = '', type = '', name, ...rest] = path.split('/');
-  if (root !== ROOT || name === undefined || rest.length > 0) return undefined;
+  if ((root !== ROOT && root !== OWN_ROOT) || name === undefined || rest.length > 0) return undefined;
   try {
     return parseArchiveName(parseProgram(`${hostname}/${namespace}/${type}`), name);
   } catch (error) {

@@ -14,7 +14,8 @@ import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
-import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { OwnNamespaces } from '../../policy/own-namespaces.ts';
+import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';
 import { providerLayout, recordName, recordPath } from './layout.ts';
@@ -34,12 +35,18 @@ const COMPARE_MS = 3_000;
 export interface ProviderParts extends VersionParts, RecordParts {
   /** The releases that clients will probably ask for next. */
   readonly nextReleases: HeadStarts<Release>;
+  readonly ownNamespaces: OwnNamespaces;
 }
 
 /** A provider or a CLI: versions with a signed release, and an archive for each platform. */
 export class MirroredProvider extends Mirrored<Program, ProviderOrigin, ProviderParts> {
   protected readonly listsBlocked = false;
-  private readonly records = new ProviderRecords(this.parts, this.store, this.address);
+  protected readonly records = new ProviderRecords(this.parts, this.store, this.address, this.layout);
+
+  /** Whether it is an own provider that anonymous clients may not read. */
+  get isPrivate(): boolean {
+    return this.parts.ownNamespaces.providers.isPrivate(`${this.address}`);
+  }
 
   async describe(version: Version): Promise<ProviderDetails> {
     const { value: release } = await this.release(version);
@@ -98,7 +105,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /** Like `release`, but without the cooldown, which does not apply to an import. */
-  private async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
+  protected async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
     const ask = async (): Promise<Release> => {
       const listed = await this.find(version);
       return this.parts.nextReleases.take(`${this.address} ${version}`) ?? this.askForRelease(listed);
@@ -248,6 +255,27 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     await this.records.import(version, { ...release, packages });
   }
 
+  /** Also learns from another Larder that the provider is private, and then asks the policy about the client again. */
+  protected override async readList(
+    suffices?: (versions: Version[]) => boolean,
+    fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
+  ): Promise<Answer<VersionList>> {
+    const answer = await super.readList(suffices, fetchList);
+    if (answer.value.isPrivate && !this.parts.ownNamespaces.providers.find(`${this.address}`)) {
+      await this.parts.ownNamespaces.providers.notePrivate([`${this.address}`]);
+      this.rules.select(this.subject.version);
+    }
+    return answer;
+  }
+
+  /** Refuses the one request that has learned that the provider is private, because it would store it among public ones. */
+  protected override async find(version: Version): Promise<ListedVersion> {
+    const listed = await super.find(version);
+    if (!this.isPrivate || this.layout !== providerLayout) return listed;
+    const details = { hint: 'try again', retryAfter: 1 };
+    throw new LarderError('STORAGE', `this mirror has only now learned that ${this.address} is private`, details);
+  }
+
   /** Lists the archives that can be served without the registry. @param only the one version to look at */
   protected async listStored(only?: Version): Promise<ListedVersion[]> {
     const { catalog, artifacts } = this.parts;
@@ -276,7 +304,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];
   }
 
-  private recordOf(version: Version): string {
-    return recordPath(this.address, version);
+  protected recordOf(version: Version): string {
+    return recordPath(this.address, version, this.layout);
   }
 }

@@ -1,5 +1,5 @@
 import type { Router } from 'express';
-import type { Provider } from '../../address/address.ts';
+import { Provider } from '../../address/address.ts';
 import { type Archive, identifyProgram, type Program, parseProgram } from '../../address/archive.ts';
 import { CLIS, Cli } from '../../address/cli.ts';
 import { HeadStarts } from '../../cache/head-starts.ts';
@@ -12,7 +12,7 @@ import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import { withCooldown } from '../../mirror/cooldown-check.ts';
 import type { View } from '../../mirror/view.ts';
-import type { Client } from '../../policy/client.ts';
+import { type Client, OPERATOR } from '../../policy/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
@@ -21,7 +21,7 @@ import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
 import type { Damage, DoctorParts, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
 import { cliReleases } from './cli-protocol.ts';
 import { CliPublisher } from './cli-publisher.ts';
-import { parseArchivePath, providerLayout } from './layout.ts';
+import { ownProviderLayout, parseArchivePath, providerLayout } from './layout.ts';
 import { findSuggestion } from './legacy-names.ts';
 import { legacyNames } from './legacy-names-protocol.ts';
 import { networkMirror } from './mirror-protocol.ts';
@@ -29,6 +29,10 @@ import type { ProviderParts } from './mirrored-provider.ts';
 import { MirroredProvider } from './mirrored-provider.ts';
 import { ociRegistry, sendToOci } from './oci-protocol.ts';
 import { ProviderAtRegistry } from './origin.ts';
+import { PublishedOrigin, RESTORE_HINT } from './own/origin.ts';
+import { publishRoutes } from './own/publish-routes.ts';
+import { PublishedProvider } from './own/published-provider.ts';
+import { OwnProviderFiles } from './own/stored.ts';
 import type { OpenProvider } from './params.ts';
 import { providerRegistry } from './registry-protocol.ts';
 import { setupProviders } from './setup-protocol.ts';
@@ -42,6 +46,7 @@ const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 /** Providers, and the CLIs, whose releases have the same form. */
 export class Providers implements Kind {
   static readonly layout = providerLayout;
+  static readonly ownLayout = ownProviderLayout;
 
   /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
   static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
@@ -64,6 +69,7 @@ export class Providers implements Kind {
 
   readonly doors: readonly Door[];
   readonly stored: StoredFiles;
+  readonly ownStored: StoredFiles;
   readonly versioned: Versioned<MirroredProvider> = {
     identify: (text) => (text.split('/').length === 3 ? `${parseProgram(text)}` : undefined),
     open: (address, view) => this.open(parseProgram(address), view),
@@ -75,6 +81,7 @@ export class Providers implements Kind {
   constructor(parts: SharedParts) {
     this.parts = { ...parts, nextReleases: new HeadStarts(NEXT_RELEASES) };
     this.stored = new StoredFiles(providerLayout, parts.catalog);
+    this.ownStored = new OwnProviderFiles(ownProviderLayout, parts.catalog);
     this.clis = [...new Set([...Object.values(CLIS), ...listClis(parts.config.clis)])];
     this.doors = [
       { label: 'clis', urls: new RegExp(`^/(?:opentofu|${this.clis.map(({ name }) => name).join('|')})/`) },
@@ -88,17 +95,29 @@ export class Providers implements Kind {
   open(address: Program, view: View): MirroredProvider {
     const { parts } = this;
     const program = identifyProgram(address); // a list of providers may name a CLI by its address
+    const { providers } = parts.ownNamespaces;
+    const name = `${program}`;
+    if (program instanceof Provider && providers.isPublishedHere(name)) return this.openPublished(program, view);
+    const layout = providers.find(name) || providers.isPrivate(name) ? ownProviderLayout : providerLayout;
     const upstream = parts.upstreams.get(program.hostname, view.client?.token);
     const origin =
       program instanceof Cli
         ? new CliPublisher(parts.upstreamClient, upstream, program)
         : new ProviderAtRegistry(parts, upstream, program);
-    return new MirroredProvider(parts, view, providerLayout, origin, program);
+    return new MirroredProvider(parts, view, layout, origin, program);
+  }
+
+  private openPublished(provider: Provider, view: View): PublishedProvider {
+    return new PublishedProvider(this.parts, view, ownProviderLayout, new PublishedOrigin(provider), provider);
   }
 
   protocols(access: Access): Record<string, Router> {
     const { views, files, policy } = this.parts;
-    const open: OpenProvider = (res, program) => openForRequest(res, this.open(program, views.for(clientOf(res))));
+    const open: OpenProvider = (res, program) => {
+      const provider = this.open(program, views.for(clientOf(res)));
+      if (provider.isPrivate) refuseEarlierLarder(res.req.get('user-agent'), this.parts.version);
+      return openForRequest(res, provider);
+    };
     const suggest = (client: Client, missing: Provider): Promise<Provider> =>
       findSuggestion(this.parts, client, this.open(missing, views.for(client)));
     return {
@@ -114,7 +133,12 @@ export class Providers implements Kind {
 
   adminRoutes(): Route[] {
     const parts = transferPartsOf(this.parts, (program: Program, view) => this.open(program, view));
-    return [...providerTransferRoutes(parts), ...providerUploadRoutes(parts)];
+    const { ownNamespaces, views } = this.parts;
+    return [
+      ...providerTransferRoutes(parts, ownNamespaces.providers),
+      ...providerUploadRoutes(parts),
+      ...publishRoutes(this.parts, (provider) => this.openPublished(provider, views.for(OPERATOR))),
+    ];
   }
 
   /** The hash file has the `h1:` hash, so the SHA-256 comes from the release. */
@@ -127,6 +151,8 @@ export class Providers implements Kind {
   async repair(file: StoredFile, damage: Damage): Promise<void> {
     const { catalog } = this.parts;
     const { mirrored, version, build } = this.openStored(file);
+    if (damage === 'damaged' && mirrored instanceof PublishedProvider)
+      throw new LarderError('INTEGRITY', 'no registry has it, so it stays as it is', { hint: RESTORE_HINT });
     await catalog.remove(file.hashPath);
     if (damage === 'damaged') await catalog.setAside(file.path);
     await (await mirrored.findArchive(version, build)).store();
@@ -137,4 +163,13 @@ export class Providers implements Kind {
     if (!archive) throw new LarderError('INVALID_ADDRESS', `${path} is no archive of a provider`);
     return { ...archive, mirrored: this.open(archive.program, this.parts.views.forMaintenance()) };
   }
+}
+
+/** An inner mirror before 0.6 would hand a private provider to its anonymous clients. @throws FORBIDDEN */
+function refuseEarlierLarder(userAgent: string | undefined, ownVersion: string): void {
+  const [, version = ownVersion] = /^Larder\/(0\.[0-5]\.\S+)/.exec(userAgent ?? '') ?? [];
+  if (version === ownVersion) return;
+  throw new LarderError('FORBIDDEN', `Larder ${version} would not keep an own provider private`, {
+    hint: 'upgrade it',
+  });
 }

@@ -9,7 +9,8 @@ import { hasCode } from '../../errors.ts';
 import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { storing } from '../../storage/files.ts';
-import { archivePath, parseArchivePath, providerLayout, recordPath } from './layout.ts';
+import type { Layout } from '../../storage/layout.ts';
+import { archivePath, parseArchivePath, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import { type Release, releaseSchema } from './release.ts';
 
@@ -26,13 +27,14 @@ export class ProviderRecords extends FirstReleases<Release> {
     parts: RecordParts,
     store: RequestStore,
     private readonly program: Program,
+    private readonly layout: Layout,
   ) {
     const buildOf = (path: string): Build => parseArchivePath(path)?.build ?? '';
     super(parts, store, {
-      layout: providerLayout,
+      layout,
       address: `${program}`,
       schema: releaseSchema,
-      recordOf: (version) => recordPath(program, version),
+      recordOf: (version) => recordPath(program, version, layout),
       merge: (_version, first, later) => (first ? mergeRelease(first, later) : { release: later, changed: [] }),
       sha256Of: (_version, { packages }, path) => packages[buildOf(path)]?.sha256,
       computeHash: (path, sha256) => (formatOf(buildOf(path)) === ZIP ? hashStoredZip(parts, path) : `zh:${sha256}`),
@@ -45,7 +47,7 @@ export class ProviderRecords extends FirstReleases<Release> {
       const shasums = (release?.packages[build]?.checksums ?? release)?.shasums;
       return Boolean(shasums && !shasums.toLowerCase().includes(recorded));
     };
-    return { ...this.placeOf(version, archivePath({ program: this.program, version, build })), isInDoubt };
+    return { ...this.placeOf(version, archivePath({ program: this.program, version, build }, this.layout)), isInDoubt };
   }
 }
 

@@ -8,6 +8,7 @@ import type { WithFile, WithVersion } from '../../http/open.ts';
 import { beginEarly, isFromLarder, sendArtifact, sendJson } from '../../http/send.ts';
 import { describeWithheld } from '../../mirror/withheld.ts';
 import { toBinarySignature } from '../../upstream/signature.ts';
+import { PRIVATE_MARK } from '../modules/chain.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';
 import type { Checksums } from './release.ts';
@@ -36,7 +37,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
       .map(({ version, protocols, platforms }) => ({ version, protocols, platforms: platforms.map(split) }));
     const leftOut = lacking.map((version) => ({ version, refusal: new LarderError('NOT_FOUND', NO_CHECKSUMS) }));
     const warnings = [...new Set([...offer.value.warnings, ...describeWithheld(leftOut)])];
-    sendJson(req, res, { versions, warnings }, offer.stale);
+    sendJson(req, res, { versions, warnings, ...(provider.isPrivate && PRIVATE_MARK) }, offer.stale);
   });
 
   router.get<ProviderParams & WithVersion & { os: string; arch: string }>(

@@ -11,6 +11,7 @@ import { anyCase, listOf } from '../../upstream/json.ts';
 import { verifySignature } from '../../upstream/signature.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
 import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
+import { saysPrivate } from '../modules/chain.ts';
 import type { Checksums, Release } from './release.ts';
 
 /**
@@ -37,7 +38,7 @@ export class ProviderRegistry {
         const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
         return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
       });
-      return { versions, warnings: parsed.data.warnings };
+      return { versions, warnings: parsed.data.warnings, ...(saysPrivate(json) && { isPrivate: true }) };
     });
   }
 
@@ -255,7 +256,7 @@ function listedIn(shasums: string): ReadonlyMap<string, string> | undefined {
 }
 
 /** Each platform may cost a request. Go builds for fewer than 50. */
-const MAX_PLATFORMS = 100;
+export const MAX_PLATFORMS = 100;
 
 /** @throws UPSTREAM_INVALID */
 function checkPlatforms(name: string, platforms: readonly string[]): void {

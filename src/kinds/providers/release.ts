@@ -40,6 +40,20 @@ export const releaseSchema = z.object({
 export type Release = z.infer<typeof releaseSchema>;
 
 /**
+ * A release as it is exported. That of a private provider lacks the other fields, so that releases before 0.6 refuse to
+ * import it: they would serve it to anonymous clients.
+ */
+export const exportedReleaseSchema = z.union([
+  z.object({ packages: releaseSchema.shape.packages, private: releaseSchema }),
+  releaseSchema,
+]);
+export type ExportedRelease = z.infer<typeof exportedReleaseSchema>;
+
+export function unwrapRelease(exported: ExportedRelease): Release {
+  return 'private' in exported ? exported.private : exported;
+}
+
+/**
  * Orders the hashes of an archive for `VERSION.json`. Terraform stops at the first hash that matches, and checking an
  * `h1:` inflates the whole archive, which takes seconds for a large provider.
  */

@@ -3,34 +3,46 @@ import * as z from 'zod';
 import type { Archive, Program } from '../../address/archive.ts';
 import { formatOf } from '../../address/format.ts';
 import { parseVersion } from '../../address/version.ts';
-import { ignoreNotFound } from '../../errors.ts';
+import { ignoreNotFound, LarderError } from '../../errors.ts';
 import type { Route } from '../../http/route.ts';
 import { route } from '../../http/route.ts';
 import type { TransferParts } from '../../http/transfer.ts';
 import { fileRoutes, ifStored, recordRoutes, sendStored } from '../../http/transfer.ts';
+import type { ProviderNamespaces } from '../../policy/provider-namespaces.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import { archiveIn, programIn } from './params.ts';
-import { releaseSchema } from './release.ts';
+import { exportedReleaseSchema, unwrapRelease } from './release.ts';
 
 const PROVIDER = '/files/providers/:hostname/:namespace/:type';
 
 export type ProviderTransferParts = TransferParts<Program, MirroredProvider>;
 
 /** The routes for `export` and `import`. */
-export function providerTransferRoutes(parts: ProviderTransferParts): Route[] {
+export function providerTransferRoutes(parts: ProviderTransferParts, namespaces: ProviderNamespaces): Route[] {
   const { open, openSealed } = parts;
   return [
     ...recordRoutes({
       path: `${PROVIDER}/:version.release.json`,
       noun: 'the release of a provider',
-      schema: releaseSchema,
+      schema: exportedReleaseSchema,
       export: async (params) => {
         const [provider, version] = [programIn(params), parseVersion(params.version)];
         const stored = await ifStored(openSealed(provider).release(version)).catch(ignoreNotFound);
-        return (stored ?? (await open(provider).release(version))).value;
+        const { value } = stored ?? (await open(provider).release(version));
+        return namespaces.isPrivate(`${provider}`) ? { packages: value.packages, private: value } : value;
       },
-      import: (params, release) => open(programIn(params)).importRelease(parseVersion(params.version), release),
+      import: async (params, exported) => {
+        const provider = programIn(params);
+        if ('private' in exported && !open(provider).isPrivate) {
+          const own = namespaces.find(`${provider}`);
+          const message = `${provider} is private, and this mirror would not keep it private`;
+          const hint = `remove anonymous: read from ${own?.name} in providers.namespaces`;
+          if (own) throw new LarderError('INVALID_REQUEST', message, { hint });
+          await namespaces.notePrivate([`${provider}`]);
+        }
+        await open(provider).importRelease(parseVersion(params.version), unwrapRelease(exported));
+      },
     }),
     route({
       method: 'get',
@@ -63,6 +75,7 @@ export async function sendArchive(
   archive: Archive,
 ): Promise<void> {
   const { program, version, build } = archive;
-  const found = await ifStored(openSealed(program).findArchive(version, build));
-  await sendStored(files, res, archivePath(archive), found, formatOf(build).mediaType);
+  const mirrored = openSealed(program);
+  const found = await ifStored(mirrored.findArchive(version, build));
+  await sendStored(files, res, archivePath(archive, mirrored.layout), found, formatOf(build).mediaType);
 }

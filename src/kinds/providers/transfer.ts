@@ -18,8 +18,8 @@ import { moduleLayout } from '../modules/layout.ts';
 import { repositoryLayout } from '../repositories/layout.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
-import type { Release } from './release.ts';
-import { releaseSchema, zipHashFirst } from './release.ts';
+import type { ExportedRelease, Release } from './release.ts';
+import { exportedReleaseSchema, unwrapRelease, zipHashFirst } from './release.ts';
 import { lacksChecksums, NO_CHECKSUMS, NO_CHECKSUMS_HINT } from './signed-checksums.ts';
 
 /** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */
@@ -96,7 +96,7 @@ async function exportVersion(
 ): Promise<TransferState> {
   const program = parseProgram(address);
   const record = exportedPath(recordPath(program, version));
-  const release = await writer.server.json<Release>(`${ROUTES}/${record}`);
+  const release = await writer.server.json<ExportedRelease>(`${ROUTES}/${record}`);
   const isCarried = (build: Build): boolean =>
     writer.isCarried(pathOf({ program, version, build }), release.packages[build]?.sha256 ?? '');
   if (platforms.every(isCarried)) return 'present';
@@ -116,7 +116,7 @@ async function exportVersion(
 async function writeMirrorFiles(
   program: Program,
   version: Version,
-  { packages }: Release,
+  { packages }: Pick<Release, 'packages'>,
   writer: ExportWriter,
 ): Promise<void> {
   const directory = join(writer.root, `${program}`);
@@ -150,7 +150,8 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
   if (importer.isDryRun) return state;
   const { program, version } = archive;
   const record = `${ROUTES}/${program}/${recordName(version)}`;
-  const mirrorLacksChecksums = async () => lacksChecksums(program, await server.json<Release>(record));
+  const mirrorLacksChecksums = async () =>
+    lacksChecksums(program, unwrapRelease(await server.json<ExportedRelease>(record)));
   if (release && (state === 'stored' || (await mirrorLacksChecksums()))) await server.json(record, 'PUT', release);
   const uploadUnverified = (error: LarderError): Promise<void> => {
     if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
@@ -158,17 +159,17 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
     return importer.upload(path, `/admin/archives/${pathOf(archive)}?sha256=${sha256}`);
   };
   if (state === 'stored') await importer.upload(path, target).catch(uploadUnverified);
-  if ((!release || lacksChecksums(program, release)) && (await mirrorLacksChecksums()))
+  if ((!release || lacksChecksums(program, unwrapRelease(release))) && (await mirrorLacksChecksums()))
     importer.notes.add(`${program} ${version}: ${NO_CHECKSUMS}; ${NO_CHECKSUMS_HINT}`);
   return state;
 }
 
 /** Returns undefined when the directory has no release, as after `providers mirror`. @throws NOT_FOUND, INTEGRITY */
-async function findRelease(reader: ExportReader, path: string, archive: Archive): Promise<Release | undefined> {
+async function findRelease(reader: ExportReader, path: string, archive: Archive): Promise<ExportedRelease | undefined> {
   const record = `${posix.dirname(path)}/${recordName(archive.version)}`;
   const bytes = await reader.read(record);
   if (!bytes) return readOldRelease((name) => reader.read(name), path, archive, reader.manifest.files[path]);
-  return parseDisposable(releaseSchema, bytes.toString()) ?? refuseRecord(record);
+  return parseDisposable(exportedReleaseSchema, bytes.toString()) ?? refuseRecord(record);
 }
 
 async function refuseUnpacked(): Promise<never> {

@@ -1,0 +1,97 @@
+import { Provider } from '../address/address.ts';
+import { LarderError } from '../errors.ts';
+import type { Config } from '../settings/schema.ts';
+import type { State } from '../storage/state.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
+import { extendHistory, type NamespaceHistory } from './namespace-history.ts';
+
+/** Marks the entries of the history that are about providers. They fit no module, also not for earlier releases. */
+const IN_HISTORY = 'providers of ';
+
+/** A namespace of `providers.namespaces`. */
+interface ProviderNamespace {
+  /** The hostname in the addresses of its providers. */
+  readonly hostname: string;
+  readonly namespace: string;
+  /** `HOSTNAME/NAMESPACE`. */
+  readonly name: string;
+  readonly isPrivate: boolean;
+  /** False for a namespace that comes from another Larder. */
+  readonly isPublishedHere: boolean;
+}
+
+/** Tells which providers are the company's own, and which of those need a token. An address may end after its namespace. */
+export class ProviderNamespaces {
+  readonly all: readonly ProviderNamespace[];
+
+  /** @param state left out by callers that only ask about the settings */
+  constructor(
+    { providers, modules }: Pick<Config, 'providers' | 'modules'>,
+    private readonly state?: State<NamespaceHistory>,
+  ) {
+    this.all = Object.entries(providers.namespaces).map(([key, { registry, anonymous }]) => {
+      const [namespace = '', hostname = registry ?? modules.hostname ?? ''] = key.split('/').reverse();
+      const name = `${hostname}/${namespace}`;
+      return { hostname, namespace, name, isPrivate: anonymous === 'none', isPublishedHere: !registry };
+    });
+  }
+
+  find(address: string): ProviderNamespace | undefined {
+    const [hostname, namespace] = address.toLowerCase().split('/', 2);
+    return this.all.find((own) => own.hostname === hostname && own.namespace === namespace);
+  }
+
+  /** Whether `larder publish` adds the versions of an address, so that no registry is asked. */
+  isPublishedHere(address: string): boolean {
+    return this.find(address)?.isPublishedHere ?? false;
+  }
+
+  /** A namespace that the settings leave out is private if it ever was, here or at the Larder that it comes from. */
+  isPrivate(address: string): boolean {
+    return this.find(address)?.isPrivate ?? this.state?.value.private.includes(entryOf(address)) ?? false;
+  }
+
+  /** Lists the private namespaces of a hostname, as `HOSTNAME/NAMESPACE`. */
+  listPrivate(hostname: string): string[] {
+    const noted = this.state?.value.private.filter((entry) => entry.startsWith(IN_HISTORY)) ?? [];
+    const names = [...this.all.map(({ name }) => name), ...noted.map((entry) => entry.slice(IN_HISTORY.length))];
+    return names.filter((name) => name.startsWith(`${hostname}/`) && this.isPrivate(name));
+  }
+
+  /** Returns the own namespace that an address at a public registry probably means, because its `source` lacks a hostname. */
+  findMeant(address: string): ProviderNamespace | undefined {
+    const [hostname, namespace] = address.toLowerCase().split('/', 2);
+    if (!isPublicRegistry(hostname) || this.find(address)) return undefined;
+    return this.all.find((own) => own.namespace === namespace);
+  }
+
+  /** Returns why a public registry is not asked: it would learn the name, and could serve a stranger's provider under it. */
+  refusalAtPublicRegistry(address: string): LarderError | undefined {
+    const own = this.findMeant(address);
+    if (!own) return undefined;
+    const [hostname, ...path] = address.split('/');
+    const message = `${own.namespace} is an own namespace, so ${hostname} is not asked`;
+    return new LarderError('NOT_ALLOWED', `${message}; write ${[own.hostname, ...path].join('/')}`);
+  }
+
+  /** Reads a provider whose namespace may lack the hostname. @throws INVALID_ADDRESS unless it is published here */
+  parsePublished(name: string, type: string): Provider {
+    const published = this.all.filter(({ isPublishedHere }) => isPublishedHere);
+    const [own, other] = published.filter((each) => [each.namespace, each.name].includes(name.toLowerCase()));
+    if (own && !other) return Provider.parse(own.hostname, own.namespace, type);
+    if (other) throw new LarderError('INVALID_ADDRESS', `several hostnames have ${name}; write HOSTNAME/${name}`);
+    const hint = 'an operator can add it to providers.namespaces, without registry';
+    throw new LarderError('INVALID_ADDRESS', `${name} is no namespace that this mirror publishes`, { hint });
+  }
+
+  /** Notes that namespaces are private, so that they stay so whatever the settings leave out later. @throws STORAGE */
+  async notePrivate(addresses: readonly string[]): Promise<void> {
+    const more = { names: [], private: addresses.map(entryOf) };
+    if (!this.state || extendHistory(this.state.value, more) === this.state.value) return;
+    await this.state.update((history) => extendHistory(history, more));
+  }
+}
+
+function entryOf(address: string): string {
+  return IN_HISTORY + address.toLowerCase().split('/', 2).join('/');
+}
