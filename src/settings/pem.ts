@@ -8,6 +8,7 @@ const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\w+/=\s\\]+)-----END \1-----/g;
  * spaces for them, or encode the whole text in base64. Returns any other text as it is.
  */
 export function toPem(text: string): string {
+  if (/^-----BEGIN .+-----\r?\n\w/m.test(text) && /^-----END .+-----\r?$/m.test(text)) return text;
   const decoded = text.includes('-----') ? text : Buffer.from(text, 'base64').toString();
   const blocks = Array.from(decoded.matchAll(BLOCK), ([, label, body = '']) => {
     const lines = body.replace(/\\+[nr]|\s/g, '').replace(/.{1,64}/g, '$&\n');
