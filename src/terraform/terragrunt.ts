@@ -179,7 +179,7 @@ async function generate(
   if (file.text.includes(UNKNOWN))
     await parser.parseFile(file).catch((error) => {
       const upToError = file.text.split('\n', lineOf(error)).join('\n');
-      throw explainUnknown(upToError.includes(UNKNOWN) ? upToError : file.text);
+      if (upToError.includes(UNKNOWN)) throw explainUnknown(upToError);
     });
   unit.generated.push({ name, file, overwrites: (await knownText(scope.value(block['if_exists'] ?? ''))) !== 'skip' });
 }

@@ -226,6 +226,12 @@ test.for<[promise: string, Texts, missing: string[], problem?: string]>([
     [],
     'live/a/p.tftpl is not among the files',
   ],
+  [
+    'a syntax error before an unknown part is named as one',
+    { [UNIT]: generate('v', 'a b\nc = #{uuid()}') },
+    [],
+    'terragrunt.hcl/v.tf: ',
+  ],
   ['so are computed generate blocks', { [UNIT]: 'generate = local.common.generate' }, [], 'generate: an expression'],
   ['so is an include that was not sent', { [UNIT]: INCLUDE }, [], 'root.hcl is not among the files'],
   [
