@@ -35,7 +35,8 @@ export function renovatePreset({ url, registries, ownHostname }: Connection, cli
     const registry = `${url}/registry/${hostname}`;
     const isNotLedHere = `$not($contains($string(registryUrls), ${JSON.stringify(`"${url}/`)}))`;
     const belongs = `${isNotLedHere} and ${registryOfDependency(cli)} = ${JSON.stringify(hostname)}`;
-    const lookups = KINDS.map((kind) => ({
+    const kinds = hostname === ownHostname ? ['module'] : KINDS;
+    const lookups = kinds.map((kind) => ({
       matchDatasources: [`terraform-${kind}`],
       matchJsonata: [`$not($exists(newVersion)) and ${belongs}`],
       overrideDatasource: `custom.larder-${kind}`,
@@ -43,7 +44,7 @@ export function renovatePreset({ url, registries, ownHostname }: Connection, cli
     }));
     // Renovate takes a hostname with a port for a part of the name, and would not find that name in the lock file.
     const rename = hostname.includes(':') && { overridePackageName: "{{replace '^[^/]+/' '' packageName}}" };
-    const matchDatasources = KINDS.map((kind) => `terraform-${kind}`);
+    const matchDatasources = kinds.map((kind) => `terraform-${kind}`);
     const updates = { matchDatasources, matchJsonata: [belongs], registryUrls: [registry], ...rename };
     return [...lookups, updates];
   });

@@ -43,7 +43,7 @@ function Find-Token {
   if (-not $found -and $TakesToken -and $Job -and $env:LARDER_ID_TOKEN) {
     $answer = Invoke-Mirror "$Url/setup/token" (Assert-Token $env:LARDER_ID_TOKEN LARDER_ID_TOKEN) @('--data', 'none')
     $refusal = "the mirror refuses the job's OIDC token: $($answer.Reason)"
-    # A job that uses no private modules needs no token.
+    # A job that uses no private providers or modules needs no token.
     if ($answer.Status -eq 401 -and -not $NeedsToken) { Write-Line "warning: $refusal" } elseif ($answer.Status -ne 200) { throw $refusal }
     $found = $answer.Json.token
   }
@@ -53,12 +53,12 @@ function Find-Token {
     if (401, 403 -contains $answer.Status) { Write-Line "The token of the last set-up is no longer valid: $($answer.Reason)"; $found = '' }
   }
   if (-not $found -and $TakesToken -and -not $Job -and -not [Console]::IsInputRedirected) {
-    $otherwise = if (-not $NeedsToken) { ' (or nothing, if you use no private modules)' } elseif ($HasLogin) { ' (or nothing, to sign in with the CLI)' }
+    $otherwise = if (-not $NeedsToken) { ' (or nothing, if you use no private providers or modules)' } elseif ($HasLogin) { ' (or nothing, to sign in with the CLI)' }
     $typed = Read-Host -AsSecureString "Your token for $Url$otherwise"
     $found = Assert-Token (New-Object Net.NetworkCredential '', $typed).Password 'what you typed'
   }
   if (-not $found -and $TakesToken -and -not $NeedsToken) {
-    Write-Line "note: without a token, the company's private modules cannot be installed. Run the set-up with LARDER_TOKEN for them."
+    Write-Line "note: without a token, the company's private providers and modules cannot be installed. Run the set-up with LARDER_TOKEN for them."
   }
   if (-not $found) { return '' }
 

@@ -12,7 +12,7 @@ find_token() {
   if [ -z "$token" ] && [ -z "$is_job" ]; then reuse_token; fi
   if [ -z "$token" ] && [ -n "$TAKES_TOKEN" ] && [ -z "$is_job" ]; then prompt_for_token; fi
   if [ -z "$token$NEEDS_TOKEN" ] && [ -n "$TAKES_TOKEN" ]; then
-    say "note: without a token, the company's private modules cannot be installed. Run the set-up with LARDER_TOKEN for them."
+    say "note: without a token, the company's private providers and modules cannot be installed. Run the set-up with LARDER_TOKEN for them."
   fi
   [ -n "$token" ] || return 0
 
@@ -38,7 +38,7 @@ reuse_token() {
 prompt_for_token() {
   [ -t 2 ] && terminal=$(stty -g 2>/dev/null </dev/tty) || return 0
   otherwise=${HAS_LOGIN:+ (or nothing, to sign in with the CLI)}
-  [ -n "$NEEDS_TOKEN" ] || otherwise=' (or nothing, if you use no private modules)'
+  [ -n "$NEEDS_TOKEN" ] || otherwise=' (or nothing, if you use no private providers or modules)'
   printf 'Your token for %s%s: ' "$URL" "$otherwise" >&2
   stty -echo </dev/tty
   read -r token </dev/tty || :
@@ -63,7 +63,7 @@ exchange_id_token() {
   [ -n "$token" ] || return 0
   validate_token 'the OIDC token'
   ask /setup/token --data ''
-  # GitLab's template always sends an OIDC token, and a job that uses no private modules needs none.
+  # GitLab's template always sends an OIDC token, and a job that uses no private providers or modules needs none.
   if [ "$status" = 401 ] && [ -z "$NEEDS_TOKEN" ]; then
     say "warning: the mirror refuses the job's OIDC token: $(reason)"
     token=

@@ -387,7 +387,9 @@ testWith('pwsh', 'curl').for(['sh', 'ps1'])(
     const idToken = await issuer.sign({ aud: url, repository: 'acme/net' });
     expect(await setUp(idToken)).toContain(`credentials "127.0.0.1:${port}" {\n  token = "larder_job`);
     const refused = await setUp(await createIdToken(url, 'stranger/net'));
-    expect(refused).toMatch(/warning: the mirror refuses the job's OIDC token.*private modules cannot be installed/s);
+    expect(refused).toMatch(
+      /warning: the mirror refuses the job's OIDC token.*private providers and modules cannot be installed/s,
+    );
     expect(refused).not.toContain('credentials');
   },
 );
