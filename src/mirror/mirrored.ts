@@ -376,7 +376,7 @@ export abstract class Mirrored<
     return reading.catch((error) => this.store.rethrow(error));
   }
 
-  private get listKey(): string {
+  protected get listKey(): string {
     return `versions ${this.directory}`;
   }
 

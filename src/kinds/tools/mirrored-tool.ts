@@ -42,6 +42,8 @@ export interface ToolFile extends Download {
 export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   protected readonly listsBlocked = false;
   private readonly records = new ReleaseRecords(this.parts, this.store, this.address);
+  /** Set when this object has read only the first page of GitHub's releases, and there are more. */
+  private hasMorePages = false;
 
   get isPrivate(): boolean {
     return this.origin.isPrivate;
@@ -51,7 +53,9 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   override async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
     const answer = await super.versions(suffices);
     const withdrawn = await this.listWithdrawn(answer.value.withdrawn);
-    const isOffered = ({ version }: ListedVersion): boolean => !withdrawn.includes(version);
+    // A stored release from a later page must not pass for the newest of its line.
+    const hidden = this.hasMorePages ? [...withdrawn, ...answer.value.unlisted] : withdrawn;
+    const isOffered = ({ version }: ListedVersion): boolean => !hidden.includes(version);
     const versions = answer.value.versions.filter(isOffered);
     if (versions.length === 0 && answer.value.versions.length > 0) {
       refuseIfSealed(this.view, `release of ${this.address} that is not withdrawn`);
@@ -78,7 +82,41 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
    * @param platform that it has to have a program for
    * @throws NOT_FOUND
    */
-  async findLatest(prefix?: string, platform?: Platform): Promise<ListedRelease> {
+  findLatest(prefix?: string, platform?: Platform): Promise<ListedRelease> {
+    return this.tryFirstPage((tool) => tool.selectLatest(prefix, platform));
+  }
+
+  /**
+   * Puts a question to the first page of GitHub's releases, which has the newest ones. Reads all pages only if it fails
+   * there, or if they are cached anyway: keeping them fresh takes one request.
+   */
+  async tryFirstPage<T>(question: (tool: MirroredTool) => Promise<T>): Promise<T> {
+    const first = await this.openFirstPage();
+    if (!first) return question(this);
+    try {
+      const result = await question(first);
+      this.countUses ??= first.countUses;
+      this.validity.while(
+        () => first.validity.holds(),
+        () => first.validity.renew(),
+      );
+      return result;
+    } catch (error) {
+      if (!first.hasMorePages) throw error;
+      return question(this);
+    }
+  }
+
+  /** Returns this tool with a list that ends after the first page, unless the full list is cached. */
+  private async openFirstPage(): Promise<MirroredTool | undefined> {
+    const origin = this.origin.forFirstPage();
+    if (!origin || this.view.isSealed() || (await this.view.metadata.findCached(this.listKey))) return undefined;
+    const first = new MirroredTool(this.parts, this.view, toolLayout, origin, this.address);
+    first.startedAt = this.startedAt;
+    return first;
+  }
+
+  private async selectLatest(prefix?: string, platform?: Platform): Promise<ListedRelease> {
     const { value, stale } = await this.listReleases();
     const found = value.find(
       (release) =>
@@ -229,9 +267,27 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     await this.records.import(version, release);
   }
 
+  override async findListedAt(): Promise<number> {
+    return (await this.openFirstPage())?.findListedAt() ?? super.findListedAt();
+  }
+
   /** Waits until the list is nearly too old. Without a token it is fresh for longer than the refresher assumes. */
   override async refreshList(): Promise<void> {
-    if (Math.abs(Date.now() - (await this.findListedAt())) >= this.parts.refreshAfterMs) await super.refreshList();
+    if (Math.abs(Date.now() - (await this.findListedAt())) < this.parts.refreshAfterMs) return;
+    await ((await this.openFirstPage())?.refreshList() ?? super.refreshList());
+  }
+
+  protected override get listKey(): string {
+    return this.origin.isFirstPageOnly ? this.firstPageKey : super.listKey;
+  }
+
+  /** The first page has a key of its own, because replicas of 0.5 would take it for the full list. */
+  private get firstPageKey(): string {
+    return `newest ${this.directory}`;
+  }
+
+  protected override async find(version: Version): Promise<ListedVersion> {
+    return this.tryFirstPage((tool) => (tool === this ? super.find(version) : tool.find(version)));
   }
 
   protected override get dateSource(): DateSource {
@@ -253,7 +309,11 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
 
   protected override async readList(suffices?: (versions: Version[]) => boolean): Promise<Answer<VersionList>> {
     const answer = await super.readList(suffices);
-    await this.applyMoves((answer.value as ReleaseList).movedTo);
+    const { movedTo, hasMorePages = false } = answer.value as ReleaseList;
+    this.hasMorePages = hasMorePages;
+    // The only page of a repository is also its full list.
+    if (this.origin.isFirstPageOnly && !hasMorePages && !answer.stale) this.view.metadata.put(super.listKey, answer);
+    await this.applyMoves(movedTo);
     return answer;
   }
 
@@ -361,7 +421,9 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     refuseIfSealed(this.view, `${this.address} ${version}`);
     const checks = this.parts.tools.checksOf(`${this.address}`, version);
     const recorded = await this.store.withoutOutage(this.records.read(version));
-    const guess = recorded?.tag ?? `v${version}`;
+    const firstPage = await this.view.metadata.findCached<ReleaseList>(this.firstPageKey);
+    const listedTag = firstPage?.versions.find((listed) => listed.version === version)?.published;
+    const guess = recorded?.tag ?? listedTag ?? `v${version}`;
     const markWithdrawn = () => this.store.withoutOutage(noteWithdrawn(this.parts.catalog, this.directory, [version]));
     const release = await this.ask((origin) => origin.release(guess, checks)).catch(async (error) => {
       if (!hasCode(error, 'NOT_FOUND')) throw error;

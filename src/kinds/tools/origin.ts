@@ -29,7 +29,14 @@ export class ToolAtGitHub implements Origin {
     private readonly tool: Tool,
     readonly isPrivate: boolean,
     private readonly timing = TIMING,
+    readonly isFirstPageOnly = false,
   ) {}
+
+  /** Returns an origin whose list ends after the first page. There is none for a Larder, whose pages cost nothing. */
+  forFirstPage(): ToolAtGitHub | undefined {
+    if (this.github.isLarder || this.isFirstPageOnly) return undefined;
+    return new ToolAtGitHub(this.github, this.tool, this.isPrivate, this.timing, true);
+  }
 
   get upstream(): Upstream {
     return this.github.api;
@@ -48,11 +55,10 @@ export class ToolAtGitHub implements Origin {
   }
 
   async versions(earlier: VersionList | undefined): Promise<ReleaseList> {
-    const { github, tool, timing } = this;
+    const { github, tool, timing, isFirstPageOnly } = this;
+    const options = { patienceMs: 2 * timing.slowMs, isFirstPageOnly };
     return this.followMoves(() =>
-      fetchReleases(github, tool, earlier as ReleaseList | undefined, 2 * timing.slowMs).catch((error) =>
-        this.rethrow(error),
-      ),
+      fetchReleases(github, tool, earlier as ReleaseList | undefined, options).catch((error) => this.rethrow(error)),
     );
   }
 
@@ -62,14 +68,15 @@ export class ToolAtGitHub implements Origin {
    * @param list undefined when there is no such repository
    */
   async selectWithdrawn(unlisted: readonly ListedVersion[], list: ReleaseList | undefined): Promise<Version[]> {
-    if (this.github.isLarder) {
-      const verdicts = await Promise.all(unlisted.map(({ published }) => this.isWithdrawnAtLarder(published)));
-      return unlisted.filter((_, index) => verdicts[index]).map(({ version }) => version);
-    }
+    const { isLarder } = this.github;
     // GitHub answers alike for a deleted repository, and for a private one that the token can no longer read.
-    if (!list && this.isPrivate) return [];
-    const oldest = list?.isCut ? list.versions.at(-1)?.version : undefined;
-    return unlisted.map(({ version }) => version).filter((version) => !oldest || compareVersions(version, oldest) > 0);
+    if (!list && this.isPrivate && !isLarder) return [];
+    const oldest = list?.isCut && !isLarder ? list.versions.at(-1)?.version : undefined;
+    const missing = unlisted.filter(({ version }) => !oldest || compareVersions(version, oldest) > 0);
+    // A release may be on a later page. Another Larder also leaves one out for its own rules, its seal or an outage.
+    const isCertain = !isLarder && !list?.hasMorePages;
+    const verdicts = await Promise.all(missing.map(({ published }) => isCertain || this.isWithdrawn(published)));
+    return missing.filter((_, index) => verdicts[index]).map(({ version }) => version);
   }
 
   /**
@@ -109,8 +116,8 @@ export class ToolAtGitHub implements Origin {
     throw github.client.invalid(this.upstream, `${url.host} did not answer with the release ${tag} of ${tool.path}`);
   }
 
-  /** Another Larder also leaves a release out of its list for its own rules, its seal or an outage, so it is asked why. */
-  private isWithdrawnAtLarder(tag: string): Promise<boolean> {
+  /** Asks about one release that a list lacks. */
+  private isWithdrawn(tag: string): Promise<boolean> {
     return this.readTagged(tag).then(
       ({ isWithdrawn }) => isWithdrawn === true,
       (error) => hasCode(error, 'NOT_FOUND'),

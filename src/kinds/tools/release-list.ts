@@ -1,8 +1,8 @@
 /** Reads the releases of a repository. @see https://docs.github.com/en/rest/releases/releases */
 import * as z from 'zod';
 import type { Tool } from '../../address/tool.ts';
-import { within } from '../../async.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { unlessLate } from '../../async.ts';
+import { hasCode } from '../../errors.ts';
 import { listOf } from '../../upstream/json.ts';
 import { conditionsFor, type VersionList, validatorOf } from '../../upstream/version-list.ts';
 import { FILE_NAME, platformOf } from './file-names.ts';
@@ -26,8 +26,12 @@ export interface ReleaseList extends VersionList {
   readonly pageSize?: number;
   /** Whether there may be older releases than GitHub lists. */
   readonly isCut?: boolean;
+  /** Set if only the first page was asked for, and GitHub has more. */
+  readonly hasMorePages?: true;
   readonly movedTo?: readonly string[];
 }
+
+type FirstPage = Awaited<ReturnType<GitHub['call']>> & { readonly pageSize: number };
 
 const time = z.iso.datetime({ offset: true }).transform(Date.parse);
 const asset = z.object({
@@ -65,26 +69,37 @@ export function parseRelease(tool: Tool, json: unknown, isPrivate: boolean): Rel
 
 /**
  * Lists the releases that have a version and files. Usually that takes one conditional request.
- * @param patienceMs how long the first large page may take before smaller ones are asked for
+ * @param patienceMs how long the first large page may take before a smaller one is asked for too
  */
 export async function fetchReleases(
   github: GitHub,
   tool: Tool,
   earlier: ReleaseList | undefined,
-  patienceMs: number,
+  { patienceMs, isFirstPageOnly }: { patienceMs: number; isFirstPageOnly: boolean },
 ): Promise<ReleaseList> {
-  // The pages of another Larder cost nothing, and its rules may change any of them.
-  if (github.isLarder) return readPages(github, tool, LARGE_PAGE, undefined);
   const isRecent = earlier?.pageSize && Math.abs(Date.now() - (earlier.completeAt ?? 0)) < READ_ALL_EVERY_MS;
-  const known = isRecent ? earlier : undefined;
+  // The pages of another Larder cost nothing, and its rules may change any of them.
+  const known = isRecent && !github.isLarder ? earlier : undefined;
+  const ask = async (pageSize: number): Promise<FirstPage> => {
+    const url = pageUrl(github, tool, pageSize, 1);
+    return { ...(await github.call(url, conditionsFor(url, known))), pageSize };
+  };
+  const read = (first: FirstPage) => readPages(github, tool, first, known, isFirstPageOnly);
+  if (github.isLarder) return read(await ask(LARGE_PAGE));
+  if (known?.pageSize === SMALL_PAGE) return read(await ask(SMALL_PAGE));
+
+  const large = ask(LARGE_PAGE);
+  let small: Promise<FirstPage> | undefined;
   try {
     // Small pages take four times as many requests, so without a token they wait until a large one has failed.
-    if (known?.pageSize !== SMALL_PAGE)
-      return await readPages(github, tool, LARGE_PAGE, known, github.isRationed ? undefined : patienceMs);
+    const prompt = await (github.isRationed ? large : unlessLate(patienceMs, large));
+    if (prompt) return await read(prompt);
+    small = ask(SMALL_PAGE);
+    return await read(await Promise.any([large, small]).catch(() => large));
   } catch (error) {
     if (!isTooSlow(error)) throw error;
   }
-  return readPages(github, tool, SMALL_PAGE, known);
+  return read(await (small ?? ask(SMALL_PAGE)));
 }
 
 /** GitHub ends a request after ten seconds with 502 or 504. */
@@ -97,14 +112,12 @@ function isTooSlow(error: unknown): boolean {
 async function readPages(
   github: GitHub,
   tool: Tool,
-  pageSize: number,
+  first: FirstPage,
   known: ReleaseList | undefined,
-  patienceMs?: number,
+  isFirstPageOnly: boolean,
 ): Promise<ReleaseList> {
-  const urlOf = (page: number) =>
-    new URL(`${github.apiUrl}/repos/${tool.path}/releases?per_page=${pageSize}&page=${page}`);
-  const asking = github.call(urlOf(1), conditionsFor(urlOf(1), known));
-  const first = await (patienceMs === undefined ? asking : within(patienceMs, asking, pageIsLate));
+  const { pageSize } = first;
+  const urlOf = (page: number): URL => pageUrl(github, tool, pageSize, page);
   if (known && first.statusCode === NOT_MODIFIED) return known;
 
   const firstPage = parsePage(github, tool, first.text);
@@ -114,6 +127,8 @@ async function readPages(
   const [, last = '1'] = /[?&]page=(\d{1,9})[^>]{0,1000}>; *rel="last"/.exec(`${first.headers['link']}`) ?? [];
   const maxPages = ((github.isLarder ? 2 : 1) * MAX_RELEASES) / pageSize;
   const pages = Math.min(Number(last), maxPages);
+  const whole = { ...facts, warnings: [], completeAt: Date.now() };
+  if (isFirstPageOnly && pages > 1) return { ...whole, versions: distinct(newest), isCut: true, hasMorePages: true };
   const overlap = known?.versions.findIndex(({ published }) => published === newest.at(-1)?.published) ?? -1;
   if (known && pages > 1 && overlap >= 0)
     return { ...known, ...facts, versions: distinct([...newest, ...known.versions.slice(overlap)]) };
@@ -122,12 +137,11 @@ async function readPages(
     selectListed(tool, parsePage(github, tool, (await github.call(urlOf(index + 2))).text)),
   );
   const versions = distinct([...newest, ...(await Promise.all(others)).flat()]);
-  return { ...facts, versions, warnings: [], completeAt: Date.now(), isCut: pages === maxPages };
+  return { ...whole, versions, isCut: pages === maxPages };
 }
 
-function pageIsLate(): LarderError {
-  const connection = { reason: 'timeout', isTimeout: true, isAtProxy: false };
-  return new LarderError('UPSTREAM_UNREACHABLE', 'a page of releases takes too long', { connection });
+function pageUrl(github: GitHub, tool: Tool, pageSize: number, page: number): URL {
+  return new URL(`${github.apiUrl}/repos/${tool.path}/releases?per_page=${pageSize}&page=${page}`);
 }
 
 /** The URLs in a release have the name that its repository has now, whichever name was asked for. */

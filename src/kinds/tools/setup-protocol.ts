@@ -16,6 +16,7 @@ import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
 import { decodeText } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
+import { MirroredTool } from './mirrored-tool.ts';
 import { explainHiddenOwner, findCliOrTool } from './programs.ts';
 
 const MAX_ENTRIES = 200;
@@ -126,7 +127,6 @@ async function chooseVersion(
 ): Promise<Version> {
   const exact = constraints.replace(/^=\s*/, '');
   if (isVersion(exact)) return exact;
-  const { value, stale } = await open(program).offer();
   const pick = (listed: readonly Pick<ListedVersion, 'version' | 'isPrerelease'>[]): Version | undefined => {
     if (selection)
       return select(
@@ -137,9 +137,15 @@ async function chooseVersion(
     const versions = listed.filter(({ isPrerelease }) => !isPrerelease).map(({ version }) => version);
     return program instanceof Cli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
   };
-  const chosen = pick(value.versions);
-  if (chosen !== undefined) return chosen;
-  const withheld = pick(value.withheld);
-  const refusal = value.withheld.find(({ version }) => version === withheld)?.refusal;
-  throw refusal ?? stale ?? new LarderError('NOT_FOUND', 'the mirror offers no such version');
+  const choose = async (mirrored: ReturnType<OpenProgram>): Promise<Version> => {
+    const { value, stale } = await mirrored.offer();
+    const chosen = pick(value.versions);
+    if (chosen !== undefined) return chosen;
+    const withheld = pick(value.withheld);
+    const refusal = value.withheld.find(({ version }) => version === withheld)?.refusal;
+    throw refusal ?? stale ?? new LarderError('NOT_FOUND', 'the mirror offers no such version');
+  };
+  const mirrored = open(program);
+  const wantsLatest = constraints === '' && !selection;
+  return wantsLatest && mirrored instanceof MirroredTool ? mirrored.tryFirstPage(choose) : choose(mirrored);
 }
