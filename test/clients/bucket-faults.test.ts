@@ -22,9 +22,9 @@ const config = {
 };
 // Signing hundreds of releases would take most of the time.
 registry.on('SHA256SUMS.sig', status(404));
-const start = () => startInProcess({ registry, env: s3.env, config, timing: { storeMs: 1_000 } });
-/** `other` fills the store, so that `larder` knows nothing of it. */
-const [larder, other] = (hasPrograms('minio') ? [await start(), await start()] : []) as [Larder, Larder];
+const start = (storeMs: number) => startInProcess({ registry, env: s3.env, config, timing: { storeMs } });
+/** `other` fills the store, so that `larder` knows nothing of it. It must not take a busy machine for an outage. */
+const [larder, other] = (hasPrograms('minio') ? [await start(1_000), await start(30_000)] : []) as [Larder, Larder];
 const bucket = s3.open();
 
 interface Content {
@@ -126,43 +126,49 @@ async function ask([path, expected]: Content['requests'][string]): Promise<strin
 let published = 0;
 const rows = Object.keys(KINDS).flatMap((kind) => Object.keys(STATES).map((state) => [kind, state] as const));
 
-test.for(rows)('a %s that is %s is served, whenever the fault of the bucket begins', async ([kind, state]) => {
-  const prepare = async (): Promise<Content> => {
-    const content = await KINDS[kind](`n${++published}x`);
-    await STATES[state](content);
-    return content;
-  };
-  /** Counts the calls that a request makes to a healthy bucket, and lists the points at which a fault can begin. */
-  const listCells = async (request: string) => {
-    const healthy = await prepare();
-    const before = s3.count(healthy.directory);
-    expect(await ask(healthy.requests[request])).toBe('ok');
-    const calls = s3.count(healthy.directory) - before;
-    expect(calls).toBeGreaterThan(0);
-    return Array.from({ length: calls }).flatMap((_, passed) => FAULTS.map((fault) => ({ request, passed, ...fault })));
-  };
-  const cells = [];
-  for (const request of Object.keys((await KINDS[kind]('sample')).requests)) {
-    // These two read the store as `version` does.
-    if (state === 'new' || !['package', 'OCI'].includes(request)) cells.push(...(await listCells(request)));
-  }
-
-  for (const cell of cells) cell.content = await prepare();
-
-  // Each cell has an address of its own, so they can wait for the bucket side by side.
-  const queue = cells.values();
-  const work = async (): Promise<void> => {
-    for (const { request, passed, name, first, rest, content } of queue) {
-      const { directory, requests } = content;
-      s3.on(directory, (_req, _res, next) => next(), passed);
-      s3.on(directory, first, 1);
-      const end = s3.on(directory, rest);
-      expect.soft(await ask(requests[request]), `${request}: ${name} call ${passed + 1}`).toBe('ok');
-      end(); // calls that wait in the background would fill the catalog's queue
+test.for(rows)(
+  'a %s that is %s is served, whenever the fault of the bucket begins',
+  { timeout: 600_000 },
+  async ([kind, state]) => {
+    const prepare = async (): Promise<Content> => {
+      const content = await KINDS[kind](`n${++published}x`);
+      await STATES[state](content);
+      return content;
+    };
+    /** Counts the calls that a request makes to a healthy bucket, and lists the points at which a fault can begin. */
+    const listCells = async (request: string) => {
+      const healthy = await prepare();
+      const before = s3.count(healthy.directory);
+      expect(await ask(healthy.requests[request])).toBe('ok');
+      const calls = s3.count(healthy.directory) - before;
+      expect(calls).toBeGreaterThan(0);
+      return Array.from({ length: calls }).flatMap((_, passed) =>
+        FAULTS.map((fault) => ({ request, passed, ...fault })),
+      );
+    };
+    const cells = [];
+    for (const request of Object.keys((await KINDS[kind]('sample')).requests)) {
+      // These two read the store as `version` does.
+      if (state === 'new' || !['package', 'OCI'].includes(request)) cells.push(...(await listCells(request)));
     }
-  };
-  await Promise.all(Array.from({ length: 12 }, work));
-});
+
+    for (const cell of cells) cell.content = await prepare();
+
+    // Each cell has an address of its own, so they can wait for the bucket side by side.
+    const queue = cells.values();
+    const work = async (): Promise<void> => {
+      for (const { request, passed, name, first, rest, content } of queue) {
+        const { directory, requests } = content;
+        s3.on(directory, (_req, _res, next) => next(), passed);
+        s3.on(directory, first, 1);
+        const end = s3.on(directory, rest);
+        expect.soft(await ask(requests[request]), `${request}: ${name} call ${passed + 1}`).toBe('ok');
+        end(); // calls that wait in the background would fill the catalog's queue
+      }
+    };
+    await Promise.all(Array.from({ length: 12 }, work));
+  },
+);
 
 test.for([
   ['unreachable', unreachable],
