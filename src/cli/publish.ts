@@ -14,7 +14,7 @@ export const publishCommand: Command = serverCommand<{ key?: string; dryRun?: tr
       namespace: 'one of providers.namespaces',
       paths: "GoReleaser's dist directory, or the zips of one version",
     },
-    examples: ['larder publish terraform.local/acme dist/'],
+    examples: ['larder publish platform dist/'],
     role: 'publish',
     prepare: ([namespace = '', ...paths], { key }) => readPublication(namespace, paths, key),
   },

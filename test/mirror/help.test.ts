@@ -24,7 +24,7 @@ repositories.commit('platform/network.git', { 'main.tf': '' }, 'v1.0.0');
 const larder = await startInProcess({
   registry,
   config: {
-    providers: { namespaces: { 'terraform.local/acme': {} } },
+    providers: { namespaces: { 'terraform.local/platform': {} } },
     clis: { 'releases.hashicorp.com': null, 'get.opentofu.org': { ca } },
     git: { [GIT_HOST]: { ca, username: 'git', token: 'token-of-git' } },
     modules: {
