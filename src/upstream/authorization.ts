@@ -14,7 +14,7 @@ export async function authorizationFor(upstream: Upstream, url: URL, isApi: bool
   return token ? `Bearer ${token}` : undefined;
 }
 
-/** Sends a request with that header. Sends it once more when the token has expired, or an IP allow list has refused it. */
+/** Sends a request with that header. Sends it again if the token can be retried, or an IP allow list has refused it. */
 export async function withAuthorization<T>(
   upstream: Upstream,
   url: URL,
@@ -22,22 +22,14 @@ export async function withAuthorization<T>(
   signal: AbortSignal,
   send: (authorization: string | undefined) => Promise<T>,
 ): Promise<T> {
-  const sendPatiently = (header: string | undefined): Promise<T> =>
-    header && upstream.retryNewToken
-      ? upstream.retryNewToken(tokenIn(header), signal, () => send(header))
-      : send(header);
   const authorization = await authorizationFor(upstream, url, isApi);
+  const sendWithCurrentToken = async (): Promise<T> => send(await authorizationFor(upstream, url, isApi));
+  if (!authorization) return send(undefined);
   try {
-    return await sendPatiently(authorization);
+    return await (upstream.retryRefusedToken?.(sendWithCurrentToken, signal) ?? send(authorization));
   } catch (error) {
-    if (!authorization || !hasCode(error, 'UPSTREAM_REFUSED')) throw error;
-    if (error.answer?.meaning === 'IP allow list' && upstream.isPublic?.(url)) return send(undefined);
-    if (error.answer?.status === 401 && upstream.renewToken?.(tokenIn(authorization)))
-      return sendPatiently(await authorizationFor(upstream, url, isApi));
+    const isBlockedByIp = hasCode(error, 'UPSTREAM_REFUSED') && error.answer?.meaning === 'IP allow list';
+    if (isBlockedByIp && upstream.isPublic?.(url)) return send(undefined);
     throw error;
   }
-}
-
-function tokenIn(authorization: string): string {
-  return authorization.replace(/^Bearer /, '');
 }

@@ -70,8 +70,7 @@ export class GitHubCredential {
     return {
       hostname: GITHUB_HOST,
       token: () => this.token(),
-      renewToken: (refused) => this.renew(refused),
-      retryNewToken: (token, signal, send) => this.retryNewToken(token, signal, send),
+      retryRefusedToken: (send, signal) => this.retryRefusedToken(send, signal),
       credentialName: `${this}`,
       loginSetting: 'github.token or github.app',
       accept: 'application/vnd.github+json',
@@ -100,31 +99,30 @@ export class GitHubCredential {
   }
 
   /**
-   * Calls `send`, and calls it again while GitHub refuses an App's token that is only seconds old. Some of GitHub's
-   * servers do not know such a token yet, and respond with 401, 403 or 404. Another new token would fare no better.
-   * @throws what `send` throws; UPSTREAM_UNREACHABLE if the signal aborts while the refusal cannot be believed yet
+   * Calls `send`, and calls it again if GitHub refuses the token of an App. A token that is only seconds old is retried,
+   * because GitHub's servers respond with 401, 403 or 404 until they know it. An older one is replaced once after a 401.
+   * @param send must ask for the token each time
+   * @throws what `send` throws; UPSTREAM_UNREACHABLE if the signal aborts while a new token is being retried
    */
-  async retryNewToken<T>(token: string, signal: AbortSignal, send: () => Promise<T>): Promise<T> {
-    const knownAt = this.current?.token === token ? this.current.issuedAt + this.newTokenMs : 0;
+  async retryRefusedToken<T>(send: () => Promise<T>, signal: AbortSignal, mayReplace = true): Promise<T> {
     for (let retries = 0; ; retries += 1) {
-      const isNew = Date.now() < knownAt && retries < NEW_TOKEN_RETRIES;
+      const sentAt = Date.now();
       try {
         return await send();
       } catch (cause) {
-        if (!isNew || !hasCode(cause, 'UPSTREAM_REFUSED', 'NOT_FOUND') || !cause.answer || cause.answer.meaning)
-          throw cause;
+        if (!hasCode(cause, 'UPSTREAM_REFUSED', 'NOT_FOUND') || !cause.answer || cause.answer.meaning) throw cause;
+        const isNew = this.current && sentAt < this.current.issuedAt + this.newTokenMs;
+        if (!isNew || retries === NEW_TOKEN_RETRIES) {
+          if (!this.settings.app || !mayReplace || cause.answer.status !== 401) throw cause;
+          this.current = undefined;
+          return this.retryRefusedToken(send, signal, false);
+        }
         await delay(this.newTokenMs / NEW_TOKEN_RETRIES, undefined, { signal }).catch(() => {
           const message = `${GITHUB_HOST} does not accept the new token of github.app yet`;
           throw new LarderError('UPSTREAM_UNREACHABLE', message, { hint: 'try again', cause });
         });
       }
     }
-  }
-
-  /** Drops a token that GitHub has answered with 401. Returns whether `token` can give another one. */
-  renew(refused: string): boolean {
-    if (this.current?.token === refused) this.current = undefined;
-    return this.settings.app !== undefined;
   }
 
   private async replaceToken(app: App): Promise<InstallationToken> {
@@ -142,7 +140,7 @@ export class GitHubCredential {
 
   private async fetchToken(app: App): Promise<InstallationToken> {
     const key = await readKey(app);
-    const { renewToken: _, ...api } = this.upstream;
+    const { retryRefusedToken: _, ...api } = this.upstream;
     const asApp: Upstream = {
       ...api,
       token: () => signRequest(app, key),

@@ -6,10 +6,8 @@ export interface Upstream {
   readonly gitHost?: string;
   /** The bearer token for this host and port alone. */
   readonly token: () => Promise<string | undefined>;
-  /** Drops a token that the host has answered with 401. Returns whether `token` can give another one. */
-  readonly renewToken?: (refused: string) => boolean;
-  /** Calls `send`, and calls it again while the host refuses a token that it has only just issued. */
-  readonly retryNewToken?: <T>(token: string, signal: AbortSignal, send: () => Promise<T>) => Promise<T>;
+  /** Calls `send`, and calls it again if the host has refused a token that is very new or can be renewed. */
+  readonly retryRefusedToken?: <T>(send: () => Promise<T>, signal: AbortSignal) => Promise<T>;
   /** Names the credential that `token` comes from, where a host may get several. Each has pauses of its own. */
   readonly credentialName?: string;
   /** Set for a request that is only made to pass a client's request on. Its response pauses nobody. */

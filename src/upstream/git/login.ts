@@ -13,7 +13,7 @@ const GITHUB_REPOSITORY = /^https:\/\/github\.com\/[\w.-]+\/[\w.-]+\/?$/;
 const ADVERTISEMENT = 'application/x-git-upload-pack-advertisement';
 /** How long GitHub may take to show that a repository is public. */
 const CHECK_MS = 7_000;
-/** How long the API's word that a repository is public counts. One fetch needs it several times. */
+/** How long the API's response about a repository's visibility is cached. One fetch needs it several times. */
 const VISIBILITY_MS = 5_000;
 
 /** Who is asked for a repository, before the credentials are chosen. */
@@ -26,8 +26,8 @@ export interface Destination extends Pick<Connection, 'target' | 'host' | 'upstr
 
 interface Login {
   readonly authorization: string | undefined;
-  /** Set when the credentials are those of the setting `github`, which may be new or have expired. */
-  readonly githubToken?: string;
+  /** Set when the credentials are those of the setting `github`, whose token may be very new or have expired. */
+  readonly isGitHubCredential?: true;
   /** Set when the repository is public, and the credentials only raise the host's limit. */
   readonly isPublic?: true;
 }
@@ -45,30 +45,29 @@ export class Logins {
   constructor(private readonly client: UpstreamClient) {}
 
   /**
-   * Calls a function with a connection. Calls it once more when the host has refused the credentials: with new ones if they
-   * may have expired, and else without any if the repository is public or an IP allow list is the reason. A public
-   * repository is also fetched without credentials while they are paused.
+   * Calls a function with a connection, and retries a refused token of an App. If the credentials are refused or paused,
+   * calls it once more without them, provided that the repository is public or an IP allow list is the reason.
    */
   async use<T>(
     destination: Destination,
     signal: AbortSignal,
     work: (connection: Connection) => Promise<T>,
-    mayRenew = true,
   ): Promise<T> {
-    const { github } = this.client;
-    const { authorization, githubToken, isPublic } = await this.choose(destination, signal);
-    const send = (): Promise<T> => work({ ...destination, authorization });
+    const { authorization, isGitHubCredential, isPublic } = await this.choose(destination, signal);
+    const sendWithCurrentToken = async (): Promise<T> => {
+      const login = await this.withGitHubCredential().catch((error) => (isPublic ? ANONYMOUS : Promise.reject(error)));
+      return work({ ...destination, authorization: login.authorization });
+    };
     try {
-      return await (githubToken ? github.retryNewToken(githubToken, signal, send) : send());
+      if (isGitHubCredential) return await this.client.github.retryRefusedToken(sendWithCurrentToken, signal);
+      return await work({ ...destination, authorization });
     } catch (error) {
       if (!authorization || !(hasCode(error, 'UPSTREAM_REFUSED') || isPause(error))) throw error;
-      if (mayRenew && error.answer?.status === 401 && githubToken && github.renew(githubToken))
-        return this.use(destination, signal, work, false);
       if (!isPublic && error.answer?.meaning !== 'IP allow list') throw error;
       this.failures.set(destination.target.href, error);
       return work({ ...destination, authorization: undefined }).catch((second) => {
         // A private repository refuses every anonymous request, so the first error has the real reason.
-        // A pause says when to come back, and is not remembered as a refusal.
+        // After a pause, the first error is also the better one, because it tells the client when to try again.
         throw (!isPublic || error.retryAfter) && hasCode(second, 'UPSTREAM_REFUSED') ? error : second;
       });
     }
@@ -111,7 +110,7 @@ export class Logins {
     }
   }
 
-  /** Asks GitHub's API, whose limits are apart from those of git. A token under `git` is not sent to that host. */
+  /** Asks GitHub's API, which has its own rate limits. It gets only the credential of the setting `github`. */
   private async isPublicByApi({ pathname }: URL): Promise<boolean> {
     const { client } = this;
     const url = new URL(`${GITHUB_API}/repos${pathname.replace(/(?:\.git)?\/?$/, '')}`);
@@ -126,7 +125,7 @@ export class Logins {
 
   private async withGitHubCredential(): Promise<Login> {
     const token = await this.client.github.token();
-    return token ? { authorization: basicLogin(GITHUB_USER, token), githubToken: token } : ANONYMOUS;
+    return token ? { authorization: basicLogin(GITHUB_USER, token), isGitHubCredential: true } : ANONYMOUS;
   }
 }
 
