@@ -3,7 +3,8 @@ import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } fro
 import { isClient } from './identity.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
-import { isPassedOn, type Pause, pauseError, type Refusal } from './pause.ts';
+import { isPassedOn, pauseError, type Refusal } from './pause.ts';
+import type { Response } from './response.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -74,10 +75,7 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
  * Returns what the status of a failed request means.
  * @param setting the setting that would give the host credentials, for the hint
  */
-export function errorOf(
-  answer: WrongAnswer & Refusal & { readonly pause: Pause | undefined },
-  setting: string,
-): LarderError {
+export function errorOf(answer: WrongAnswer & Pick<Response, 'identity' | 'pause'>, setting: string): LarderError {
   const { statusCode: status, url, text, authorization, identity, pause } = answer;
   const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
     new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });

@@ -15,18 +15,18 @@ import type { Upstream } from './upstream.ts';
 const CHECK_EVERY_MS = 250;
 /** A host that nobody has needed for this long is no longer probed. */
 const FORGET_AFTER_MS = 3_600_000;
-/** A failure of this age or less is reported in place of the note that its host is slow. */
+/** For this long after a failure, `status` shows that failure instead of saying that the host is slow. */
 const RECENT_FAILURE_MS = 60_000;
 
-/** A pause, for operators. */
+/** A pause as `status`, `doctor` and `resume` show it. */
 interface DescribedPause {
   readonly host: string;
   readonly message: string;
 }
 
 /**
- * Knows the state of each registry, file host and git host, its last failure, and the pauses that it has asked for.
- * Learns that from all requests, and probes a host in trouble until it is back.
+ * Tracks the state of each registry, file host and git host, its last failure, and the pauses that it has asked for.
+ * Every request passes through here. A host that is slow or failing is probed until it recovers.
  */
 export class HostHealth {
   private readonly hosts = new LRUCache<string, Host>(upTo(1_000));
@@ -45,7 +45,7 @@ export class HostHealth {
     background.every('probing hosts', Math.min(CHECK_EVERY_MS, this.timing.probeMs), () => this.check(logger));
   }
 
-  /** Sends a request and notes how its host responds. @throws UPSTREAM_UNREACHABLE at once while the host is down */
+  /** Sends a request and records its outcome. @throws UPSTREAM_UNREACHABLE at once while the host is down */
   async watch<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
     const host = this.hostAt(request.url);
     host.admit(request);
@@ -53,23 +53,26 @@ export class HostHealth {
     return host.observe(request, send);
   }
 
-  /** Whether this process has sent a request for an upstream. Without one, the lack of trouble means nothing. */
+  /** Whether this process has sent a request for an upstream. If not, its health is unknown. */
   hasAsked(upstream: AskedFor): boolean {
     return this.asked.has(nameOf(upstream));
   }
 
-  /** Returns the pause that a response asks for, and begins it at all replicas. Never rejects. */
+  /**
+   * Returns the pause that a response asks for, and starts it at all replicas. Starts none if the request was made only
+   * to pass a client's request on, or if another Larder reports the pause of its own upstream. Never rejects.
+   */
   async notePause(upstream: Upstream, response: Refusal): Promise<Pause | undefined> {
     const { url, statusCode } = response;
     const pause = readPause(response, this.timing.unavailableMs, upstream.loginSetting);
     if (!pause || upstream.startsNoPause || isPassedOn(response)) return pause;
-    if (statusCode < 500) this.hostAt(url).becomeHealthy(); // it responds, so other identities may use it
+    if (statusCode < 500) this.hostAt(url).becomeHealthy(); // the host works, so other identities may use it
     const { hostname, gitHost } = upstream;
     await this.pauses.add({ ...pause, origin: originOf(url), upstream: { hostname, gitHost } });
     return pause;
   }
 
-  /** @throws UPSTREAM_UNREACHABLE with `retryAfter`, while the host has asked any replica to pause this identity */
+  /** @throws UPSTREAM_UNREACHABLE with `retryAfter`, while this identity is paused at the host */
   async requireNoPause(upstream: AskedFor, url: URL, identity: Identity): Promise<void> {
     await this.readPauses();
     this.hostAt(url).noteIdentity(upstream, identity);
@@ -77,20 +80,20 @@ export class HostHealth {
     if (error) throw error;
   }
 
-  /** Learns which pauses other replicas have begun and ended. Never rejects. */
+  /** Reads the pauses that other replicas have started and ended. Never rejects. */
   async readPauses(): Promise<void> {
     this.pausesReadAt = performance.now();
     await this.pauses.read();
-    // A replica that has sent no request to a host must also know that the host is in trouble.
+    // Track paused hosts that this replica has never asked, so that it serves their cached responses at once, too.
     for (const { origin, upstream, identity } of this.pauses.list())
       if (!this.hosts.has(origin)) this.hostAt(new URL(origin)).noteIdentity(upstream, identity);
   }
 
-  /** Describes the pauses of the mirror's own requests as of the last `readPauses`, and says how to end each. */
+  /** Describes the pauses that stop the mirror's own requests, and how to end them. Call `readPauses` first. */
   listPauses(): (DescribedPause & { readonly upstream: AskedFor })[] {
     return this.pauses.list().flatMap((pause) => {
       const { origin, identity, upstream, loginSetting } = pause;
-      // GitHub's limit for requests without credentials is no obstacle once a credential is set.
+      // GitHub's limit for anonymous requests no longer matters once the operator has set a credential.
       const isLifted = this.hasGitHubCredential && loginSetting?.includes('github.token');
       if (isClient(identity) || isLifted || pause !== this.pauses.find(origin, identity)) return [];
       const { host, message } = describePause(pause);
@@ -100,7 +103,7 @@ export class HostHealth {
 
   /**
    * Ends pauses at all replicas, also those of clients' tokens, and returns them.
-   * @param names of hosts or of their upstreams; without any, all pauses end
+   * @param names the hosts to resume, or the upstreams that use them; if empty, all pauses end
    * @throws STORAGE
    */
   async endPauses(names: readonly string[]): Promise<DescribedPause[]> {
@@ -116,9 +119,9 @@ export class HostHealth {
   }
 
   /**
-   * Returns the state of some hosts.
-   * @param listHosts is called each time, because responses may name new hosts
-   * @param protocol `git` if the caller may use git, so that the pause of its credentials counts
+   * Returns the combined state of the hosts that one fetch needs. The first host in trouble decides.
+   * @param listHosts is called for each check, because a response may add a host
+   * @param protocol `git` if the fetch may use git, so that a pause of git's credentials counts
    */
   of(listHosts: () => readonly (URL | undefined)[], protocol: Protocol = 'http'): HostState {
     const findTroubled = (): Host | undefined => {
@@ -133,7 +136,7 @@ export class HostHealth {
     };
   }
 
-  /** Returns one sentence for each pause and each other host in trouble. They may name private addresses. */
+  /** Returns a warning for each pause and each other host in trouble. For operators only: it may name a private path. */
   describe(): string[] {
     const pauses = this.listPauses();
     const errors = [...this.hosts.values()].flatMap((host) => {
@@ -144,7 +147,7 @@ export class HostHealth {
     return [...pauses.map(({ message }) => message), ...errors];
   }
 
-  /** Returns the last trouble of each upstream. One that is paused, slow or silent may have no failed request. */
+  /** Returns the last failure of each upstream, or else why it is paused, slow or silent right now. */
   listLastTroubles(): LastTrouble[] {
     const hosts = [...this.hosts.values()];
     const failures = hosts.flatMap((host) => [...host.lastTroubles.values()]).sort((a, b) => a.at - b.at);
@@ -162,9 +165,9 @@ export class HostHealth {
     return [...newest.values()];
   }
 
-  /** Starts the probes that are due, and reports changes. */
+  /** Starts the probes that are due, logs changes of state, and updates the metric. */
   private check(logger: Pick<Logger, 'info' | 'warn'>): void {
-    // An operator may end a pause at another replica. Without a pause, each request reads them before it is sent.
+    // During a pause, cached responses are served and no request reads the pauses. Poll them to see `larder resume`.
     const isReadDue = performance.now() - this.pausesReadAt >= this.timing.statePollMs;
     if (isReadDue && this.pauses.list().length > 0) void this.readPauses();
     const counts = new Map<string, number>();

@@ -5,15 +5,15 @@ import type { Timing } from '../timing.ts';
 import { ANONYMOUS, type Identity, isClient } from './identity.ts';
 import type { Upstream } from './upstream.ts';
 
-/** The longest time between two probes of a host that has sent `Retry-After`, so that recovery takes 10 s at most. */
+/** The longest time between two probes after a `Retry-After`, so that Larder notices a recovery within 10 s. */
 const LONGEST_PROBE_GAP_MS = 8_000;
-/** A host is down when so many different requests in a row got no response. A single path may fail by itself. */
+/** A host counts as down when this many different paths in a row get no response. One broken path is not enough. */
 const DOWN_AFTER_PATHS = 3;
 
-/** The configured upstream that a host is asked for. Its hostname is a label of metrics. */
+/** The configured upstream that a host is asked for. Metrics use its hostname as a label. */
 export type AskedFor = Pick<Upstream, 'hostname'> & { readonly gitHost?: string | undefined };
 
-/** The last failure of an upstream. It stays after a recovery, and may be a refusal or an invalid response. */
+/** The last failure of an upstream, also a refusal or an invalid response. `status` shows it even after a recovery. */
 export interface LastTrouble {
   readonly upstream: AskedFor;
   /** In milliseconds since the epoch. */
@@ -27,12 +27,12 @@ export interface HostRequest {
   readonly upstream: AskedFor;
   /** A healthy host may take long to respond to a download. A download is also sent while its host is down. */
   readonly isDownload: boolean;
-  /** Set while a request that has timed out is still waited for. It also goes on while its host is down. */
+  /** Set if the request has timed out once, and Larder still waits for it. It is also sent while its host is down. */
   readonly isOverdue?: boolean;
-  /** Sends a small request with a deadline, to find out whether the host is back. Throws as the request does. */
+  /** Sends a small request with a deadline, to find out whether the host is back. Rejects if it is not. */
   readonly probe: () => Promise<unknown>;
   /**
-   * Asks a request to give up its connection and to try again, because its host has left another request unanswered.
+   * Tells the request to drop its connection and try again, because another request to its host has timed out.
    * @param isBack whether the host responds again
    */
   readonly restart?: ((isBack: boolean) => void) | undefined;
@@ -49,17 +49,10 @@ export interface HostRequest {
  * | failing | a request gets no response, or two paths get an error    | are sent                   |
  * | down    | requests for `DOWN_AFTER_PATHS` paths get no response    | fail at once, if documents |
  *
- * In every state but `healthy`, the host is probed, and clients get cached responses without waiting for it.
+ * A document is any response that is not a download. In every state but `healthy`, the host is "in trouble": Larder
+ * probes it, and clients get cached responses without waiting for it.
  */
-type State =
-  | { readonly name: 'healthy' | 'silent' | 'slow' }
-  | {
-      readonly name: 'failing' | 'down';
-      /** Of the request that has failed last. It may name a private address, so it is for operators. */
-      readonly error: LarderError;
-      /** The same without the address, for all clients. */
-      readonly publicError: LarderError;
-    };
+type State = 'healthy' | 'silent' | 'slow' | 'failing' | 'down';
 
 /** How a request for one path went wrong. */
 type Fault = 'late' | 'error' | 'unanswered';
@@ -67,7 +60,7 @@ type Fault = 'late' | 'error' | 'unanswered';
 /** The mirror may have different credentials for git and for other requests to the same host. */
 export type Protocol = 'git' | 'http';
 
-/** What `HostHealth` knows about one host. Times are by `performance.now()`. */
+/** Tracks the state of one host from the outcomes of its requests. Times are from `performance.now()`. */
 export class Host {
   /** The upstream that the host was last asked for. */
   upstream: AskedFor | undefined;
@@ -76,83 +69,82 @@ export class Host {
   neededAt = performance.now();
   /** Whether its current trouble has been logged. */
   private isReported = false;
-  /** The state that finished requests have shown. `state` adds what the waiting requests show. */
-  private lastState: State = { name: 'healthy' };
+  /** The state according to the finished requests. The getter `state` also considers those that still wait. */
+  private lastState: State = 'healthy';
+  /** The last error while the host is failing or down. It may name a private path, so only operators see it whole. */
+  private failure: LarderError | undefined;
   /** The credentials that were last sent to the host. */
   private readonly credentials: Partial<Record<Protocol, Identity>> = {};
-  /** The requests that began after the last prompt response and still wait, the oldest first. */
+  /** The requests that were sent after the last timely response and have no response yet, the oldest first. */
   private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
-  /** The last few paths that went wrong since the last prompt response. */
+  /** The last few paths that went wrong since the last timely response. */
   private readonly faults = new Map<string, Fault>();
   private lastSent: HostRequest | undefined;
   private lastSucceeded: HostRequest | undefined;
   private lastProbed: HostRequest | undefined;
-  /** Whether a document or a probe has timed out since the last prompt response. */
+  /** Whether a document or a probe has timed out since the last timely response. */
   private hasTimedOut = false;
-  /** A host that has just sent an overdue document may take as long for the next ones, so until then it is not down. */
+  /** After an overdue document has arrived, the host is known to be only slow. Until this time, no request fails early. */
   private mayBeSlowUntil = 0;
   private isProbing = false;
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
 
-  /** @param findPauseOf returns the error for requests of an identity, while the host has paused it */
+  /** @param findPauseOf returns the error for an identity's requests while that identity is paused at this host */
   constructor(
     readonly name: string,
     private readonly timing: Timing,
     private readonly findPauseOf: (identity: Identity) => LarderError | undefined,
   ) {}
 
-  /** Returns why a client should not wait for the host: a pause, or else its state. */
+  /** Returns why clients should not wait for the host: a pause, or else its state. Any client may see the error. */
   findTrouble(protocol: Protocol): Trouble | undefined {
-    const paused = this.findPause(protocol);
-    if (paused) return { kind: 'failing', error: paused };
+    const error = this.findPause(protocol) ?? (this.failure && this.withoutAddress(this.failure));
+    if (error) return { kind: 'failing', error };
     const { state } = this;
-    if ('error' in state) return { kind: 'failing', error: state.publicError };
-    return state.name === 'healthy' ? undefined : { kind: state.name, error: this.tooSlow() };
+    return state === 'slow' || state === 'silent' ? { kind: state, error: this.tooSlow() } : undefined;
   }
 
-  /** Returns the error of the current state with all its details, for operators. A pause is no state. */
+  /** Returns the error of the current state with all its details, for operators. Ignores pauses. */
   findStateError(): LarderError | undefined {
-    const { state } = this;
-    if ('error' in state) return state.error;
-    return state.name === 'healthy' ? undefined : this.tooSlow();
+    return this.state === 'healthy' ? undefined : (this.failure ?? this.tooSlow());
   }
 
-  /** Notes which credentials the mirror uses at the host, and so which pause holds up its work. */
+  /** Remembers which credentials the mirror sends to the host, so that `findTrouble` knows which pause applies. */
   noteIdentity(upstream: AskedFor, identity: Identity): void {
     if (identity !== ANONYMOUS) this.credentials[protocolOf(upstream)] = identity;
   }
 
-  /** Ends the probes of a host that nobody needs. Its last failures stay. */
+  /** Resets the state without logging a recovery, which stops the probes. Keeps `lastTroubles`. */
   forget(): void {
     this.becomeHealthy();
     this.isReported = false;
   }
 
   becomeHealthy(): void {
-    this.lastState = { name: 'healthy' };
+    this.lastState = 'healthy';
+    this.failure = undefined;
     this.hasTimedOut = false;
     this.waiting.clear();
     this.faults.clear();
   }
 
-  /** Lets one refresh through every few seconds, which shows when only some paths of the host fail. */
+  /** Allows one background refresh every few seconds, so that paths that still work are kept up to date. */
   mayRefresh(): boolean {
-    const { lastState } = this;
-    if (lastState.name === 'slow') return true;
+    if (this.lastState === 'slow') return true;
     if (performance.now() < this.nextRefreshAt) return false;
-    this.nextRefreshAt = performance.now() + this.gapAfter('error' in lastState ? lastState.error : undefined);
+    this.nextRefreshAt = performance.now() + this.gapAfter(this.failure);
     return true;
   }
 
-  /** @throws UPSTREAM_UNREACHABLE with the last reason, while the host is down */
+  /** Records a request that is about to be sent. @throws UPSTREAM_UNREACHABLE while the host is down */
   admit(request: HostRequest): void {
     this.upstream = request.upstream;
     this.neededAt = performance.now();
     this.lastSent = request;
-    if (request.isDownload || request.isOverdue || this.lastState.name !== 'down') return;
-    if (performance.now() < this.mayBeSlowUntil) return;
-    const error = this.lastState.publicError;
+    if (request.isDownload || request.isOverdue || this.lastState !== 'down') return;
+    if (!this.failure || performance.now() < this.mayBeSlowUntil) return;
+    const error = this.withoutAddress(this.failure);
     throw new LarderError('UPSTREAM_UNREACHABLE', `${error.message}; it is asked again in a few seconds`, error);
   }
 
@@ -161,16 +153,16 @@ export class Host {
     const entry = { request, startedAt: performance.now(), sentAt: performance.now() };
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
-      const isLatestNews = this.waiting.delete(entry); // false if the host has responded to another request meanwhile
+      const isOutdated = !this.waiting.delete(entry); // the host has responded to another request in time since
       const isLate = !request.isDownload && performance.now() - entry.startedAt >= this.timing.slowMs;
-      if (hasCode(error, 'SEALED')) this.forget(); // no probe could find out when its trouble ends
+      if (hasCode(error, 'SEALED')) this.forget(); // a sealed mirror sends no probes, so it would see no recovery
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
-        if (!isLatestNews || error.limited) return; // a rate limit is about one identity, not about the host
+        if (isOutdated || error.limited) return; // a rate limit is about one identity, not about the host
         this.noteFailure(request, error);
         if (isLate && error.isHostDown) this.noteTimeout();
-      } else if (!isLate) this.notePromptResponse(request);
-      else if (isLatestNews) this.noteLateResponse(request);
+      } else if (!isLate) this.noteTimelyResponse(request);
+      else if (!isOutdated) this.noteLateResponse(request);
     };
     try {
       const result = await send();
@@ -183,6 +175,7 @@ export class Host {
     }
   }
 
+  /** Logs once when the host gets into trouble, and once when it recovers. */
   reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
     const error = this.findPause('git') ?? this.findPause('http') ?? this.findStateError();
     if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
@@ -196,7 +189,7 @@ export class Host {
    */
   probeIfDue(): void {
     if (this.isProbing || performance.now() < this.nextProbeAt) return;
-    if (this.state.name === 'healthy' && !this.hasWaitedFor(this.timing.suspectMs, () => true)) return;
+    if (this.state === 'healthy' && !this.hasWaitedFor(this.timing.suspectMs, () => true)) return;
     const triesAnother = this.faults.size === 1 && this.lastProbed === this.lastSent;
     const request = (triesAnother && this.lastSucceeded) || this.lastSent;
     if (!request || this.findPause(protocolOf(request.upstream))) return;
@@ -204,29 +197,27 @@ export class Host {
     this.isProbing = true;
     this.nextProbeAt = performance.now() + this.timing.probeMs;
     this.observe({ ...request, isDownload: false, cancelled: undefined, restart: undefined }, request.probe)
-      .catch(() => {}) // `observe` has noted it
+      .catch(() => {}) // `observe` has recorded the failure
       .finally(() => {
         this.isProbing = false;
       });
   }
 
   private get state(): State {
-    if (this.lastState.name !== 'healthy') return this.lastState;
-    return this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload)
-      ? { name: 'silent' }
-      : this.lastState;
+    if (this.lastState !== 'healthy') return this.lastState;
+    return this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload) ? 'silent' : 'healthy';
   }
 
   /**
-   * Returns the pause that holds up the mirror's own work: that of its credentials, or the anonymous one if it has none.
-   * The pause of a client's token holds up only that client.
+   * Returns the pause that stops the mirror's own requests: that of its credentials, or the anonymous one if it has
+   * none. The pause of a client's token stops only that client, so it does not count.
    */
   private findPause(protocol: Protocol): LarderError | undefined {
     const identity = this.credentials[protocol] ?? this.credentials.http ?? ANONYMOUS;
     return isClient(identity) ? undefined : this.findPauseOf(identity);
   }
 
-  private notePromptResponse(request: HostRequest): void {
+  private noteTimelyResponse(request: HostRequest): void {
     if (this.hasTimedOut) for (const entry of this.waiting) entry.request.restart?.(true);
     this.lastSucceeded = request;
     this.becomeHealthy();
@@ -243,20 +234,21 @@ export class Host {
   }
 
   private noteLateResponse({ url }: HostRequest): void {
-    if ('error' in this.lastState) this.faults.clear();
+    if (this.failure) this.faults.clear();
     this.noteFault(url, 'late');
-    this.lastState = { name: 'slow' };
+    this.lastState = 'slow';
+    this.failure = undefined;
   }
 
   /** A response such as 500 may concern a single provider, so it counts for the host only when a second path gets it. */
   private noteFailure({ url }: HostRequest, error: LarderError): void {
-    // A host that tells one request to come back later may well serve another, so this never makes it down.
+    // A 429 or a `Retry-After` never counts towards `down`, because the host may still serve other requests.
     const isToldToWait = error.retryAfter !== undefined || error.answer?.status === 429;
     this.noteFault(url, error.isHostDown && !isToldToWait ? 'unanswered' : 'error');
-    if (!error.isHostDown && this.faults.size === 1 && this.lastState.name === 'healthy') return;
+    if (!error.isHostDown && this.faults.size === 1 && this.lastState === 'healthy') return;
     const unanswered = [...this.faults.values()].filter((fault) => fault === 'unanswered');
-    const name = unanswered.length < DOWN_AFTER_PATHS ? 'failing' : 'down';
-    this.lastState = { name, error, publicError: this.withoutAddress(error) };
+    this.lastState = unanswered.length < DOWN_AFTER_PATHS ? 'failing' : 'down';
+    this.failure = error;
     if (error.retryAfter === undefined) return;
     this.nextProbeAt = performance.now() + this.gapAfter(error);
     this.nextRefreshAt = this.nextProbeAt;
@@ -269,6 +261,7 @@ export class Host {
     if (this.faults.size > DOWN_AFTER_PATHS) this.faults.delete(oldest);
   }
 
+  /** Whether the oldest waiting request that `counts` accepts has waited for this long. */
   private hasWaitedFor(ms: number, counts: (request: HostRequest) => boolean): boolean {
     for (const { request, startedAt } of this.waiting) if (counts(request)) return performance.now() - startedAt >= ms;
     return false;

@@ -10,7 +10,7 @@ export type Identity = string;
 
 export const ANONYMOUS: Identity = 'anonymous';
 const CLIENT = 'client ';
-/** Enough to tell clients apart. So many tokens share a fingerprint of this length that it cannot reveal one. */
+/** Long enough to tell clients apart, and too short to recover a token from. */
 const FINGERPRINT_DIGITS = 8;
 
 /** Returns who sends a request that has this Authorization header. */

@@ -10,7 +10,7 @@ import type { Redis } from '../storage/redis.ts';
 import { type Identity, isClient } from './identity.ts';
 import { LONGEST_PAUSE_MS, pauseSchema } from './pause.ts';
 
-/** Release 0.5 has a file and a key without `-v2`. They stay apart, because it applies each pause to all identities. */
+/** Release 0.5 uses these names without `-v2`. It must not read ours, because it applies a pause to all identities. */
 const FILE = 'state/pauses-v2.json';
 const REDIS_KEY = 'larder1:pauses-v2';
 /** How long a request waits for the store or Redis. */
@@ -27,7 +27,7 @@ const recordSchema = pauseSchema.extend({
   origin: z.url(),
   /** The upstream whose request got the response. */
   upstream: z.object({ hostname: z.string(), gitHost: z.string().optional() }),
-  /** Set by an operator. The record stays until `until`, so that no replica brings the pause back from its memory. */
+  /** Set by an operator. The record is kept until `until`, so that no replica writes its own copy of the pause back. */
   isEnded: z.literal(true).optional(),
 });
 const recordsSchema = z.array(recordSchema);
@@ -64,7 +64,7 @@ export class SharedPauses {
     return this.list().findLast((pause) => pause.origin === origin && pause.identity === identity);
   }
 
-  /** Learns which pauses other processes have begun and ended. Never rejects. */
+  /** Reads the pauses that other processes have started and ended. Never rejects. */
   async read(): Promise<void> {
     if (this.sharing) this.reading ??= unlessLate(WAIT_MS, this.fetch(this.sharing));
     await this.reading;

@@ -242,12 +242,8 @@ export class Remote {
     const { target, authorization, upstream } = connection;
     const failed = `git cannot fetch ${ref} of ${this}`;
     const last = answers.at(-1);
-    const refusal = last && {
-      ...last,
-      url: target,
-      text: messages,
-      identity: await identityOf(upstream, authorization),
-    };
+    const identity = await identityOf(upstream, authorization);
+    const refusal = last && { ...last, url: target, text: messages, identity };
     const pause = refusal && (await options.client.health.notePause(upstream, refusal));
     const { code, reason, ...details } = readFailure(messages, last?.statusCode, url.host, ref);
     if (refusal && pause) {
