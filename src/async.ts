@@ -1,3 +1,5 @@
+import { LarderError } from './errors.ts';
+
 /** Rejects with what `tooLate` returns unless the promise settles in time. @param ms may be negative */
 export function within<T>(ms: number, promise: Promise<T>, tooLate: () => Error): Promise<T> {
   return new Promise((resolve, reject) => {
@@ -23,12 +25,24 @@ export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
   return AbortSignal.any([signal, timeout.signal]);
 }
 
+/**
+ * Waits for work that another caller has started. If a host has rate-limited that caller's forwarded token, the limit
+ * does not apply to this caller, so `startOwn` is called.
+ */
+export function joinWork<T>(work: Promise<T>, startOwn: () => Promise<T>): Promise<T> {
+  return work.catch((error) =>
+    error instanceof LarderError && error.limited === 'client' ? startOwn() : Promise.reject(error),
+  );
+}
+
 /** Lets callers share work: whoever asks for a key while its work is under way gets the result of that run. */
 export class SingleFlight<T> {
   private readonly running = new Map<string, Promise<T>>();
 
   run(key: string, work: () => Promise<T>): Promise<T> {
-    const result = this.running.get(key) ?? work().finally(() => this.running.delete(key));
+    const running = this.running.get(key);
+    if (running) return joinWork(running, () => this.run(key, work));
+    const result = work().finally(() => this.running.delete(key));
     this.running.set(key, result);
     return result;
   }

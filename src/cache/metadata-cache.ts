@@ -1,5 +1,5 @@
 import { LRUCache } from 'lru-cache';
-import { unlessLate, within } from '../async.ts';
+import { joinWork, unlessLate, within } from '../async.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Metrics } from '../metrics.ts';
 import { upTo } from '../remember.ts';
@@ -262,7 +262,7 @@ export class MetadataCache {
 
   private startOrJoin<T>(key: string, start: () => Promise<Answer<T>>): Fetch<T> {
     const running = this.fetches.get(key) as Fetch<T> | undefined;
-    if (running) return running;
+    if (running) return { ...running, result: joinWork(running.result, () => this.startOrJoin(key, start).result) };
     const fetch = { result: start().finally(() => this.fetches.delete(key)), since: performance.now() };
     this.fetches.set(key, fetch);
     return fetch;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
+import { HeadStarts } from '../../src/cache/head-starts.ts';
 import { LarderError } from '../../src/errors.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { Metrics } from '../../src/metrics.ts';
@@ -82,4 +83,25 @@ test('wrong bytes reach no client whole, and are not stored', async () => {
   const { download, listStored } = createCache(Buffer.alloc(BYTES.length, 'forged'));
   await expect(download()).rejects.toMatchObject({ code: 'INTEGRITY' });
   expect(listStored()).toEqual([]);
+});
+
+test.for(['download', 'head start'])("a client does not get the 429 of another client's %s", async (kind) => {
+  const { cache, artifact, moving, hashing, download } = createCache();
+  const refusing = createGate<never>();
+  const limited = { ...artifact, fetch: () => refusing.promise };
+  const error = new LarderError('UPSTREAM_UNREACHABLE', '429', { limited: 'client' });
+  const first = kind === 'download' ? cache.open(limited).catch((thrown) => thrown) : cache.beginEarly(limited);
+  const takeHeadStart = vi.spyOn(HeadStarts.prototype, 'take');
+  onTestFinished(() => takeHeadStart.mockRestore());
+  if (first) await vi.waitFor(() => expect(takeHeadStart).toHaveBeenCalled(), 10_000);
+  const find = vi.spyOn(cache.stored, 'find');
+  const others = Promise.all([download(), download()]);
+  await Promise.all(find.mock.results.map(({ value }) => value));
+  await vi.waitFor(() => expect(takeHeadStart).toHaveBeenCalled(), 10_000);
+  refusing.fail(error);
+  expect([await first, await others]).toEqual([first && error, [true, true]]);
+  moving.open();
+  hashing.open('h1:');
+  await cache.store(artifact);
+  expect(artifact.fetch).toHaveBeenCalledOnce();
 });

@@ -112,3 +112,20 @@ test('a disk that stalls does not hold a client for whom an old answer is in mem
   expect(value?.value).toBe('after old');
   expect(ms).toBeLessThan(200);
 });
+
+test.for([
+  ['client', ['limited', 'new', 'new'], 1],
+  ['mirror', ['limited', 'limited', 'limited'], 0],
+] as const)('a rate limit of the %s gives the callers of one fetch %j', async ([limited, expected, loads]) => {
+  const cache = createCache();
+  const refused = () =>
+    sleep(100).then(() => Promise.reject(new LarderError('UPSTREAM_UNREACHABLE', 'limited', { limited })));
+  const load = vi.fn(() => sleep(100).then(() => 'new'));
+  const read = (each: () => Promise<string>) =>
+    cache.read('list a', FRESH_MS, each).then(
+      ({ value }) => value,
+      ({ message }) => message,
+    );
+  expect((await timed(Promise.all([refused, load, load].map(read)))).value).toEqual(expected);
+  expect(load).toHaveBeenCalledTimes(loads);
+});
