@@ -459,7 +459,7 @@ export function hasGitCredentials(
 /**
  * Returns a configured token. Reads its file for each use, so that a new token is used at once.
  * @param owner whom the token is for, named when its file cannot be read
- * @throws UPSTREAM_UNREACHABLE
+ * @throws UPSTREAM_UNREACHABLE, also while the file is empty, because a request without the token could get a false 404
  */
 export async function readToken(
   { token, tokenFile }: { token?: string | undefined; tokenFile?: string | undefined },
@@ -469,5 +469,8 @@ export async function readToken(
   const bytes = await readFile(tokenFile).catch((cause) => {
     throw new LarderError('UPSTREAM_UNREACHABLE', `the token for ${owner} cannot be read`, { cause });
   });
-  return decodeText(bytes).trim();
+  const text = decodeText(bytes).trim();
+  if (text) return text;
+  const hint = 'write the token into it, or remove the setting that names it';
+  throw new LarderError('UPSTREAM_UNREACHABLE', `the file with the token for ${owner} is empty`, { hint });
 }

@@ -1,5 +1,5 @@
 /** Who has to wait after a host has refused one request, and who does not. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, inject, test } from 'vitest';
 import { installModule } from '../support/as-client.ts';
@@ -8,7 +8,7 @@ import { APP_ID, LimitedGitHub } from '../support/github-limits.ts';
 import { startInProcess } from '../support/in-process.ts';
 import type { Larder } from '../support/larder.ts';
 import { type Handler, startRegistry, status } from '../support/registry.ts';
-import { atEnd } from '../support/resources.ts';
+import { atEnd, temporaryDirectory } from '../support/resources.ts';
 
 const ca = join(inject('identity'), 'ca.pem');
 const env = { SSL_CERT_FILE: ca };
@@ -133,6 +133,20 @@ describe('at two replicas', async () => {
     expect(await readWarnings(first)).toEqual([expect.stringContaining('larder resume registry.example.test')]);
     expect((await ASKERS.token(first, 'limited')).status).toBe(200);
   });
+});
+
+test('while a token file is empty, no request goes out without the token, so no 404 is cached', async () => {
+  const tokenFile = join(temporaryDirectory(), 'token');
+  writeFileSync(tokenFile, 'old');
+  const provider = registry.provider('registry.example.test/acme/rotated');
+  const config = { upstreams: { hosts: { 'registry.example.test': { tokenFile } } } };
+  const larder = await startInProcess({ registry, config });
+  writeFileSync(tokenFile, '\n');
+  const { status, body } = await larder.get(`/providers/${provider}/index.json`);
+  expect([status, registry.count('/acme/rotated/')]).toEqual([502, 0]);
+  expect(`${body}`).toContain('the file with the token for registry.example.test is empty');
+  writeFileSync(tokenFile, 'new');
+  expect((await larder.get(`/providers/${provider}/index.json`)).status).toBe(200);
 });
 
 describe('git at GitHub', async () => {
