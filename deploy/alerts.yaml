@@ -39,11 +39,12 @@ groups:
             signature, so ask its publisher. INTERNAL is a bug in Larder, so please report it.
 
       - alert: LarderStoreIsNew
-        expr: larder_store_new == 1
+        # A first installation is new too, so this fires only if the same job had an older store during the last week.
+        expr: larder_store_new == 1 and on (job, namespace) min_over_time(larder_store_new[7d]) == 0
         annotations:
           summary: >-
-            Larder has started with an empty store, so any earlier seal, blocks and tokens are missing. Restore the
-            mount or the bucket. If the store is meant to be new, set storeId to the ID that `larder status` shows.
+            Larder has started with an empty store in place of an older one, whose seal, blocks and tokens are missing.
+            Restore the mount or the bucket. If the store is meant to be new, set storeId to the ID that `larder status` shows.
 
       - alert: LarderStoreIsDown
         expr: larder_store_up == 0

@@ -28,7 +28,6 @@ export const statusCommand = serverCommand<ServerOptions>(
       ...(value.redis ? [['Redis', `in use: ${value.redis}`]] : []),
       ...registries.map((host) => [host.hostname, describeTrouble(host)]),
       ...otherHosts.map((host) => [`${host.hostname} (${host.serves})`, describeTrouble(host)]),
-      ...(store.announcement ? [['note', store.announcement]] : []),
       ...(store.id ? [['store ID', store.id]] : []),
     ];
     return { value, rows, isChanged: false };

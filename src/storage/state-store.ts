@@ -16,6 +16,7 @@ import type { Witness } from './witness.ts';
  */
 export const ID_FILE = 'state/store-id';
 const ID_FORMAT = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+/** The Redis key with the ID of the store that this Redis was last used with. */
 const ID_KEY = 'larder1:store-id';
 /** Holds the time when Larder started and found the store empty. Stores created by older releases lack this file. */
 const CREATED_FILE = 'state/store-created';

@@ -11,7 +11,7 @@ const { id } = (await first.admin('GET', '/status')).store;
 
 const readMetric = async (larder) => /^larder_store_new (\d)/m.exec(`${(await larder.get('/metrics')).body}`)?.[1];
 
-test('only the start that creates a store logs it, without a warning; status and a metric show it for a day', async () => {
+test('only the start that creates a store logs it, without a warning; a metric shows it for a day', async () => {
   const later = await startInProcess({ registry, config: { data: first.data } });
   expect(first.output()).toContain('"level":"info","message":"created a new store"');
   expect(later.output()).not.toContain('new store');
@@ -19,7 +19,8 @@ test('only the start that creates a store logs it, without a warning; status and
     expect(larder.output()).not.toContain('"warn"');
     expect((await larder.admin('GET', '/status')).warnings).toEqual([]);
     const { output } = await larder.command(['status']);
-    expect(output).toMatch(new RegExp(`^note +this is a new store, created at \\S+\nstore ID +${id}$`, 'm'));
+    expect(output).toMatch(new RegExp(`^store ID +${id}$`, 'm'));
+    expect(output).not.toContain('new store');
     expect(await readMetric(larder)).toBe('1');
   }
 });

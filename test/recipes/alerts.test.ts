@@ -18,8 +18,8 @@ const larder = await startInProcess({ registry: await startRegistry() });
 async function scrape(): Promise<Record<string, string>> {
   const lines = `${(await larder.get('/metrics')).body}`.matchAll(/^(larder_.*) (\S+)$/gm);
   const series = Object.fromEntries(Array.from(lines, ([, name, value]) => [name, constant(value)]));
-  // The test's store is new, and the machine's disk may be nearly full.
-  return { ...series, larder_store_new: constant(0), larder_disk_free_bytes: constant(6e9) };
+  // The machine's disk may be nearly full.
+  return { ...series, larder_disk_free_bytes: constant(6e9) };
 }
 
 /** Expects that exactly these alerts fire after 90 minutes of these series. */
@@ -42,7 +42,7 @@ test('each alert fires on its fault, and none on a healthy mirror', async () => 
     LarderFails: ['larder_requests_total{door="mirror",outcome="error"}', RISING],
     LarderRegistryInTrouble: ['larder_upstream_requests_total{registry="a",code="UPSTREAM_INVALID"}', RISING],
     LarderCannotStore: ['larder_downloads_total{code="STORAGE"}', RISING],
-    LarderStoreIsNew: ['larder_store_new', constant(1)],
+    LarderStoreIsNew: ['larder_store_new', '0+0x30 1+0x60'],
     LarderStoreIsDown: ['larder_store_up', constant(0)],
     LarderStateIsNotGood: ['larder_state_problems{condition="damaged"}', constant(1)],
     LarderBucketRefusesWrites: ['larder_bucket_requests_total{operation="write",outcome="error"}', RISING],
@@ -57,6 +57,8 @@ test('each alert fires on its fault, and none on a healthy mirror', async () => 
   const healthy = await scrape();
   expectFiring(healthy, []);
   expectFiring({}, ['LarderIsAway']);
+  expectFiring({ ...healthy, 'larder_store_new{instance="earlier-pod"}': '0+0x30' }, ['LarderStoreIsNew']);
+  expectFiring({ ...healthy, 'larder_store_new{job="other-mirror"}': constant(0) }, []);
   for (const [alert, [series, values]] of Object.entries(faults))
     expectFiring({ ...healthy, [series]: values }, [alert]);
 });
