@@ -174,6 +174,7 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
     pins,
     isSealed,
     metrics,
+    logger,
   );
   const spareScratch = new SpareScratch(requireData);
   const artifacts = new ArtifactCache({

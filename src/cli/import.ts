@@ -1,4 +1,3 @@
-import type { Status } from '../doctor/status.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import { listPromised } from '../kinds/providers/transfer.ts';
@@ -13,9 +12,6 @@ import { hasStored, serverCommand } from './command.ts';
 import { upgradeManifest } from './export-format-1.ts';
 import { completeBlocks, importBlocks } from './import-blocks.ts';
 import { type BlockPreview, previewBlocks } from './import-preview.ts';
-
-const EVICTION_NOTE =
-  'limits.disk also evicts imported files, unless the mirror is sealed; keep what no upstream has with larder pin PATTERN';
 
 interface ImportOptions {
   readonly sha256?: string;
@@ -39,8 +35,6 @@ export const importCommand = serverCommand<ImportOptions, ExportReader>(
     const task = new Import(server, reader, options, preview);
     const items = await task.run();
     const notes = [...task.importer.notes];
-    const status = hasStored(items) ? await server.json<Status>('/admin/status').catch(() => undefined) : undefined;
-    if (status?.stored.limit) notes.push(EVICTION_NOTE);
     if (!options.dryRun) blocks = await completeBlocks(server, reader.manifest, blocks);
     for (const [item, reason] of Object.entries(reader.manifest.absent))
       items.push({ item, state: 'failed', reason: `it was not exported: ${reason}` });

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { Turns } from '../async.ts';
 import { LarderError } from '../errors.ts';
+import type { Logger } from '../logger.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
@@ -29,6 +30,7 @@ export class Retention {
     private readonly pins: State<readonly string[]>,
     private readonly isSealed: () => boolean,
     private readonly metrics: Metrics,
+    private readonly logger: Pick<Logger, 'info'>,
   ) {}
 
   /**
@@ -42,6 +44,7 @@ export class Retention {
       const evicted = await this.selectEvicted(bytes, path);
       await removeStored(this.catalog, evicted);
       this.metrics.evictions.inc(evicted.length);
+      for (const file of evicted) this.logger.info('evicted a file to stay below limits.disk', { path: file.path });
       await this.catalog.add(localFile, path, bytes);
     });
   };

@@ -79,7 +79,10 @@ test('a version that the registry lacks does not break ~> 1.0, also at an inner 
   const directory = await mirrorDirectory(`${provider} 1.0.1`);
   registry.provider('acme/patched', { versions: ['1.0.0'] });
   const imported = await open.command(['import', directory, '--trust']);
-  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/SHA256SUMS.*limits\.disk.*larder pin/s) });
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/1\.0\.1 is now pinned.*SHA256SUMS/s) });
+  expect(await open.admin('GET', '/inventory')).toContainEqual(
+    expect.objectContaining({ version: '1.0.1', pinned: true }),
+  );
   // Clients with host blocks choose 1.0.0, so that is what a freeze needs too.
   expect(await runOnProject(open, 'gaps', provider, '~> 1.0')).toMatchObject({ exitCode: 1 });
   expect(await runOnProject(open, 'warm', provider, '~> 1.0')).toMatchObject({ exitCode: 0 });

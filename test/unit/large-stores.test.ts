@@ -72,6 +72,7 @@ function fillStore(): MemoryFiles {
 test('thousands of archives are evicted for one large one', async () => {
   const files = Object.assign(fillStore(), { add: async () => {} });
   const catalog = new Catalog(files, [providerLayout], 60_000, new Metrics());
+  const logged: unknown[] = [];
   const retention = new Retention(
     catalog,
     () => new StoredFiles(providerLayout, catalog).list(),
@@ -79,9 +80,12 @@ test('thousands of archives are evicted for one large one', async () => {
     { read: async () => [] } as never,
     () => false,
     new Metrics(),
+    { info: (_message, fields) => logged.push(fields) },
   );
   await retention.add('unread', 'providers/example.test/acme/b/large.zip', 4_000);
   expect([files.texts.size, (await catalog.list(directory)).size]).toEqual([4_000, 4_000]);
+  expect(logged).toHaveLength(4_000);
+  expect(logged[0]).toEqual({ path: expect.stringMatching(/^providers\/.*\.zip$/) });
 }, 15_000);
 
 test('thousands of versions are purged at once', async () => {

@@ -153,9 +153,13 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
   const mirrorLacksChecksums = async () =>
     lacksChecksums(program, unwrapRelease(await server.json<ExportedRelease>(record)));
   if (release && (state === 'stored' || (await mirrorLacksChecksums()))) await server.json(record, 'PUT', release);
-  const uploadUnverified = (error: LarderError): Promise<void> => {
+  const uploadUnverified = async (error: LarderError): Promise<void> => {
     if (release || !hasCode(error, 'SEALED', 'NOT_FOUND', 'UPSTREAM_UNREACHABLE')) throw error;
     importer.requireTrust(error.message);
+    if (error.code === 'NOT_FOUND') {
+      await server.json('/admin/pins', 'PUT', { patterns: [`${program} ${version}`] });
+      importer.notes.add(`${program} ${version} is now pinned, so that limits.disk keeps it: its registry lacks it`);
+    }
     return importer.upload(path, `/admin/archives/${pathOf(archive)}?sha256=${sha256}`);
   };
   if (state === 'stored') await importer.upload(path, target).catch(uploadUnverified);
