@@ -1,3 +1,4 @@
+import { unlessLate } from './async.ts';
 import { explain } from './errors.ts';
 import type { Logger } from './logger.ts';
 import { TIMING, type Timing } from './timing.ts';
@@ -47,12 +48,7 @@ export class Background {
   async close(): Promise<void> {
     this.closing.abort();
     for (const timer of this.timers) clearTimeout(timer);
-    let timer: NodeJS.Timeout | undefined;
-    const tooLate = new Promise((resolve) => {
-      timer = setTimeout(resolve, CLOSE_WAIT_MS);
-    });
-    await Promise.race([Promise.all(this.running), tooLate]);
-    clearTimeout(timer);
+    await unlessLate(CLOSE_WAIT_MS, Promise.all(this.running));
   }
 
   private async attempt(name: string, run: (signal: AbortSignal) => unknown): Promise<void> {

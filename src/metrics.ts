@@ -9,6 +9,7 @@ import {
   Registry,
 } from 'prom-client';
 import { hasCode, LarderError } from './errors.ts';
+import { remember } from './remember.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
@@ -16,19 +17,36 @@ const DAY_MS = 86_400_000;
 /** `redirectedBytes` is the size of a cached file that the client downloads from the bucket, and not from Larder. */
 type CountedResponse = ServerResponse & { readonly locals?: { readonly redirectedBytes?: number | undefined } };
 
+/** Named counts for each minute or day. A period is known by its start, in milliseconds since the epoch. */
+class PeriodCounts {
+  private readonly periods = new Map<number, Record<string, number>>();
+
+  constructor(private readonly periodMs: number) {}
+
+  add(name: string, amount: number): void {
+    const now = Date.now();
+    const counts = remember(this.periods, now - (now % this.periodMs), (): Record<string, number> => ({}));
+    counts[name] = (counts[name] ?? 0) + amount;
+  }
+
+  /** Returns all counts, and forgets them. */
+  *take(): Iterable<[key: [start: number, name: string], count: number]> {
+    for (const [start, counts] of this.periods)
+      for (const [name, count] of Object.entries(counts)) yield [[start, name], count];
+    this.periods.clear();
+  }
+}
+
 /**
  * The Prometheus metrics of one Larder. The label `host` is always a configured registry, also for the hosts of its
  * files, so that an upstream's answers cannot add labels.
  */
 export class Metrics {
   readonly registry = new Registry();
-  /**
-   * The `served` and `fetched` bytes, and how many requests had each outcome, until `Traffic` collects them. By the
-   * beginning of the minute, in milliseconds since the epoch.
-   */
-  readonly minutes = new Map<number, Record<string, number>>();
+  /** The `served` and `fetched` bytes, and how many requests had each outcome, until `Traffic` collects them. */
+  readonly minutes = new PeriodCounts(MINUTE_MS);
   /** The same by day, until `Days` collects them: the `sent` and `fetched` bytes of files, and each `hit` and `miss`. */
-  readonly days = new Map<number, Record<string, number>>();
+  readonly days = new PeriodCounts(DAY_MS);
   /** Is called for each scrape. Resolves to undefined while the tokens cannot be read. */
   countExpiringTokens: () => Promise<number | undefined> = async () => undefined;
 
@@ -297,7 +315,7 @@ export class Metrics {
     const stopTimer = this.requestSeconds.startTimer({ door });
     res.once('close', () => {
       stopTimer();
-      if (res.locals?.redirectedBytes) addTo(this.days, DAY_MS, 'sent', res.locals.redirectedBytes);
+      if (res.locals?.redirectedBytes) this.days.add('sent', res.locals.redirectedBytes);
       if (res.statusCode === 401) this.authFailures.inc({ kind: 'unauthenticated' });
       if (res.statusCode === 403) this.authFailures.inc({ kind: 'forbidden' });
       this.countAnswers(1, door, res.writableFinished ? outcomeOf(res) : 'aborted', socket.bytesWritten - before);
@@ -311,18 +329,18 @@ export class Metrics {
     this.responseBytes.inc({ door }, bytes);
     if (outcome === 'hit' || outcome === 'miss') {
       this.cacheLookups.inc({ cache: door === 'modules' ? 'packages' : 'archives', result: outcome }, answers);
-      addTo(this.days, DAY_MS, outcome, answers);
-      addTo(this.days, DAY_MS, 'sent', bytes);
+      this.days.add(outcome, answers);
+      this.days.add('sent', bytes);
     }
     if (door === 'other') return; // such as a health check
-    addTo(this.minutes, MINUTE_MS, 'served', bytes);
-    addTo(this.minutes, MINUTE_MS, outcome, answers);
+    this.minutes.add('served', bytes);
+    this.minutes.add(outcome, answers);
   }
 
   countFetched(bytes: number): void {
     this.fetchedBytes.inc(bytes);
-    addTo(this.minutes, MINUTE_MS, 'fetched', bytes);
-    addTo(this.days, DAY_MS, 'fetched', bytes);
+    this.minutes.add('fetched', bytes);
+    this.days.add('fetched', bytes);
   }
 
   /** Counts a download that begins or ends waiting for its turn. */
@@ -349,15 +367,6 @@ export class Metrics {
   private histogram<Label extends string>(configuration: HistogramConfiguration<Label>): Histogram<Label> {
     return new Histogram({ ...configuration, registers: [this.registry] });
   }
-}
-
-/** Adds to a count of the current minute or day. */
-function addTo(periods: Map<number, Record<string, number>>, periodMs: number, name: string, amount: number): void {
-  const now = Date.now();
-  const start = now - (now % periodMs);
-  const counts = periods.get(start) ?? {};
-  counts[name] = (counts[name] ?? 0) + amount;
-  periods.set(start, counts);
 }
 
 /** Returns the label for what a promise was rejected with. */

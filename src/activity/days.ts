@@ -34,12 +34,7 @@ export interface Period {
 /** Counts the traffic and the downloads of each day. `Usage` cannot tell these: it has one total for all time. */
 export class Days extends Tally<Key> {
   constructor(files: Files, logger: Logger, { days }: Pick<Metrics, 'days'>) {
-    const collect = (): void => {
-      for (const [day, counts] of days) {
-        for (const [name, count] of Object.entries(counts)) this.add([day, name], count);
-      }
-      days.clear();
-    };
+    const collect = () => days.take();
     super(files, 'state/counts-v1/days.json', logger, { maxRows: 20_000, maxAgeMs: DAYS * DAY_MS, collect });
   }
 

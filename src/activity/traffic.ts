@@ -21,12 +21,7 @@ export type Minute = Infer<typeof minuteSchema>;
 /** What all replicas have sent and fetched in the last hour. */
 export class Traffic extends Tally<[minute: number, name: string]> {
   constructor(files: Files, logger: Logger, { minutes }: Metrics) {
-    const collect = (): void => {
-      for (const [minute, counts] of minutes) {
-        for (const [name, count] of Object.entries(counts)) this.add([minute, name], count);
-      }
-      minutes.clear();
-    };
+    const collect = () => minutes.take();
     super(files, 'state/counts-v1/traffic.json', logger, { maxRows: 1_000, maxAgeMs: MINUTES * MINUTE_MS, collect });
   }
 

@@ -20,7 +20,6 @@ export type UsageRow = Infer<typeof usageRowSchema>;
 
 export const usageReportSchema = pagedSchema(usageRowSchema).extend({
   since: time.describe('Earlier downloads may be missing'),
-  hasReplicas: z.boolean().optional().describe('Whether other replicas have counted downloads. They report every 30 s'),
 });
 export type UsageReport = Infer<typeof usageReportSchema>;
 
@@ -58,7 +57,7 @@ export class Usage extends Tally<[kind: Subject['kind'], address: string, versio
       if (!patterns.some((pattern) => pattern.covers(subject))) return [];
       return { ...subject, client, count, lastAt: new Date(lastAt).toISOString() };
     });
-    return { since: new Date(since).toISOString(), hasReplicas: this.hasOtherWriters, ...pageOf(found, query) };
+    return { since: new Date(since).toISOString(), ...pageOf(found, query) };
   }
 }
 

@@ -58,7 +58,7 @@ async function changeBlocks(server: Server, args: string[], options: Options & S
   const isBlocking = patterns.length > 0 && !options.remove;
   const usage = isBlocking ? await readUsage(server, patterns, SHOWN_DOWNLOADS) : undefined;
   // The downloads have other columns than the blocks below them, so they are aligned by themselves.
-  const downloads = usage ? [...table(describeUsage(usage, options)).map((line) => [line]), []] : [];
+  const downloads = usage ? [...table(describeUsage(usage)).map((line) => [line]), []] : [];
   const proposals = isBlocking ? await readProposals(server, '/admin/blocks', patterns) : undefined;
   // The block goes before `noteIfUnknown`, which takes time in a large store.
   const answer = await (options.dryRun ? check : send)(server, patterns, options);

@@ -11,9 +11,9 @@ import { findLocalServer } from './local-server.ts';
 import { findLogin } from './logins.ts';
 import { print, printError, showProgress } from './print.ts';
 import { checkQuotes } from './quotes.ts';
-import { announceTarget, describeTarget, hasStore, locateTarget, type Target } from './target.ts';
+import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
 
-/** These may take long or ask a question, so they name their mirror first. The others name it with their result. */
+/** These commands may take long or ask a question, so they name their target first. Others name it with their result. */
 const SLOW_COMMANDS = ['warm', 'jobs', 'gaps', 'verify', 'purge', 'export', 'import', 'lock', 'doctor'];
 
 /** The command `larder`, from which its subcommands get the environment. */
@@ -137,7 +137,7 @@ function printReport(report: Report & { target: Target }, options: ServerOptions
   const value = isChanged === undefined ? report.value : { ...(report.value as object), target };
   const lines = options.json ? JSON.stringify(value, null, 2).split('\n') : table(listRows(report));
   const isOneLine = !options.json && lines.length === 1 && (isAnnounced || process.stdout.isTTY);
-  if (isOneLine && !isAnnounced) lines[0] += ` (${locateTarget(target)})`;
+  if (isOneLine && !isAnnounced) lines[0] += ` (${describeTarget(target)})`;
   else if (!isAnnounced && !isChanged) announceTarget(target, options);
   (report.toStderr ? printError : print)(lines);
   if (!options.json) printError((report.notes ?? []).map((note) => `larder: ${note}`));

@@ -17,11 +17,7 @@ export const HOW_TO_NAME_A_TARGET =
   'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
 
 export function describeTarget(target: Target): string {
-  return `${'server' in target ? 'the mirror at' : 'the store in'} ${locateTarget(target)}`;
-}
-
-export function locateTarget(target: Target): string {
-  return 'server' in target ? target.server : target.store;
+  return 'server' in target ? `the mirror at ${target.server}` : `the store in ${target.store}`;
 }
 
 /** Names the target on standard error. With `--json`, the answer names it instead. */

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { UsageReport } from '../activity/usage.ts';
 import { formatTime } from '../text.ts';
-import type { Server, ServerOptions } from './admin-client.ts';
+import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';
 import { expandShortAddresses } from './short-addresses.ts';
@@ -19,7 +19,7 @@ export const usageCommand: Command = serverCommand(
   async (server, patterns, options) => {
     const value = await readUsage(server, expandShortAddresses(patterns, options), ALL);
     const headings = value.total > 0 ? ['RELEASE', 'CLIENT', 'DOWNLOADS', 'LAST DOWNLOAD'] : undefined;
-    return { value, rows: describeUsage(value, options), headings };
+    return { value, rows: describeUsage(value), headings };
   },
 );
 
@@ -29,7 +29,7 @@ export function readUsage(server: Server, patterns: readonly string[], limit: nu
   return server.json(`/admin/usage?${query}`);
 }
 
-export function describeUsage({ items, total, since, hasReplicas }: UsageReport, options: ServerOptions): string[][] {
+export function describeUsage({ items, total, since }: UsageReport): string[][] {
   const rows = items.map(({ address, version = '', client, count, lastAt }) => [
     `${address} ${version}`,
     client,
@@ -38,11 +38,9 @@ export function describeUsage({ items, total, since, hasReplicas }: UsageReport,
   ]);
   if (total === 0) rows.push(['no download was counted']);
   if (total > items.length) rows.push([`and ${total - items.length} more; larder usage lists them`]);
-  // A server counts in memory first, so only its own latest downloads are certain to be in its report.
-  const lag = options.server && hasReplicas === false ? '' : '; downloads of the last 30 seconds may be missing';
   return [
     ...rows,
-    [`counted since ${formatTime(since)}${lag}`],
+    [`counted since ${formatTime(since)}, with a delay of up to 30 seconds`],
     ['clients that install from their own cache are not seen'],
   ];
 }

@@ -22,12 +22,12 @@ const isRow = (row: unknown): boolean =>
   Array.isArray(row) && Array.isArray(row[0]) && Number.isFinite(row[1]) && Number.isFinite(row[2]);
 const fileSchema = z.object({ since: z.number(), rows: z.array(z.custom(isRow)) });
 
-interface TallyOptions {
+interface TallyOptions<Key> {
   /** If there are more rows, the least recently counted rows are dropped. */
   readonly maxRows: number;
   readonly maxAgeMs?: number;
-  /** Called before each write, to add counts that are kept elsewhere. */
-  readonly collect?: () => void;
+  /** Called before each write. Returns counts that were kept elsewhere, to be added. */
+  readonly collect?: () => Iterable<[key: Key, count: number]>;
 }
 
 /** Counts in memory, and adds the counts in batches to one file that replicas share. A crash loses the last batch. */
@@ -40,16 +40,12 @@ export class Tally<Key extends readonly (string | number)[]> {
   private readonly writeAgain = nextRunOf(() => this.write());
   /** The start time to report if the file is missing or damaged. */
   private emptySince = Date.now();
-  private readonly startedAt = Date.now();
-  private writtenText: string | undefined;
-  /** Whether the file has shown counts that another process made since this one started. */
-  hasOtherWriters = false;
 
   constructor(
     private readonly files: Files,
     private readonly path: string,
     private readonly logger: Logger,
-    private readonly options: TallyOptions,
+    private readonly options: TallyOptions<Key>,
   ) {}
 
   /** Writes the counts from time to time. */
@@ -78,15 +74,14 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   /** @throws STORAGE */
   private async writeInTurn(): Promise<void> {
-    this.options.collect?.();
+    for (const [key, count] of this.options.collect?.() ?? []) this.add(key, count);
     await this.writeAgain();
   }
 
   private async write(): Promise<void> {
     this.batch = this.merge(this.batch, this.takePending());
     if (this.batch.rows.length === 0) return;
-    const addBatch = (text: string | undefined): string => JSON.stringify(this.merge(this.parse(text), this.batch));
-    this.writtenText = await updateText(this.files, this.path, addBatch);
+    await updateText(this.files, this.path, (text) => JSON.stringify(this.merge(this.parse(text), this.batch)));
     this.batch = NONE;
     this.emptySince = Date.now();
   }
@@ -112,10 +107,7 @@ export class Tally<Key extends readonly (string | number)[]> {
 
   private parse(text: string | undefined): Counts<Key> {
     try {
-      if (text === undefined) return { since: this.emptySince, rows: [] };
-      const counts = fileSchema.parse(JSON.parse(text)) as Counts<Key>;
-      this.hasOtherWriters ||= text !== this.writtenText && counts.rows.some((row) => lastAtOf(row) > this.startedAt);
-      return counts;
+      if (text !== undefined) return fileSchema.parse(JSON.parse(text)) as Counts<Key>;
     } catch (error) {
       this.logger.warn('counts are damaged and begin again', { path: this.path, error });
     }

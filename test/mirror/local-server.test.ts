@@ -31,8 +31,8 @@ test('a change takes one line on a terminal, and keeps its standard output for s
   const sealed = 'sealed: the mirror serves only from its cache';
   expect(await run('seal')).toBe(`${sealed}\nlarder: changed the mirror at ${larder.url}\n`);
   atTerminal();
-  expect(await run('seal')).toBe(`${sealed} (${larder.url})\n`);
-  expect(await run('unseal')).toMatch(new RegExp(`^unsealed: .* \\(${larder.url}\\)\n$`));
+  expect(await run('seal')).toBe(`${sealed} (the mirror at ${larder.url})\n`);
+  expect(await run('unseal')).toMatch(new RegExp(`^unsealed: .* \\(the mirror at ${larder.url}\\)\n$`));
 });
 
 test('block does not speak of missing downloads on a mirror without replicas', async () => {

@@ -30,21 +30,6 @@ test('replicas that write at the same time lose no count', async () => {
   await expect.poll(() => countsOf(open(directory))).toEqual({ a: 45 });
 });
 
-test('a tally notices another replica, but not itself or an earlier process', async () => {
-  const directory = temporaryDirectory();
-  const count = async (tally: Tally<[string]>): Promise<boolean> => {
-    await delay(3);
-    tally.add(['a']);
-    await tally.read();
-    return tally.hasOtherWriters;
-  };
-  await count(open(directory));
-  const tally = open(directory);
-  expect([await count(tally), await count(tally)]).toEqual([false, false]);
-  await count(open(directory));
-  expect(await count(tally)).toBe(true);
-});
-
 test('a full tally drops what was counted longest ago, and says since when it is complete', async () => {
   const tally = open(temporaryDirectory(), 2);
   const times: number[] = [];

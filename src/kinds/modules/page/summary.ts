@@ -9,7 +9,7 @@ const SEARCHED_LENGTH = 16_384;
 const MIN_LETTERS = 8;
 /** The headings after which no description follows, above all those of terraform-docs. */
 const REFERENCE = /^(?:requirements|providers|modules|resources|inputs|outputs|usage|examples?|licen[cs]e)$/i;
-/** An image by reference, perhaps inside a link, stays text if its definition is missing. */
+/** Matches `![alt][label]`, also inside a link. The lexer leaves it as text if the label has no definition. */
 const UNDEFINED_BADGE = /\[?!\[[^[\]]*\]\[[^[\]]*\](?:\]\[[^[\]]*\])?/g;
 const ENTITIES: Record<string, string> = { amp: '&', lt: '<', gt: '>', quot: '"', '#39': "'", nbsp: ' ' };
 
