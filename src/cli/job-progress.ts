@@ -31,9 +31,10 @@ export class JobProgress {
     const ended = job.operation === 'warm' ? job.items.filter(({ state }) => state !== 'waiting') : [];
     const changed = ended.filter(({ item, state }) => this.logged.get(item) !== state);
     const total = isStillSearching(job) ? '?' : job.items.length;
+    let count = ended.length - changed.length;
     for (const { item, state } of changed) {
       this.logged.set(item, state);
-      this.log([`[${this.logged.size}/${total}] ${item}: ${ITEM_WORDS.warm[state]}`]);
+      this.log([`[${++count}/${total}] ${item}: ${ITEM_WORDS.warm[state]}`]);
     }
   }
 

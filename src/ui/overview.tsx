@@ -23,7 +23,7 @@ const HOST_COLUMNS: Column<Host>[] = [
     name: 'State',
     type: 'short',
     cell: (host) => {
-      if (isInTrouble(host)) return <span class="tag bad">in trouble</span>;
+      if (isInTrouble(host)) return <span class="tag bad">recent trouble</span>;
       if (host.isAsked === false) return <span class="tag">not asked yet</span>;
       return <span class="tag good">no trouble</span>;
     },

@@ -37,6 +37,8 @@ const FIXES: Partial<Record<ErrorCode, string>> = {
 
 function explainWithFix(error: unknown): string {
   if (error instanceof LarderError && error.hint) return explain(error);
+  if (error instanceof LarderError && error.limited === 'mirror')
+    return `${explain(error)}; wait until then, or end the pause with larder resume`;
   const fix = error instanceof LarderError ? FIXES[error.code] : undefined;
   return `${explain(error)}; ${fix ?? 'check the settings and files that belong to this check (docs/settings.md)'}`;
 }

@@ -127,8 +127,11 @@ describe('at two replicas', async () => {
     expect((await second.command(['status'])).output).toMatch(
       /^token\.example\.test .*the credentials for token\.example\.test.*larder resume api\.github\.com$/m,
     );
-    expect((await second.command(['resume', 'api.github.com'])).output).toMatch(/^ended +api\.github\.com [^\n]*\n$/);
-    expect((await second.command(['resume', 'api.github.com'])).output).toContain('no pause is running');
+    const resumed = await second.command(['resume', 'https://api.github.com/']);
+    expect(resumed.output).toMatch(/^ended +api\.github\.com [^\n]*\n$/);
+    expect((await second.command(['resume', 'api.github.com'])).output).toContain(
+      'no pause is running for api.github.com; larder status shows',
+    );
     await first.restart();
     expect(await readWarnings(first)).toEqual([expect.stringContaining('larder resume registry.example.test')]);
     expect((await ASKERS.token(first, 'limited')).status).toBe(200);
