@@ -14,7 +14,7 @@ export const statusCommand = serverCommand<ServerOptions>(
     const { sealed, warnings = [], unknown = [], registries, otherHosts = [], stored, store = {} } = value;
     const limit = stored.limit === null ? '' : ` of ${bytes(stored.limit)}`;
     const describeTrouble = ({ lastTrouble, isAsked }: Status['registries'][number]): string => {
-      if (lastTrouble) return `${lastTrouble.at}: ${lastTrouble.message}`;
+      if (lastTrouble) return `last trouble at ${lastTrouble.at}: ${lastTrouble.message}`;
       if (!options.server) return 'not checked; only the running mirror knows, so use --server';
       return isAsked === false ? 'not asked since the start; larder doctor checks it' : 'no trouble';
     };

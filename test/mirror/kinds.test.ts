@@ -311,8 +311,8 @@ test('status names each host that has failed, and counts a CLI apart from provid
   expect(output).toMatch(/^stored +0 providers, .*, 1 CLI, /m);
   expect(output).toMatch(/^get\.opentofu\.org \(CLIs\) +no trouble$/m);
   expect(output).toMatch(/^registry\.terraform\.io +not asked since the start/m);
-  expect(output).toMatch(/^github\.com \(tools\) +\S+: api\.github\.com .*401/m);
-  expect(output).toMatch(/^git\.example\.test \(git\) +\S+: git cannot fetch/m);
+  expect(output).toMatch(/^github\.com \(tools\) +last trouble at \S+: api\.github\.com .*401/m);
+  expect(output).toMatch(/^git\.example\.test \(git\) +last trouble at \S+: git cannot fetch/m);
   expect((await larder.admin('GET', '/status')).stored).toMatchObject({ providers: 1, clis: 1 });
 });
 

@@ -45,7 +45,7 @@ test('while GitHub is silent, installs that have succeeded succeed, and status n
   for (const repository of repositories) expect(await install(larder, repository)).toBe('1.0.0');
   await expect
     .poll(async () => (await larder.command(['status'])).output, { timeout: 30_000 })
-    .toMatch(/^github\.com \(tools\) +\S+: api\.github\.com /m);
+    .toMatch(/^github\.com \(tools\) +last trouble at \S+: api\.github\.com /m);
   repair();
   await expect.poll(() => install(larder, 'acme/a'), { timeout: 30_000 }).toBe('1.1.0');
 });
