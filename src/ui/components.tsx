@@ -102,6 +102,8 @@ interface ActionProps {
   readonly to?: string;
   readonly run: () => Promise<unknown>;
   readonly isMain?: boolean;
+  /** Runs the action when the button appears, without a click. */
+  readonly startsAtOnce?: boolean;
 }
 
 /** Runs an action, and keeps whether it is under way and why it has failed. */
@@ -118,16 +120,10 @@ function useAction(run: () => Promise<unknown>): { start: (event?: Event) => voi
   return { ...state, start };
 }
 
-/** Starts an action as soon as it is shown, and shows why it fails. */
-export function Started({ run }: Pick<ActionProps, 'run'>): VNode {
-  const { start, error } = useAction(run);
-  useEffect(() => start(), []);
-  return <Loading error={error} />;
-}
-
 /** A button that shows why its action fails. */
-export function Action({ name, to, run, isMain }: ActionProps): VNode {
+export function Action({ name, to, run, isMain, startsAtOnce }: ActionProps): VNode {
   const { start, isBusy, error } = useAction(run);
+  useEffect(() => (startsAtOnce ? start() : undefined), []);
   const label = to && `${name} ${to}`;
   return (
     <>

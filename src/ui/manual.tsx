@@ -10,7 +10,7 @@ import { type PageProps, useParameters } from './page.ts';
 const FIRST_PAGE = 'docs/clients';
 /** Screenshots are of no use in the application itself. */
 const IMAGE = /^!\[.*\)$/gm;
-/** In these pages, the example's name is that of a mirror that is yet to be set up, or of the outer one in a chain. */
+/** In these pages, `larder.corp.example` means another mirror: one that the reader sets up, or the outer one in a chain. */
 const OF_OTHER_MIRRORS = /^(?:config\/|docs\/(?:production|operating|settings|air-gap)$)/;
 /** From this width the menu is beside the page, as in operate.css. */
 const WIDE = '(min-width: 70rem)';
@@ -37,7 +37,7 @@ export function Manual({ id, connection }: PageProps): VNode {
   );
 }
 
-/** Puts this mirror in place of the example. Headings stay for their links, and so do examples that are about a port. */
+/** Replaces `larder.corp.example` with this mirror, except in headings (links point to them) and examples with a port. */
 function withMirrorName(text: string, url: string): string {
   const { host } = new URL(url);
   return text

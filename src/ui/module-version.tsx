@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { moduleCall } from '../connect/module-call.ts';
 import type { ModuleDetails } from '../kinds/modules/details.ts';
 import { json, useData, withQuery } from './api.ts';
-import { Action, Links, Loading, Snippet, Started } from './components.tsx';
+import { Action, Links, Loading, Snippet } from './components.tsx';
 import { moduleLinks } from './links.ts';
 import { type ContentsProps, ModuleContents } from './module-contents.tsx';
 
@@ -19,15 +19,8 @@ interface VersionProps extends ContentsProps {
 }
 
 /** Shows a version of a module, or offers to fetch it. */
-export function ModuleVersion({
-  shownWarnings,
-  addresses,
-  cachedLink,
-  onFetch,
-  fetchesAtOnce,
-  ...props
-}: VersionProps): VNode {
-  const { address, source, version, downloads } = props;
+export function ModuleVersion({ shownWarnings, addresses, cachedLink, onFetch, ...props }: VersionProps): VNode {
+  const { address, source, version, downloads, fetchesAtOnce } = props;
   const path = withQuery('release', { address, version });
   const { value, error, reload } = useData<ModuleDetails>(path, { isLive: false });
   const snippet = <Snippet name="declaration" text={moduleCall({ source, version })} />;
@@ -48,11 +41,8 @@ export function ModuleVersion({
   };
   const offer = (
     <div class="empty">
-      <p>
-        This version is not cached yet.
-        {!fetchesAtOnce && ' Fetch it to see its README and to add its required inputs to the snippet.'}
-      </p>
-      {fetchesAtOnce ? <Started run={fetchPackage} /> : <Action name="Fetch this version" run={fetchPackage} isMain />}
+      <p>This version is not cached yet. Fetch it to see its README and to add its required inputs to the snippet.</p>
+      <Action name="Fetch this version" run={fetchPackage} isMain startsAtOnce={fetchesAtOnce} />
       {cachedLink && <p>You can also read {cachedLink}, which is cached.</p>}
     </div>
   );

@@ -85,7 +85,7 @@ export function TrafficChart({ points, unit }: { points: readonly Point[]; unit:
     };
   }, []);
   useEffect(() => {
-    // The width of a bar follows from the distance between times, so every time is there, also without a point.
+    // The distance between times sets the width of a bar, so times without data are included too.
     const { seconds, count } = UNITS[unit];
     const byTime = new Map(points.map((point) => [Date.parse(point.time) / 1000, point]));
     const last = Math.max(0, ...byTime.keys());
