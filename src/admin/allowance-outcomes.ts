@@ -18,7 +18,7 @@ export type AllowanceOutcome = Infer<typeof allowanceOutcomeSchema>;
 /**
  * Returns an outcome for each registry that a pattern fits. If any registry lists the version, those that do not are
  * left out.
- * @param patterns the patterns as rules know them, by the text that the operator has written
+ * @param patterns maps each pattern as the operator wrote it to the result of `resolveMirrorName`
  */
 export async function findOutcomes(
   patterns: ReadonlyMap<string, string>,

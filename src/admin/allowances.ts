@@ -22,6 +22,9 @@ export type OutcomeList = Infer<typeof outcomeListSchema>;
 
 export function allowanceRoutes(allowances: Allowances, browse: Browse, config: Config): Route[] {
   const registries = Object.keys(config.upstreams.hosts);
+  /** @param listed stored patterns, which stay as they are, so that they can be removed after a change of hostname */
+  const resolveAll = (texts: string[], host: string | undefined, listed: string[] = []): Map<string, string> =>
+    new Map(texts.map((text) => [text, listed.includes(text) ? text : resolveMirrorName(text, config, host)]));
   const common = { path: '/allowed', role: 'admin' } as const;
   return [
     route({
@@ -44,9 +47,7 @@ export function allowanceRoutes(allowances: Allowances, browse: Browse, config: 
       isChange: true,
       answer: outcomeListSchema,
       handle: async ({ body, req, res }) => {
-        const resolved = new Map(
-          body.patterns.map((text) => [text, resolveMirrorName(text, config, req.headers.host)]),
-        );
+        const resolved = resolveAll(body.patterns, req.headers.host);
         await allowances.add([...resolved.values()], body.reason, clientOf(res).name);
         return { outcomes: await findOutcomes(resolved, allowances, browse) };
       },
@@ -60,9 +61,7 @@ export function allowanceRoutes(allowances: Allowances, browse: Browse, config: 
       answer: outcomeListSchema,
       handle: async ({ body, req }) => {
         const listed = (await allowances.list()).map(({ pattern }) => pattern);
-        const resolve = (text: string) =>
-          listed.includes(text) ? text : resolveMirrorName(text, config, req.headers.host);
-        const resolved = new Map(body.patterns.map((text) => [text, resolve(text)]));
+        const resolved = resolveAll(body.patterns, req.headers.host, listed);
         await allowances.remove([...resolved.values()]);
         return { outcomes: await findOutcomes(resolved, allowances, browse) };
       },

@@ -8,6 +8,7 @@ import { type BlockList, overlap, type PassedBlock, spell } from './block-list.t
 import type { Client } from './client.ts';
 import type { InheritedBlocks } from './inherited-blocks.ts';
 import { revealsPrivate } from './kind-rules.ts';
+import { resolveMirrorName } from './mirror-names.ts';
 import { type Proposal, proposeAllRegistries } from './other-registries.ts';
 import { checkBlock, isOnMirroredHost, type Rules } from './rules.ts';
 
@@ -143,7 +144,15 @@ export class Blocks {
 
   /** @throws INVALID_ADDRESS for a pattern that `add` refuses */
   checkAdding(patterns: readonly string[]): void {
-    for (const pattern of patterns) checkBlock(pattern, this.config);
+    for (const text of patterns) {
+      const resolved = resolveMirrorName(text, this.config);
+      // A block under another name of an own namespace does apply, because it is translated.
+      if (resolved !== text && this.rules.ownNamespaces.translate(new Pattern(text)).length === 0)
+        throw new LarderError('INVALID_ADDRESS', `${text} would block nothing, because it names this mirror`, {
+          hint: `name the registry instead: '${resolved}'`,
+        });
+      checkBlock(text, this.config);
+    }
   }
 
   /** Adds blocks, or replaces their reason. @throws INVALID_ADDRESS, STORAGE */

@@ -9,7 +9,6 @@ import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import { findLoophole } from './claims.ts';
 import type { Rights } from './client.ts';
-import { resolveMirrorName } from './mirror-names.ts';
 import type { NamespaceHistory } from './namespace-history.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
 import { ProviderNamespaces } from './provider-namespaces.ts';
@@ -166,10 +165,10 @@ export function hasCooldowns({ cooldown }: Config): boolean {
 /** Refuses a block that could never apply. @throws INVALID_ADDRESS */
 export function checkBlock(text: string, config: Config): void {
   const pattern = new Pattern(text);
-  if (!isOnMirroredHost(pattern, config)) {
-    const reason = resolveMirrorName(text, config) === text ? 'not mirrored here' : 'this mirror, and no registry';
-    throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is ${reason}`, { hint: hostnameHint(pattern) });
-  }
+  if (!isOnMirroredHost(pattern, config))
+    throw new LarderError('INVALID_ADDRESS', `${pattern.parts[0]} is not mirrored here`, {
+      hint: hostnameHint(pattern),
+    });
   if (!isOnGitHost(pattern, config)) checkRegistryPath(pattern);
   if (!isOnRegistry(pattern, config)) checkNoVersions(pattern);
 }

@@ -40,6 +40,18 @@ const call = (source) => `module "m${source.length}" { source = "${source}" }\n`
 const untilStored = (module, version, at = larder) =>
   expect.poll(() => existsSync(join(at.data, `modules/${at.name}/${module}/${version}.tar.gz.sha256`))).toBe(true);
 
+test("a block of a public namespace under the mirror's hostname is refused, with the pattern that works", async () => {
+  for (const host of [larder.name, 'alias.example.test']) {
+    const { exitCode, output } = await larder.command(['block', `${host}/acme/vpc/aws 1.0.0`, '--reason', 'it leaks']);
+    expect([exitCode, output]).toEqual([
+      2,
+      expect.stringMatching(/block nothing.*'registry\.\S+\/acme\/vpc\/aws 1.0.0'/s),
+    ]);
+  }
+  const own = await larder.command(['block', `${larder.name}/platform/vpc/aws`, '--dry-run']);
+  expect(own).toMatchObject({ exitCode: 0 });
+});
+
 describe('versions', () => {
   test('are the tags that fit: annotated ones, prereleases and those on no branch, too', async () => {
     const repository = repositoryOf('tags');
