@@ -10,9 +10,9 @@ import {
 } from 'prom-client';
 import { hasCode, LarderError } from './errors.ts';
 import { remember } from './remember.ts';
+import { DAY_MS } from './timing.ts';
 
 const MINUTE_MS = 60_000;
-const DAY_MS = 86_400_000;
 
 /** `redirectedBytes` is the size of a cached file that the client downloads from the bucket, and not from Larder. */
 type CountedResponse = ServerResponse & { readonly locals?: { readonly redirectedBytes?: number | undefined } };

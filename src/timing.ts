@@ -1,3 +1,5 @@
+export const DAY_MS = 86_400_000;
+
 /**
  * The waits that tests would otherwise have to outlast, in milliseconds. They are not settings: the program always uses
  * `TIMING`, and only tests pass shorter ones to `createApp`.

@@ -5,8 +5,8 @@ import type { Metrics } from '../metrics.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
+import { DAY_MS } from '../timing.ts';
 
-export const DAY_MS = 86_400_000;
 const DAYS = 30;
 
 export const daySchema = z.object({

@@ -11,6 +11,7 @@ import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import { type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
+import { DAY_MS } from '../timing.ts';
 
 interface Certificate {
   /** PEM. */
@@ -29,7 +30,6 @@ export const AUTHORITY_FILE: StateFile<string | undefined> = {
   isKey: true,
 };
 
-const DAY_MS = 24 * 3_600_000;
 const LOOK_AGAIN_MS = 10_000;
 
 /**

@@ -1,12 +1,13 @@
 /** Sums up the last 30 days for the page Overview. */
 import * as z from 'zod';
-import { DAY_MS, daySchema, type Period } from '../activity/days.ts';
+import { daySchema, type Period } from '../activity/days.ts';
 import { Cli } from '../address/cli.ts';
 import type { KindName, Subject } from '../address/pattern.ts';
 import { compareVersions, isPrerelease } from '../address/version.ts';
 import { remember } from '../remember.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Counts } from '../storage/tally.ts';
+import { DAY_MS } from '../timing.ts';
 import { nameKey } from './search.ts';
 
 const MAX_MOST_USED = 10;

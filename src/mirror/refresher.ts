@@ -4,8 +4,9 @@ import type { Logger } from '../logger.ts';
 import { codeOf, type Metrics } from '../metrics.ts';
 import { upTo } from '../remember.ts';
 import type { Documents } from '../storage/documents.ts';
+import { DAY_MS } from '../timing.ts';
 import type { Mirrored } from './mirrored.ts';
-import { DAY_MS, type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
+import { type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 
 const REFRESH_EVERY_MS = 250;
 /** How many lists one run looks at for a registry, so that a start does not read all of them at once. */

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import { KIND_NAMES } from '../address/pattern.ts';
 import type { Background } from '../background.ts';
 import type { Documents } from '../storage/documents.ts';
+import { DAY_MS } from '../timing.ts';
 
-export const DAY_MS = 86_400_000;
 /** How long an unused list is remembered. This covers holidays, during which `warm.follow` should go on. */
 const KEEP_MS = 30 * DAY_MS;
 const MAX_LISTS = 5_000;

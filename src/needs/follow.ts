@@ -7,9 +7,10 @@ import type { Logger } from '../logger.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
 import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import type { Offer } from '../mirror/offer.ts';
-import { DAY_MS, type ListUse } from '../mirror/used-lists.ts';
+import type { ListUse } from '../mirror/used-lists.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Needs } from '../terraform/needs.ts';
+import { DAY_MS } from '../timing.ts';
 
 const RETRY_AFTER_MS = 600_000;
 const KEEP_MS = 365 * DAY_MS;

@@ -2,8 +2,9 @@ import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/background.ts';
 import { Metrics } from '../../src/metrics.ts';
 import { Refresher } from '../../src/mirror/refresher.ts';
-import { DAY_MS, UsedLists } from '../../src/mirror/used-lists.ts';
+import { UsedLists } from '../../src/mirror/used-lists.ts';
 import { inMemory } from '../../src/storage/documents.ts';
+import { DAY_MS } from '../../src/timing.ts';
 import { pass, sleep, useFakeClock } from './clock.ts';
 
 useFakeClock();
