@@ -13,6 +13,6 @@ export function resolveMirrorName(text: string, config: Config, requestedHost?: 
   const names = [modules.hostname, publicUrl && new URL(publicUrl).host, ...warm.mirrorNames, requestedHost];
   if (!names.includes(hostname) || Object.hasOwn(upstreams.hosts, hostname) || namespace.includes('*')) return text;
   const own = new OwnNamespaces(config);
-  const resolved = own.providers.find(`${hostname}/${namespace}`)?.hostname ?? own.hostnameOf(namespace);
+  const resolved = own.providers.find(`${modules.hostname}/${namespace}`)?.hostname ?? own.hostnameOf(namespace);
   return resolved === hostname ? text : text.replace(/^[^/]*/, resolved);
 }

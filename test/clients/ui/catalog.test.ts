@@ -79,7 +79,7 @@ test('an own module that an operator removes stays removed', async () => {
   page.on('dialog', (dialog) => dialog.accept());
   await page.getByRole('button', { name: 'Remove' }).click();
   await page.getByRole('button', { name: 'Fetch this version' }).click({ trial: true }); // disabled while it fetches
-  await page.getByText('not cached', { exact: true }).waitFor();
+  await page.getByText(/not cached$/).waitFor();
 });
 
 test('the manual names this mirror, except where it describes another one', async () => {
