@@ -456,10 +456,13 @@ export function hasGitCredentials(
   return Boolean(host.token || host.tokenFile || host.sshKey || host.private);
 }
 
+/** The token files that have held a token. One that has always been empty means "no token", as for an optional secret. */
+const filledTokenFiles = new Set<string>();
+
 /**
  * Returns a configured token. Reads its file for each use, so that a new token is used at once.
  * @param owner whom the token is for, named when its file cannot be read
- * @throws UPSTREAM_UNREACHABLE, also while the file is empty, because a request without the token could get a false 404
+ * @throws UPSTREAM_UNREACHABLE, also while a rotation has emptied the file, because a request without the token could get a false 404
  */
 export async function readToken(
   { token, tokenFile }: { token?: string | undefined; tokenFile?: string | undefined },
@@ -470,7 +473,8 @@ export async function readToken(
     throw new LarderError('UPSTREAM_UNREACHABLE', `the token for ${owner} cannot be read`, { cause });
   });
   const text = decodeText(bytes).trim();
-  if (text) return text;
-  const hint = 'write the token into it, or remove the setting that names it';
+  if (text) filledTokenFiles.add(tokenFile);
+  if (text || !filledTokenFiles.has(tokenFile)) return text;
+  const hint = 'write the token into it, or restart the mirror to go on without one';
   throw new LarderError('UPSTREAM_UNREACHABLE', `the file with the token for ${owner} is empty`, { hint });
 }

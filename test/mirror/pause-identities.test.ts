@@ -138,12 +138,17 @@ describe('at two replicas', async () => {
   });
 });
 
-test('while a token file is empty, no request goes out without the token, so no 404 is cached', async () => {
+test('while a rotation has emptied a token file, no request goes out without the token, so no 404 is cached', async () => {
   const tokenFile = join(temporaryDirectory(), 'token');
-  writeFileSync(tokenFile, 'old');
+  writeFileSync(tokenFile, '');
   const provider = registry.provider('registry.example.test/acme/rotated');
   const config = { upstreams: { hosts: { 'registry.example.test': { tokenFile } } } };
   const larder = await startInProcess({ registry, config });
+  const requestOther = (name: string) =>
+    larder.get(`/providers/${registry.provider(`registry.example.test/acme/${name}`)}/index.json`);
+  expect((await requestOther('optional')).status, 'a file that has always been empty means no token').toBe(200);
+  writeFileSync(tokenFile, 'old');
+  expect((await requestOther('before')).status).toBe(200);
   writeFileSync(tokenFile, '\n');
   const { status, body } = await larder.get(`/providers/${provider}/index.json`);
   expect([status, registry.count('/acme/rotated/')]).toEqual([502, 0]);
