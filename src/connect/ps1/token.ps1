@@ -32,7 +32,9 @@ function Invoke-Mirror($address, $bearer = '', $options = @()) {
   Read-Answer (Save-Answer $address $bearer $options $path) $path
 }
 
+# Returns a token without the white space around it, such as the newline that `echo` has added to a secret.
 function Assert-Token($text, $name) {
+  $text = "$text".Trim()
   if ($text -cmatch '[^!-~]|["\\]') { throw "$name has a space, a quotation mark or a backslash, which no token has" }
   $text
 }

@@ -1,6 +1,9 @@
 # The token
 
+# Removes the white space around $token, such as the newline that `echo` has added to a secret, and checks the rest.
 validate_token() {
+  token=${token#"${token%%[![:space:]]*}"}
+  token=${token%"${token##*[![:space:]]}"}
   case $token in *[![:graph:]]* | *[\"\\]*) fail "$1 has a space, a quotation mark or a backslash, which no token has" ;; esac
 }
 

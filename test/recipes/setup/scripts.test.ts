@@ -63,7 +63,7 @@ describe('setup.sh', () => {
     });
     expect(snapshot(machine.home)).toEqual(before);
 
-    expect(await run('', WITH_TOKEN)).toEqual({
+    expect(await run('', { LARDER_TOKEN: ` ${TOKEN}\r\n` })).toEqual({
       exitCode: 0,
       output: expect.stringMatching(/wrote .*larder\.tfrc.*ok: git's request/s),
     });
@@ -376,6 +376,14 @@ describe('setup.ps1', () => {
     expect(snapshot(machine.home)).toEqual(after);
     expect(await machine.run(`${COPY} -Undo`)).toMatchObject({ exitCode: 0 });
     expect(snapshot(machine.home)).toEqual(before);
+  });
+
+  test('a token may end with a newline', async () => {
+    const machine = create({});
+    writeFileSync(join(machine.root, 'setup.ps1'), (await larder.get('/setup.ps1')).body);
+    const { exitCode, output } = await machine.run('../setup.ps1 -NoCheck', { LARDER_TOKEN: `${TOKEN}\r\n` });
+    expect(exitCode, output).toBe(0);
+    expect(readFileSync(join(machine.home, '.larder-setup/token'), 'utf8').trim()).toBe(TOKEN);
   });
 
   test('a missing token is one problem', async () => {
