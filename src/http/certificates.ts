@@ -6,7 +6,7 @@ import { hostname, networkInterfaces } from 'node:os';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Background } from '../background.ts';
 import { LarderError } from '../errors.ts';
-import { decodePem } from '../settings/pem.ts';
+import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import { type StateFile, textAcceptedBy } from '../storage/state.ts';
@@ -62,7 +62,7 @@ export async function readCertificate(files: Certificate): Promise<Certificate> 
   const unusable = (name: keyof Certificate, problem: string): LarderError =>
     new LarderError('INVALID_REQUEST', `tls.${name}: ${files[name]} ${problem}`);
   const read = (name: keyof Certificate): Promise<string> =>
-    readFile(files[name]).then(decodePem, ({ code }) => Promise.reject(unusable(name, `cannot be read: ${code}`)));
+    readFile(files[name]).then(toPem, ({ code }) => Promise.reject(unusable(name, `cannot be read: ${code}`)));
   const attempt = <T>(name: keyof Certificate, problem: string, parse: () => T): T => {
     try {
       return parse();

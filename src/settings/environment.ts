@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Tree } from '../terraform/yaml.ts';
 import { decodeText } from '../text.ts';
-import { readSecret, type Verdict } from './named-files.ts';
+import { type Reporter, readSecret } from './named-files.ts';
 import { canonicalHostname } from './normalize.ts';
 import { findPlaceholder } from './placeholders.ts';
 import type { Config } from './schema.ts';
@@ -25,11 +25,12 @@ export function readShortcuts({ PORT, LARDER_DATA, LARDER_STORE_ID, REDIS_URL }:
 }
 
 /** Returns the token in `LARDER_ADMIN_TOKEN`; empty if there is none. */
-export function readAdminToken({ LARDER_ADMIN_TOKEN: written = '' }: NodeJS.ProcessEnv, verdict: Verdict): string {
+export function readAdminToken({ LARDER_ADMIN_TOKEN: written = '' }: NodeJS.ProcessEnv, reporter: Reporter): string {
   // Neither systemd's EnvironmentFile nor Docker's --env-file replaces variables.
-  if (findPlaceholder(written)) verdict.fail('holds a variable that nothing has replaced; set it to the secret itself');
-  if (/^\s+$/.test(written)) verdict.fail('holds only white space; set it to the secret, or unset it');
-  return readSecret('token', written, verdict);
+  if (findPlaceholder(written))
+    reporter.fail('holds a variable that nothing has replaced; set it to the secret itself');
+  if (/^\s+$/.test(written)) reporter.fail('holds only white space; set it to the secret, or unset it');
+  return readSecret('token', written, reporter);
 }
 
 /** Adds `TF_TOKEN_HOST` for each registry that has no credentials. */

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/yaml.ts';
-import { checkFile, isKeyOf, readSecret, type Verdict } from './named-files.ts';
+import { checkFile, isKeyOf, type Reporter, readSecret } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
 import { ANY_KEY, allows, listNames, shapesAt } from './shapes.ts';
 import { explainUnseenFile, substituteFor } from './unseen.ts';
@@ -21,8 +21,8 @@ export interface Context {
 
 const VARIABLE = /\$\{(\w+)\}/g;
 const SECRET = /\.(?:token|clientSecret|secretAccessKey|accessKeyId)$|^github\.app\.key$/;
-/** These say where the store is, so another reading of them would lose it. */
-const PLACES_OF_STORE = ['data', 's3.prefix'];
+/** These keep a final line end, because without it they would name another store than before. */
+const STORE_LOCATIONS = ['data', 's3.prefix'];
 
 /**
  * Brings settings as people write them into the form that the schema expects: inserts variables, converts their text,
@@ -91,9 +91,9 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
 
   const setting = path.join('.');
   // A value that was made with `echo`, or written as a YAML block, has a line end.
-  const chomp = (value: string): string => (PLACES_OF_STORE.includes(setting) ? value : value.replace(/[\r\n]+$/, ''));
+  const chomp = (value: string): string => (STORE_LOCATIONS.includes(setting) ? value : value.replace(/[\r\n]+$/, ''));
   const text = chomp(written.replace(VARIABLE, (_, name) => chomp(env[name] ?? '')));
-  if (SECRET.test(setting)) return readSecret(setting, text, verdictOn(path, 'it', context));
+  if (SECRET.test(setting)) return readSecret(setting, text, reporterFor(path, 'it', context));
   if (text === '' && isPath) warn(path, 'this path is empty; give it a value, or remove the line');
   else if (isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
@@ -117,12 +117,12 @@ function resolvePath(text: string, path: PropertyKey[], context: Context): unkno
     skip(path, unseen);
     return substituteFor(shapes);
   }
-  if (found && isFile) checkFile(path.join('.'), found, verdictOn(path, found, context));
+  if (found && isFile) checkFile(path.join('.'), found, reporterFor(path, found, context));
   return found ?? text;
 }
 
-/** @param subject begins each message */
-function verdictOn(path: PropertyKey[], subject: string, { fail, warn }: Context): Verdict {
+/** @param subject the first word of each message */
+function reporterFor(path: PropertyKey[], subject: string, { fail, warn }: Context): Reporter {
   return { fail: (text) => fail(path, `${subject} ${text}`), warn: (text) => warn(path, `${subject} ${text}`) };
 }
 

@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto';
 import { decodeText } from '../text.ts';
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\w+/=\s\\]+)-----END \1-----/g;
@@ -6,8 +5,10 @@ const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([\w+/=\s\\]+)-----END \1-----/g;
 /**
  * Returns keys and certificates as OpenSSL reads them. A variable often cannot hold line ends, so people write `\n` or
  * spaces for them, or encode the whole text in base64. Returns any other text as it is.
+ * @param written a text, or the bytes of a file in UTF-8 or UTF-16
  */
-export function toPem(text: string): string {
+export function toPem(written: string | Buffer): string {
+  const text = typeof written === 'string' ? written : decodeText(written);
   if (/^-----BEGIN .+-----\r?\n\w/m.test(text) && /^-----END .+-----\r?$/m.test(text)) return text;
   const decoded = text.includes('-----') ? text : Buffer.from(text, 'base64').toString();
   const blocks = Array.from(decoded.matchAll(BLOCK), ([, label, body = '']) => {
@@ -15,14 +16,4 @@ export function toPem(text: string): string {
     return `-----BEGIN ${label}-----\n${lines}-----END ${label}-----\n`;
   });
   return blocks.join('') || text;
-}
-
-/** Does the same for the bytes of a file, which may also be UTF-16, or a certificate in DER as Windows exports it. */
-export function decodePem(bytes: Buffer): string {
-  try {
-    if (bytes[0] === 0x30 && bytes[1] === 0x82) return new X509Certificate(bytes).toString();
-  } catch {
-    // it is no certificate
-  }
-  return toPem(decodeText(bytes));
 }

@@ -4,7 +4,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
 import { atStep, describeConnectionError } from '../connection-errors.ts';
-import { decodePem } from '../settings/pem.ts';
+import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
 import { decodeText } from '../text.ts';
 
@@ -128,19 +128,13 @@ export function reasonOf(error: unknown): string {
 async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSettings): Promise<RedisClientOptions> {
   const password = login.passwordFile ? decodeText(await readFile(login.passwordFile)).trim() : login.password;
   const socket = { connectTimeout: 1_000, socketTimeout: 3_000, reconnectStrategy: false } as const;
+  const ca = hasTls && settings.ca && toPem(await readFile(settings.ca));
   return {
     ...(login.username && { username: login.username }),
     ...(password && { password }),
     disableOfflineQueue: true,
     pingInterval: 1_000,
-    socket: hasTls
-      ? {
-          ...socket,
-          tls: true,
-          ...settings.tlsOptions?.(),
-          ...(settings.ca && { ca: decodePem(await readFile(settings.ca)) }),
-        }
-      : socket,
+    socket: hasTls ? { ...socket, tls: true, ...settings.tlsOptions?.(), ...(ca && { ca }) } : socket,
   };
 }
 

@@ -6,7 +6,7 @@ import { SignJWT } from 'jose';
 import * as z from 'zod';
 import { hasCode, LarderError } from '../errors.ts';
 import { parseDisposable } from '../json.ts';
-import { decodePem } from '../settings/pem.ts';
+import { toPem } from '../settings/pem.ts';
 import { type Config, readToken } from '../settings/schema.ts';
 import { TIMING } from '../timing.ts';
 import { readCertificates } from './trust.ts';
@@ -195,7 +195,7 @@ async function readKey({ key, keyFile = '' }: App): Promise<KeyObject> {
     new LarderError('UPSTREAM_REFUSED', 'its key cannot be read as a private RSA key', { hint, cause });
   let privateKey: KeyObject;
   try {
-    privateKey = createPrivateKey(key ?? decodePem(await readFile(keyFile)));
+    privateKey = createPrivateKey(key ?? toPem(await readFile(keyFile)));
   } catch (cause) {
     throw unusable(cause);
   }

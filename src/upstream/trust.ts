@@ -4,7 +4,7 @@ import { delimiter, join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { LRUCache } from 'lru-cache';
 import { LarderError } from '../errors.ts';
-import { decodePem } from '../settings/pem.ts';
+import { toPem } from '../settings/pem.ts';
 import type { Certificates } from './upstream.ts';
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the authorities of the machine. */
@@ -72,7 +72,7 @@ interface CertificateFiles {
 export function readCertificates(owner: string, { ca, clientCertificate: own }: CertificateFiles): Certificates {
   const read = (setting: string, file: string | undefined): string | undefined => {
     try {
-      return file && decodePem(readFileSync(file));
+      return file && toPem(readFileSync(file));
     } catch (cause) {
       throw new LarderError('UPSTREAM_UNREACHABLE', `the ${setting} configured for ${owner} cannot be read`, { cause });
     }
@@ -83,7 +83,7 @@ export function readCertificates(owner: string, { ca, clientCertificate: own }: 
 /** Returns the certificates in a file that an environment variable names; none when it cannot be read, as in Go. */
 export function readAuthorities(file: string): string[] {
   try {
-    return splitCertificates(decodePem(readFileSync(file)));
+    return splitCertificates(toPem(readFileSync(file)));
   } catch {
     return [];
   }

@@ -1,11 +1,11 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the settings have variables
 /** Secrets, keys and certificates as people write them. What can never work stops the start. */
-import { generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { decodePem } from '../../src/settings/pem.ts';
+import { toPem } from '../../src/settings/pem.ts';
 import { runCommand, startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';
@@ -76,7 +76,7 @@ test.for([
 ])("an App's key can be written %s", ([, KEY]) => {
   expect(load('github: { app: { id: 1, key: "${KEY}" } }', { KEY }).github.app?.key).toBe(APP_KEY);
   expect(load(`github: { app: { id: 1, keyFile: ${write('app.pem', KEY)} } }`).warnings).toEqual([]);
-  expect(decodePem(Buffer.from(`\uFEFF${KEY}`, 'utf16le'))).toBe(APP_KEY);
+  expect(toPem(Buffer.from(`\uFEFF${KEY}`, 'utf16le'))).toBe(APP_KEY);
 });
 
 const HOST = (setting: string) => `upstreams: { hosts: { a.example: { ${setting} } } }`;
@@ -98,8 +98,11 @@ test.for([
   [`clis: { get.opentofu.org: { key: ${wrong} } }`, 'holds no OpenPGP key'],
   [`tools: { releases: [{ repository: a/b, key: ${wrong} }] }`, 'holds no OpenPGP key'],
   [`access: { issuers: [{ ${issuer} }] }`, 'holds no JSON Web Key Set'],
-  [`git: { a.example: { sshKey: ${write('unfinished', sshKey)} } }`, 'is not read by ssh'],
-  [`git: { a.example: { sshKey: ${write('windows', `${sshKey}\n`.replaceAll('\n', '\r\n'))} } }`, 'is not read by ssh'],
+  [`git: { a.example: { sshKey: ${write('unfinished', sshKey)} } }`, 'cannot be read by ssh'],
+  [
+    `git: { a.example: { sshKey: ${write('windows', `${sshKey}\n`.replaceAll('\n', '\r\n'))} } }`,
+    'cannot be read by ssh',
+  ],
 ])(
   'the start and --check refuse what can never work, with its line and without the secret: %#',
   async ([text, problem]) => {
@@ -123,16 +126,23 @@ test.for([
   expect(load(text).warnings).toEqual([expect.stringContaining(warning)]);
 });
 
+test.for([
+  `access: { issuers: [{ ${issuer.replace(wrong, write('no-keys-yet', '{ "keys": [] }'))} }] }`,
+  's3: { bucket: a, accessKeyId: a, secretAccessKey: "two wörds" }',
+  `clis: { get.opentofu.org: { clientCertificate: { cert: ${cert}, key: ${key} } } }`,
+])('what has worked before still starts without a warning: %#', (text) => {
+  expect(load(`publicUrl: https://a.example\n${text}`).warnings).toEqual([]);
+});
+
 test('a mirror and its commands work with such tokens and certificates', async () => {
   const registry = await startRegistry();
   const flatten = (file: string) => write(`flat${file.slice(-4)}`, `${readFileSync(file)}`.replaceAll('\n', '\\n'));
-  const der = write('ca.cer', new X509Certificate(readFileSync(ca)).raw);
   const larder = await startInProcess({
     registry,
     env: { LARDER_ADMIN_TOKEN: 'two words\n' },
     config: {
       tls: { cert: flatten(cert), key: flatten(key) },
-      upstreams: { hosts: { 'registry.example.test': { ca: der } } },
+      upstreams: { hosts: { 'registry.example.test': { ca: write('ca.txt', readFileSync(ca, 'base64')) } } },
     },
   });
   registry.provider('registry.example.test/acme/widget');
