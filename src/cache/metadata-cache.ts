@@ -80,27 +80,15 @@ interface Fetch<T> {
   readonly since: number;
 }
 
-/** What a cache shares with its forks. It is only in memory, because clients can ask for any name. */
-class Notes {
-  /** The `fetchedAt` of the value that was last returned for each key. */
-  readonly lastRead = new LRUCache<string, number>(upTo(10_000));
-  /** The NOT_FOUND errors of upstreams. */
-  readonly absent: LRUCache<string, LarderError>;
-  /** The `fetchedAt` of each cached value that its upstream no longer has. Such a value is never served stale. */
-  readonly deleted = new LRUCache<string, number>(upTo(10_000));
-
-  constructor(absentMs: number) {
-    this.absent = new LRUCache({ ...upTo(10_000), ttl: Math.max(1, absentMs) }); // 0 means no limit
-  }
-}
-
 /** The caller's deadline has passed. The fetch goes on. */
 class DeadlineError extends LarderError {
   constructor(
-    message: string,
+    key: string,
+    trouble: Trouble | undefined,
     readonly fetching: Promise<unknown>,
   ) {
-    super('UPSTREAM_UNREACHABLE', message);
+    const reason = trouble ? ` (${trouble.error.message})` : '';
+    super('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${key.split(' ')[1]}${reason}`);
   }
 }
 
@@ -110,17 +98,27 @@ class DeadlineError extends LarderError {
  */
 export class MetadataCache {
   private readonly fetches = new Map<string, Fetch<unknown>>();
+  /** The `fetchedAt` of the value that was last returned for each key. */
+  private readonly lastRead: LRUCache<string, number>;
+  /** The NOT_FOUND errors of upstreams. They are only in memory, because clients can ask for any name. */
+  private readonly absent: LRUCache<string, LarderError>;
+  /** The `fetchedAt` of each cached value that its upstream no longer has. Such a value is never served stale. */
+  private readonly deleted: LRUCache<string, number>;
 
   constructor(
     private readonly documents: Pick<Documents, 'get' | 'set'>,
     readonly options: CacheOptions,
     private readonly metrics: Metrics,
-    private readonly notes = new Notes(options.absentMs),
-  ) {}
+    parent?: MetadataCache,
+  ) {
+    this.lastRead = parent?.lastRead ?? new LRUCache(upTo(10_000));
+    this.absent = parent?.absent ?? new LRUCache({ ...upTo(10_000), ttl: Math.max(1, options.absentMs) }); // 0 is no limit
+    this.deleted = parent?.deleted ?? new LRUCache(upTo(10_000));
+  }
 
   /** Returns a cache with the same values, whose callers share no fetch with the callers of this one. */
   fork(changes: Partial<CacheOptions> = {}): MetadataCache {
-    return new MetadataCache(this.documents, { ...this.options, ...changes }, this.metrics, this.notes);
+    return new MetadataCache(this.documents, { ...this.options, ...changes }, this.metrics, this);
   }
 
   /**
@@ -133,10 +131,9 @@ export class MetadataCache {
     const result = await this.choose(key, freshMs, load, options);
     const { value, fetchedAt, stale } = result;
     if (stale?.code === 'SEALED') return result; // nothing replaces it until the seal is lifted
-    const { lastRead } = this.notes;
-    lastRead.set(key, fetchedAt);
+    this.lastRead.set(key, fetchedAt);
     options.validity?.until(stale ? 0 : fetchedAt + this.maxAgeOf(value, freshMs, options));
-    options.validity?.while(() => lastRead.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
+    options.validity?.while(() => this.lastRead.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
     return result;
   }
 
@@ -147,7 +144,7 @@ export class MetadataCache {
 
   /** Forgets every cached "not found". */
   forgetAbsent(): void {
-    this.notes.absent.clear();
+    this.absent.clear();
   }
 
   /** Returns a cached value, however old it is. Fetches nothing. */
@@ -173,7 +170,6 @@ export class MetadataCache {
 
   private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
     const { startedAt = performance.now(), hosts } = options;
-    const { deadlineMs, isForJobs } = this.options;
 
     // 1. A fresh value is served from the cache.
     const cached = await this.readCached(key, freshMs, options);
@@ -184,27 +180,26 @@ export class MetadataCache {
     // 2. While the host is in trouble, a stale value is served immediately, and fetched again in the background.
     const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetch(key, cached, load));
     const trouble = hosts?.findTrouble();
-    const skipsHost = trouble && (!isForJobs || trouble.kind === 'failing');
+    const skipsHost = trouble && (trouble.kind === 'failing' || !this.options.isForJobs);
     const stale = skipsHost && (await this.findStale(key, cached, trouble.error, options));
     if (stale) {
       if (!this.fetches.has(key) && hosts?.mayRefresh()) startFetch().result.catch(() => {});
       return stale;
     }
 
-    // 3. Otherwise the value is fetched. If that fails or is slow, a stale value is served.
+    // 3. Otherwise the value is fetched, and served if it arrives promptly.
     const fetch = startFetch();
-    const tooLate = (): LarderError => {
-      const reason = hosts?.findTrouble()?.error.message;
-      const message = `the registry takes too long to answer for ${key.split(' ')[1]}${reason ? ` (${reason})` : ''}`;
-      return new DeadlineError(message, fetch.result);
-    };
+    const tooLate = (): LarderError => new DeadlineError(key, hosts?.findTrouble(), fetch.result);
     try {
-      return await (isForJobs ? within(deadlineMs, fetch.result, tooLate) : this.waitBriefly(fetch, hosts, tooLate));
-    } catch (error) {
-      // 4. Without a stale value, the caller waits until its deadline.
-      const fallback = await this.findStale(key, cached, error as LarderError, options);
-      return fallback ?? within(startedAt + deadlineMs - performance.now(), fetch.result, tooLate);
+      return await this.waitWithPatience(fetch, hosts, tooLate);
+    } catch (reason) {
+      // 4. If the fetch is slow or has failed, a stale value is served.
+      const fallback = await this.findStale(key, cached, reason as LarderError, options);
+      if (fallback) return fallback;
     }
+
+    // 5. Without a stale value, the caller waits until its deadline for the result or the error of the fetch.
+    return within(startedAt + this.options.deadlineMs - performance.now(), fetch.result, tooLate);
   }
 
   /** Returns the cached value. If the copy in memory has expired, another replica may have cached a newer one. */
@@ -239,18 +234,22 @@ export class MetadataCache {
     { isComplete = () => true, findStored }: ReadOptions<T>,
   ): Promise<Answer<T> | undefined> {
     const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
-    const isDeleted = this.notes.deleted.get(key) === cached?.fetchedAt;
+    const isDeleted = this.deleted.get(key) === cached?.fetchedAt;
     if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
     const value = await findStored?.();
     return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale: reason } : undefined;
   }
 
-  /** Waits for a fetch, and throws when `patienceMs` is over or one of the hosts turns out to be in trouble. */
-  private async waitBriefly<T>(
+  /**
+   * Waits for a fetch, and throws when a stale value would be the better choice. For a client, that is when `patienceMs`
+   * is over or one of the hosts turns out to be in trouble. For a job, it is only at the deadline.
+   */
+  private async waitWithPatience<T>(
     { result, since }: Fetch<T>,
     hosts: HostState | undefined,
     tooLate: () => LarderError,
   ): Promise<Answer<T>> {
+    if (this.options.isForJobs) return within(this.options.deadlineMs, result, tooLate);
     for (;;) {
       const leftMs = since + this.options.patienceMs - performance.now();
       const arrived = await unlessLate(Math.min(leftMs, CHECK_EVERY_MS), result);
@@ -275,8 +274,7 @@ export class MetadataCache {
     load: Load<T>,
     isUnconfirmed?: (value: T) => boolean,
   ): Promise<Answer<T>> {
-    const { absent, deleted } = this.notes;
-    const notFound = absent.get(key);
+    const notFound = this.absent.get(key);
     if (notFound) throw notFound;
     try {
       const askedAt = Date.now();
@@ -286,8 +284,8 @@ export class MetadataCache {
       return result;
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND') || error.isDerived) throw error;
-      absent.set(key, error);
-      if (cached) deleted.set(key, cached.fetchedAt);
+      this.absent.set(key, error);
+      if (cached) this.deleted.set(key, cached.fetchedAt);
       throw error;
     }
   }

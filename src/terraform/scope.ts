@@ -20,7 +20,7 @@ import {
   unknownBecause,
 } from './values.ts';
 
-/** What one turn of a for expression counts as, so that nested ones soon reach the limit of the request. */
+/** Each iteration of a for expression counts as this many bytes, so that nested loops soon reach the request's limit. */
 const SCOPE_BYTES = 2_000;
 
 /**

@@ -1,8 +1,8 @@
 /**
  * Looks hostnames up with the system's resolver, so that /etc/hosts and search domains apply.
  *
- * Node.js runs only two such lookups at a time, and a name for which DNS is silent holds its place for ten seconds or
- * more. Two of those would delay every other name, and neither can be cancelled. So this process runs one lookup at a
+ * Node.js runs only two such lookups at a time, and a name for which DNS is silent occupies a thread for ten seconds
+ * or more. Two of those would delay every other name, and neither can be cancelled. So this process runs one lookup at a
  * time, and a name that has no result soon is also looked up by a child process that has many more threads.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -14,7 +14,7 @@ import { SingleFlight, Turns, unlessLate } from '../async.ts';
 const PROMPT_MS = 250;
 /** The child process ends when it has had no lookup for this long. */
 const IDLE_MS = 60_000;
-/** Half of them may run lookups. */
+/** The size of the child's thread pool. libuv uses at most half of it for lookups. */
 const THREADS = 128;
 const CHILD_PROGRAM = `
   process.on('disconnect', () => process.kill(process.pid));
