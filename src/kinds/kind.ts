@@ -118,6 +118,12 @@ export interface Kind {
   close?(): Promise<void>;
 }
 
+/** Removes the hash file of an artifact, so that it counts as not stored. Moves a damaged artifact to `damaged/`. */
+export async function prepareRepair({ catalog }: SharedParts, file: StoredFile, damage: Damage): Promise<void> {
+  await catalog.remove(file.hashPath);
+  if (damage === 'damaged') await catalog.setAside(file.path);
+}
+
 export function listStores({ stored, ownStored }: Kind): StoredFiles[] {
   return ownStored ? [stored, ownStored] : [stored];
 }

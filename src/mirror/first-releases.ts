@@ -51,6 +51,12 @@ export class FirstReleases<R> {
     return this.store.readRecord(this.form.recordOf(version), this.form.schema);
   }
 
+  /** Adds what the record knows to a cached release, because another process may have written the record since. */
+  async mergeWithRecord(version: Version, cached: R, merge: (first: R, later: R) => Merged<R>): Promise<R> {
+    const first = await this.store.withoutOutage(this.read(version));
+    return first ? merge(first, cached).release : cached;
+  }
+
   /**
    * Asks the origin, and adds its answer to the record. Warns of files that have changed.
    * @param cached the copy of the record in the metadata cache, from which a damaged record is restored

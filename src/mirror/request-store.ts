@@ -58,7 +58,7 @@ export class RequestStore {
   }
 
   /**
-   * Reads a stored file and closes it. Returns undefined if it is missing, and in an outage. A large file may take long,
+   * Hashes a stored file and closes it. Returns undefined if it is missing, and in an outage. A large file may take long,
    * so only a stall counts as an outage.
    */
   async hashFile(
@@ -74,7 +74,7 @@ export class RequestStore {
         if (!next) return undefined;
         if (next.done) return { sha256: hash.digest('hex'), size: file?.size };
         hash.update(next.value);
-        this.patienceMs = patienceMs;
+        this.patienceMs = patienceMs; // the store is not stalled, so the time so far does not count
       }
     } finally {
       opening.then((file) => file?.close()).catch(() => {}); // it may open after the request has stopped waiting

@@ -1,6 +1,3 @@
-import { randomUUID } from 'node:crypto';
-import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Router } from 'express';
 import { Module } from '../../address/address.ts';
 import { SingleFlight } from '../../async.ts';
@@ -13,7 +10,7 @@ import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/client.ts';
-import { storing } from '../../storage/files.ts';
+import { withLocalCopy } from '../../storage/files.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import {
   type Damage,
@@ -175,16 +172,9 @@ export class Modules implements Kind {
    */
   private async distrust({ path, hashPath }: StoredFile): Promise<void> {
     const { files, catalog, scratch } = this.parts;
+    await catalog.setAside(hashPath);
     const stored = await files.open(path);
-    if (!stored) return;
-    const copy = join(scratch, randomUUID());
-    try {
-      await catalog.setAside(hashPath);
-      await storing(() => writeFile(copy, stored.read()));
-      await files.add(copy, `damaged/${path}`);
-    } finally {
-      await Promise.all([stored.close(), rm(copy, { force: true })]);
-    }
+    if (stored) await withLocalCopy(stored, scratch, (copy) => files.add(copy, `damaged/${path}`));
   }
 }
 

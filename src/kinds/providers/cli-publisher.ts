@@ -10,7 +10,7 @@ import { listOf } from '../../upstream/json.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import type { ProviderOrigin } from './origin.ts';
-import { digestsIn, verifyRelease } from './registry.ts';
+import { type ArchiveRequest, digestsIn, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 
 interface Site {
@@ -103,7 +103,7 @@ export class CliPublisher implements ProviderOrigin {
     await verifyRelease(this.upstream, `${this.cli} ${version}`, release);
   }
 
-  openArchive(listed: ListedVersion, build: Build, offset: number, signal: AbortSignal): Promise<Incoming> {
+  openArchive(listed: ListedVersion, build: Build, { offset, signal }: ArchiveRequest): Promise<Incoming> {
     const url = this.archiveUrl(listed, build);
     return this.ask(() => this.client.open(this.upstream, url, offset, signal, this.sendsTokenForFiles));
   }

@@ -118,9 +118,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     const soonerMs = build || answer.stale ? undefined : await this.freshnessIfPartial(version, answer.value);
     if (soonerMs !== undefined && soonerMs < freshMs)
       answer = await this.readRelease(version, { ...question, freshMs: soonerMs });
-    // The record may know more than the cache: another process may have written it.
-    const first = await this.store.withoutOutage(this.records.read(version));
-    const value = first ? mergeRelease(first, answer.value).release : answer.value;
+    const value = await this.records.mergeWithRecord(version, answer.value, mergeRelease);
     if (isComplete(value)) return { ...answer, value };
     const reason = build && answer.value.unanswered?.[build];
     if (reason) throw new LarderError('UPSTREAM_INVALID', reason);
@@ -212,8 +210,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
         if (upload) return upload;
         refuseIfSealed(this.view, `${this.address} ${version} for ${build}`);
         const listed = await this.find(version);
-        const { deadlineMs } = this.view.metadata.options;
-        return this.ask((origin) => origin.openArchive(listed, build, offset, signal, deadlineMs));
+        const waitMs = this.view.metadata.options.deadlineMs;
+        return this.ask((origin) => origin.openArchive(listed, build, { offset, signal, waitMs }));
       },
       hash: (sha256) => (formatOf(build) === ZIP ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),
     };

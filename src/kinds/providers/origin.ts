@@ -6,7 +6,7 @@ import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin } from '../../mirror/registry-origin.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
-import { ProviderRegistry, verifyRelease } from './registry.ts';
+import { type ArchiveRequest, ProviderRegistry, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 
 /** Where releases and their archives come from: a registry, or the publisher of a CLI. */
@@ -15,14 +15,7 @@ export interface ProviderOrigin extends Origin {
   release(listed: ListedVersion): Promise<Release>;
   /** Verifies a release that another mirror has exported, without asking the origin. @throws INTEGRITY */
   verifyImported(version: Version, release: Release): Promise<void>;
-  /** @param waitMs how long the caller waits for the URL of the archive */
-  openArchive(
-    listed: ListedVersion,
-    build: Build,
-    offset: number,
-    signal: AbortSignal,
-    waitMs: number,
-  ): Promise<Incoming>;
+  openArchive(listed: ListedVersion, build: Build, request: ArchiveRequest): Promise<Incoming>;
   /** Returns the size of an archive in bytes, without downloading it. */
   archiveSize(listed: ListedVersion, build: Build): Promise<number>;
 }
@@ -47,14 +40,8 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
     return verifyRelease(this.upstream, `${this.address} ${version}`, release);
   }
 
-  openArchive(
-    listed: ListedVersion,
-    platform: Platform,
-    offset: number,
-    signal: AbortSignal,
-    waitMs: number,
-  ): Promise<Incoming> {
-    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, offset, signal, waitMs));
+  openArchive(listed: ListedVersion, platform: Platform, request: ArchiveRequest): Promise<Incoming> {
+    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, request));
   }
 
   archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {

@@ -18,7 +18,15 @@ import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
-import type { Damage, DoctorParts, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import {
+  type Damage,
+  type DoctorParts,
+  type Expected,
+  type Kind,
+  prepareRepair,
+  type SharedParts,
+  type Versioned,
+} from '../kind.ts';
 import { cliReleases } from './cli-protocol.ts';
 import { CliPublisher } from './cli-publisher.ts';
 import { ownProviderLayout, parseArchivePath, providerLayout } from './layout.ts';
@@ -149,12 +157,10 @@ export class Providers implements Kind {
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
-    const { catalog } = this.parts;
     const { mirrored, version, build } = this.openStored(file);
     if (damage === 'damaged' && mirrored instanceof PublishedProvider)
       throw new LarderError('INTEGRITY', 'no registry has it, so it stays as it is', { hint: RESTORE_HINT });
-    await catalog.remove(file.hashPath);
-    if (damage === 'damaged') await catalog.setAside(file.path);
+    await prepareRepair(this.parts, file, damage);
     await (await mirrored.findArchive(version, build)).store();
   }
 

@@ -1,6 +1,4 @@
-import { randomUUID } from 'node:crypto';
-import { open, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { open } from 'node:fs/promises';
 import type { Program } from '../../address/archive.ts';
 import { type Build, formatOf, ZIP } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
@@ -8,7 +6,7 @@ import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode } from '../../errors.ts';
 import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
-import { storing } from '../../storage/files.ts';
+import { storing, withLocalCopy } from '../../storage/files.ts';
 import type { Layout } from '../../storage/layout.ts';
 import { archivePath, parseArchivePath, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
@@ -55,16 +53,11 @@ export class ProviderRecords extends FirstReleases<Release> {
 async function hashStoredZip({ files, scratch, hashZip }: RecordParts, path: string): Promise<string> {
   const stored = await files.open(path);
   if (!stored) return '';
-  const copy = join(scratch, randomUUID());
-  try {
-    await storing(() => writeFile(copy, stored.read()));
+  return withLocalCopy(stored, scratch, async (copy) => {
     const file = await storing(() => open(copy));
-    return await hashZip(file.fd).finally(() => file.close());
-  } catch (error) {
+    return hashZip(file.fd).finally(() => file.close());
+  }).catch((error) => {
     if (!hasCode(error, 'UPSTREAM_INVALID')) throw error;
     return ''; // it is past a limit, so it was never stored like this
-  } finally {
-    await stored.close();
-    await rm(copy, { force: true });
-  }
+  });
 }

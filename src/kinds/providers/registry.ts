@@ -14,6 +14,13 @@ import { inEitherSpelling, type ListedVersion, type VersionList } from '../../up
 import { saysPrivate } from '../modules/chain.ts';
 import type { Checksums, Release } from './release.ts';
 
+export interface ArchiveRequest {
+  readonly offset: number;
+  readonly signal: AbortSignal;
+  /** How long to wait for the URL of the archive. A later response is kept for the next try. */
+  readonly waitMs: number;
+}
+
 /**
  * The provider registry protocol, as a client of one registry.
  * @see https://opentofu.org/docs/internals/provider-registry-protocol/
@@ -97,23 +104,11 @@ export class ProviderRegistry {
     });
   }
 
-  /**
-   * Starts the download of an archive. Asks the registry for its URL again if that has expired.
-   * @param waitMs how long to wait for the URL. A later response is kept for the next try
-   */
-  async openArchive(
-    provider: Provider,
-    listed: ListedVersion,
-    platform: Platform,
-    offset: number,
-    signal: AbortSignal,
-    waitMs: number,
-  ) {
-    const tooLate = (): LarderError =>
-      new LarderError(
-        'UPSTREAM_UNREACHABLE',
-        `the registry takes too long to answer for ${provider} ${listed.version}`,
-      );
+  /** Starts the download of an archive. Asks the registry for its URL again if that has expired. */
+  async openArchive(provider: Provider, listed: ListedVersion, platform: Platform, request: ArchiveRequest) {
+    const { offset, signal, waitMs } = request;
+    const message = `the registry takes too long to answer for ${provider} ${listed.version}`;
+    const tooLate = (): LarderError => new LarderError('UPSTREAM_UNREACHABLE', message);
     const open = async (maxAgeMs: number) => {
       const document = await within(waitMs, this.package(provider, listed, platform, maxAgeMs), tooLate);
       this.noteFileHost(provider, document);

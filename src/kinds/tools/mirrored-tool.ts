@@ -87,14 +87,14 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Puts a question to the first page of GitHub's releases, which has the newest ones. Reads all pages only if it fails
-   * there, or if they are cached anyway: keeping them fresh takes one request.
+   * Runs a query on the first page of GitHub's releases, which has the newest ones. Uses the full list only if the query
+   * fails on that page, or if the full list is cached anyway, because one request then keeps it fresh.
    */
-  async tryFirstPage<T>(question: (tool: MirroredTool) => Promise<T>): Promise<T> {
+  async tryFirstPage<T>(query: (tool: MirroredTool) => Promise<T>): Promise<T> {
     const first = await this.openFirstPage();
-    if (!first) return question(this);
+    if (!first) return query(this);
     try {
-      const result = await question(first);
+      const result = await query(first);
       this.countUses ??= first.countUses;
       this.validity.while(
         () => first.validity.holds(),
@@ -103,7 +103,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
       return result;
     } catch (error) {
       if (!first.hasMorePages) throw error;
-      return question(this);
+      return query(this);
     }
   }
 
@@ -406,9 +406,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
         suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,
     });
     await this.applyMoves(answer.value.movedTo);
-    // The record may know more than the cache: another process may have written it.
-    const first = await this.store.withoutOutage(this.records.read(version));
-    const value = first ? mergeRelease(first, answer.value).release : answer.value;
+    const value = await this.records.mergeWithRecord(version, answer.value, mergeRelease);
     this.refuseIfUndeclared(version, value);
     const movedTo = this.rules.movedTo.size > 0 ? [...this.rules.movedTo] : undefined;
     // A version is served by its name whether it is withdrawn or not, so a damaged note must not prevent that.

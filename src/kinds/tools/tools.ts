@@ -15,7 +15,7 @@ import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
-import type { Damage, Expected, Kind, SharedParts, Versioned } from '../kind.ts';
+import { type Damage, type Expected, type Kind, prepareRepair, type SharedParts, type Versioned } from '../kind.ts';
 import type { Providers } from '../providers/providers.ts';
 import { productApi, releaseApi } from './api-protocol.ts';
 import { releaseDownloads } from './download-protocol.ts';
@@ -103,10 +103,8 @@ export class Tools implements Kind {
   }
 
   async repair(file: StoredFile, damage: Damage): Promise<void> {
-    const { catalog } = this.parts;
     const { mirrored, version, name } = this.openStored(file);
-    await catalog.remove(file.hashPath);
-    if (damage === 'damaged') await catalog.setAside(file.path);
+    await prepareRepair(this.parts, file, damage);
     mirrored.refuseIfUnlisted(version);
     await (await mirrored.findFile(version, name)).store();
   }
