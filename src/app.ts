@@ -206,7 +206,6 @@ async function createParts(base: Base, logger: Logger, environment: Environment)
   const views = new Views(isSealed, metadata, new MetadataCache(documents, cacheTiming, metrics));
   const parts: SharedParts = {
     config,
-    version,
     views,
     upstreams,
     ownNamespaces: rules.ownNamespaces,

@@ -21,11 +21,12 @@ export const publishCommand: Command = serverCommand<{ key?: string; dryRun?: tr
   async (server, local, { dryRun = false }) => {
     const { publication, leftOut, warnings } = local;
     const verdict = await server.json<Published>('/admin/publish/check', 'POST', publication);
-    const published = dryRun ? verdict : await upload(server, local);
-    const { provider, version, platforms, isNew } = published;
+    const { provider, isNew } = dryRun ? verdict : await upload(server, local);
+    const { version, archives } = publication;
+    const platforms = archives.map(({ platform }) => platform);
     const outcome = isNew ? `${dryRun ? 'would be ' : ''}published` : 'already published';
     return {
-      value: { ...published, dryRun, leftOut, warnings },
+      value: { provider, version, platforms, isNew, dryRun, leftOut, warnings },
       rows: [[`${provider} ${version}`, outcome, platforms.join(' ')]],
       notes: [...leftOut.map((path) => `${path} is left out`), ...warnings.map((warning) => `warning: ${warning}`)],
       isChanged: isNew && !dryRun,

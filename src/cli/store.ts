@@ -60,7 +60,7 @@ export const purgeCommand = serverCommand<PurgeOptions>(
   {
     summary: 'Remove releases from the cache.',
     details:
-      'Larder downloads them again when a client requests them. To keep a release from clients, use larder block.',
+      'Larder downloads them again when a client requests them, except for own providers. To keep a release from clients, use larder block.',
     arguments: { patterns: PATTERNS },
     examples: ["larder purge 'registry.terraform.io/hashicorp/aws < 4.0'", "larder purge '*' --unused 90d --dry-run"],
     exitsWith1: 'there was nothing to remove',
@@ -77,7 +77,10 @@ export const purgeCommand = serverCommand<PurgeOptions>(
         outcome + (value.despitePins.includes(name) ? ', although it is pinned' : ''),
       ]),
       ...value.pinned.map((name) => [name, 'is pinned and stays; --pinned removes it']),
-      ...(value.own ?? []).map((name) => [name, 'is an own provider and stays; a purge of just its name removes it']),
+      ...(value.own ?? []).map((name) => [
+        name,
+        'is an own provider and stays; a purge of its full address removes it',
+      ]),
     ];
     const isBad = value.purged.length === 0;
     return {

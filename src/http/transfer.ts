@@ -47,8 +47,22 @@ export function recordRoutes<Path extends string, Schema extends z.ZodType>(reco
   readonly answer?: z.ZodType;
   export(params: RouteParameters<Path>): Promise<unknown>;
   import(params: RouteParameters<Path>, record: z.output<Schema>): Promise<unknown>;
+  /** Throws what `import` would throw, and changes nothing. With it, there is a route for dry runs. */
+  check?(params: RouteParameters<Path>, record: z.output<Schema>): Promise<unknown>;
 }): Route[] {
-  const { path, noun, schema, answer = schema as z.ZodType } = record;
+  const { path, noun, schema, check, answer = schema as z.ZodType } = record;
+  const checkRoute = route({
+    method: 'post',
+    path: `${path}/check` as Path,
+    summary: `Ask whether ${noun} can be imported`,
+    role: 'admin',
+    body: schema,
+    answer: nothing,
+    handle: async ({ params, body }) => {
+      await check?.(params, body);
+      return {};
+    },
+  });
   return [
     route({
       method: 'get',
@@ -71,6 +85,7 @@ export function recordRoutes<Path extends string, Schema extends z.ZodType>(reco
         return {};
       },
     }),
+    ...(check ? [checkRoute] : []),
   ];
 }
 

@@ -34,7 +34,7 @@ export type Purged = Infer<typeof purgedSchema>;
 /**
  * Removes what the request selects. Without `platform` and `unused` it also removes the records of the versions, so that
  * one which its registry has published again can be fetched. Only `rebind` ends bindings. A package stays while another
- * version needs it. An own provider is removed only whole, and only by a pattern that spells out its namespace.
+ * version needs it. An own provider is removed only whole, and only by a pattern that spells out its namespace and name.
  * @throws INVALID_ADDRESS, INVALID_REQUEST, STORAGE
  */
 export async function purge(
@@ -47,9 +47,7 @@ export async function purge(
   if (rebind && !isWhole) throw new LarderError('INVALID_REQUEST', 'rebind cannot be combined with platform or unused');
   const isNamed = parsePatterns(patterns);
   const isSpared = parsePatterns((request.pinned ?? isWhole) ? [] : pins);
-  const namesOwn = parsePatterns(
-    isWhole ? patterns.filter((text) => /^[^*]+$/.test(new Pattern(text).parts[1] ?? '')) : [],
-  );
+  const namesOwn = parsePatterns(isWhole ? patterns.filter(namesOneProvider) : []);
   const isMeant = ({ contents, platform: built, usedAt }: StoredFile): boolean =>
     contents.length > 0 &&
     contents.every(isNamed) &&
@@ -87,6 +85,12 @@ export async function purge(
     files: files.map(({ path }) => path).sort(),
     bytes: files.reduce((sum, { size }) => sum + size, 0),
   };
+}
+
+/** A pattern for a whole namespace does not count, because it may be meant for the own modules of that namespace. */
+function namesOneProvider(pattern: string): boolean {
+  const [, namespace = '*', name = '*'] = new Pattern(pattern).parts;
+  return !`${namespace}${name}`.includes('*');
 }
 
 function namesOf(contents: readonly Content[]): string[] {

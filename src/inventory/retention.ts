@@ -35,7 +35,7 @@ export class Retention {
 
   /**
    * Moves a local file into the store when there is room for it, one after the other. Removes what was not used for the
-   * longest time, but nothing that is pinned or may be the only copy, and nothing while the mirror is sealed or its pins cannot be read.
+   * longest time, but no pinned file and no own provider, and nothing while the mirror is sealed or its pins cannot be read.
    * @throws STORAGE
    */
   readonly add = (localFile: string, path: string, bytes: number): Promise<void> => {
@@ -49,7 +49,7 @@ export class Retention {
     });
   };
 
-  /** Returns the files that have to go for so many bytes. @param path the file that they replace @throws STORAGE */
+  /** Returns the files to evict for a new file. @param path of a file that it replaces @throws STORAGE if it cannot fit */
   async selectEvicted(bytes: number, path?: string): Promise<StoredFile[]> {
     const { catalog, limitBytes: limit } = this;
     const replaced = path ? ((await catalog.find(path))?.size ?? 0) : 0;

@@ -29,8 +29,6 @@ import type { ModuleDetails } from './modules/details.ts';
 /** What the server offers to every kind. A kind passes on only what each of its classes names. */
 export interface SharedParts extends VersionParts, RegistryParts {
   readonly config: Config;
-  /** Of Larder. */
-  readonly version: string;
   readonly views: Views;
   readonly upstreams: Upstreams;
   readonly ownNamespaces: OwnNamespaces;
@@ -93,7 +91,7 @@ export interface Versioned<M extends Mirrored = Mirrored> {
 /** One kind of content in a running server. Operations ask it, so that none of them has a branch for each kind. */
 export interface Kind {
   readonly stored: StoredFiles;
-  /** What it keeps apart from the cache, under `KindClass.ownLayout`. */
+  /** The files that were published here, which are kept apart from the cache, in `KindClass.ownLayout`. */
   readonly ownStored?: StoredFiles;
   /** Recognize the requests of its protocols, for metrics and errors. */
   readonly doors: readonly Door[];

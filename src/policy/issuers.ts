@@ -87,14 +87,8 @@ export class Issuers {
       throw new LarderError('TOKEN_REFUSED', "the job's token has been revoked", { hint: 'run the job again' });
     // A replica of 0.4 notes no name, and no replica does while the store is down.
     if (!this.jobNames.has(job.name, expiresAt)) void this.noteName(job.name, expiresAt);
-    const client = {
-      ...job,
-      isAdmin: false,
-      refreshAddresses: undefined,
-      publishAddresses: undefined,
-      exchange,
-      expiresAt,
-    };
+    const withoutRoles = { isAdmin: false, refreshAddresses: undefined, publishAddresses: undefined };
+    const client = { ...job, ...withoutRoles, exchange, expiresAt };
     this.verified.set(id, client);
     return client;
   }

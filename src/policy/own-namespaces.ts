@@ -12,7 +12,7 @@ import {
   type NamespaceHistory,
   type NamespaceName,
 } from './namespace-history.ts';
-import { ProviderNamespaces } from './provider-namespaces.ts';
+import { historyEntryOf, ProviderNamespaces } from './provider-namespaces.ts';
 
 type Settings = Pick<Config, 'modules' | 'providers' | 'upstreams' | 'publicUrl' | 'warm'>;
 
@@ -189,7 +189,8 @@ export class OwnNamespaces {
     const earlier = strays
       .map(({ parts: [hostname = '', namespace = ''] }) => ({ hostname, namespace }))
       .filter(({ namespace }) => this.history.names.length === 0 && this.namespaces.has(namespace));
-    return this.note({ names: [...earlier, ...this.listNames()], private: this.listPrivate() });
+    const ofProviders = this.providers.all.flatMap(({ name, isPrivate }) => (isPrivate ? historyEntryOf(name) : []));
+    return this.note({ names: [...earlier, ...this.listNames()], private: [...this.listPrivate(), ...ofProviders] });
   }
 
   /** Notes that the Larder from which a module comes calls it private. @throws STORAGE */

@@ -21,12 +21,8 @@ export class Policy {
   /** Notes the names of own namespaces in the store, so that their blocks and their privacy outlast a change of the settings. */
   async start(background: Background): Promise<void> {
     const { ownNamespaces } = this.rules;
-    const { hostname, providers } = ownNamespaces;
-    if (!hostname && providers.all.length === 0) return;
-    const note = async (): Promise<void> => {
-      await ownNamespaces.noteSettings(this.blocks.listStrays());
-      await providers.notePrivate(providers.all.filter(({ isPrivate }) => isPrivate).map(({ name }) => name));
-    };
+    if (!ownNamespaces.hostname && ownNamespaces.providers.all.length === 0) return;
+    const note = (): Promise<void> => ownNamespaces.noteSettings(this.blocks.listStrays());
     await note().catch(() => {}); // a full store can still serve; the task below tries again, and reports a failure
     background.every('noting the names of own namespaces', NOTE_AGAIN_MS, note, 0);
   }

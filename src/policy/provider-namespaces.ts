@@ -5,7 +5,7 @@ import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import { extendHistory, type NamespaceHistory } from './namespace-history.ts';
 
-/** Marks the entries of the history that are about providers. They fit no module, also not for earlier releases. */
+/** The prefix of provider namespaces in the history. With it, no release mistakes them for namespaces of modules. */
 const IN_HISTORY = 'providers of ';
 
 /** A namespace of `providers.namespaces`. */
@@ -48,7 +48,7 @@ export class ProviderNamespaces {
 
   /** A namespace that the settings leave out is private if it ever was, here or at the Larder that it comes from. */
   isPrivate(address: string): boolean {
-    return this.find(address)?.isPrivate ?? this.state?.value.private.includes(entryOf(address)) ?? false;
+    return this.find(address)?.isPrivate ?? this.state?.value.private.includes(historyEntryOf(address)) ?? false;
   }
 
   /** Lists the private namespaces of a hostname, as `HOSTNAME/NAMESPACE`. */
@@ -84,14 +84,14 @@ export class ProviderNamespaces {
     throw new LarderError('INVALID_ADDRESS', `${name} is no namespace that this mirror publishes`, { hint });
   }
 
-  /** Notes that namespaces are private, so that they stay so whatever the settings leave out later. @throws STORAGE */
-  async notePrivate(addresses: readonly string[]): Promise<void> {
-    const more = { names: [], private: addresses.map(entryOf) };
+  /** Records that the Larder from which a provider comes calls its namespace private. @throws STORAGE */
+  async notePrivate(address: string): Promise<void> {
+    const more = { names: [], private: [historyEntryOf(address)] };
     if (!this.state || extendHistory(this.state.value, more) === this.state.value) return;
     await this.state.update((history) => extendHistory(history, more));
   }
 }
 
-function entryOf(address: string): string {
+export function historyEntryOf(address: string): string {
   return IN_HISTORY + address.toLowerCase().split('/', 2).join('/');
 }

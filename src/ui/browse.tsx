@@ -12,13 +12,13 @@ export function Browse(props: PageProps): VNode {
     <>
       <h1>Browse</h1>
       <p class="lead">
-        {connection.ownHostname ? "Your company's modules, and everything" : 'Everything'} that this mirror has cached.
-        Larder fetches other providers and modules when you first use them.
+        {connection.ownHostname ? "Your company's own modules and providers, and everything" : 'Everything'} that this
+        mirror has cached. Larder fetches other providers and modules when you first use them.
       </p>
       {connection.hasPrivateModules && !isSignedIn() && (
         <p class="notice">
           <a href={`#/sign-in/browse${location.hash.replace(/^[^?]*/, '')}`}>Sign in</a> to see your company's own
-          modules.
+          modules and providers.
         </p>
       )}
       <Search {...props} />

@@ -1,13 +1,17 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { PinList } from '../admin/pins.ts';
+import type { Purged } from '../inventory/purge.ts';
 import { json, startJob, useData } from './api.ts';
 import { Action, Failure, Field, Form } from './components.tsx';
 import { type Column, Table } from './table.tsx';
 
 /** Removes the versions that match the patterns from the cache, if the operator confirms it. */
 export async function purge(patterns: readonly string[]): Promise<void> {
-  if (confirm(`Remove ${patterns.join(' and ')} from the cache?`)) await json('POST', 'purge', { patterns });
+  const { files } = await json<Purged>('POST', 'purge', { patterns, dryRun: true });
+  const isOwn = files.some((path) => path.startsWith('own-providers/'));
+  const ending = isOwn ? 'for good? It is an own provider, and this may be its only copy.' : 'from the cache?';
+  if (confirm(`Remove ${patterns.join(' and ')} ${ending}`)) await json('POST', 'purge', { patterns });
 }
 
 /** The part of Browse that only operators see: the pins, and the check of all cached files. */

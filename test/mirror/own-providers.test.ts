@@ -269,7 +269,7 @@ describe('a published provider', async () => {
     const body = `provider "${ACME}/secret" {\n  version = "1.0.0"\n}\n`;
     const setup = await larder.get('/setup/providers?platform=linux_amd64', { method: 'POST', body });
     expect(`${setup.body}`).toContain('needs a token');
-    const headers = { ...asReader.headers, 'user-agent': 'Larder/0.4.0' };
+    const headers = { ...asReader.headers, 'user-agent': 'Larder/0.5.0' };
     expect((await larder.get(`/providers/${ACME}/secret/${name}`, { headers })).status).toBe(403);
   });
 
@@ -306,9 +306,28 @@ describe('a published provider', async () => {
     ]);
   });
 
+  test('is refused alike by an import and its dry run, where it would be open or would change', async () => {
+    const exported = join(temporaryDirectory(), 'export');
+    expect(await larder.command(['export', exported, `${ACME}/secret`])).toMatchObject({ exitCode: 0 });
+    const startWith = (anonymous: string) =>
+      startInProcess({ registry, config: { providers: { namespaces: { [ACME]: { anonymous } } } } });
+    const [open, narrow] = await Promise.all(['read', 'none'].map(startWith));
+    await narrow.command(['publish', ACME, writeRelease('secret').directory]);
+    for (const [importer, words] of [
+      [open, 'is private, but its namespace here is not'],
+      [narrow, 'already published without darwin_arm64'],
+    ] as const) {
+      const refusal = { exitCode: 1, output: expect.stringContaining(words) };
+      expect(await importer.command(['import', exported, '--dry-run'])).toEqual(refusal);
+      expect(await importer.command(['import', exported])).toEqual(refusal);
+    }
+  });
+
   test('outlasts a purge of everything and verify, and is mended by publishing it again', async () => {
     for (const options of [
       ['*'],
+      [ACME],
+      [`${ACME}/s*`],
       [`${ACME}/secret`, '--unused', '0s'],
       [`${ACME}/secret`, '--platform', 'linux_amd64'],
     ])

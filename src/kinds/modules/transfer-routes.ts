@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import { parseVersion } from '../../address/version.ts';
-import { type Route, route } from '../../http/route.ts';
+import type { Route } from '../../http/route.ts';
 import { fileRoutes, recordRoutes, sendStored, type TransferParts } from '../../http/transfer.ts';
 import { packagePath } from './layout.ts';
 import type { MirroredModule } from './mirrored-module.ts';
@@ -29,18 +29,7 @@ export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
         return module.isPrivate || location.binding ? { ...location, isPrivate: module.isPrivate } : location;
       },
       import: (params, record) => open(moduleIn(params)).importVersion(parseVersion(params.version), record),
-    }),
-    route({
-      method: 'post',
-      path: `${MODULE}/:version.json/check`,
-      summary: 'Ask whether the version of a module can be imported',
-      role: 'admin',
-      body: exportedVersionSchema,
-      answer: z.object({}),
-      handle: async ({ params, body }) => {
-        await open(moduleIn(params)).checkImport(parseVersion(params.version), body);
-        return {};
-      },
+      check: (params, record) => open(moduleIn(params)).checkImport(parseVersion(params.version), record),
     }),
     ...fileRoutes({
       path: `${MODULE}/:package.tar.gz`,

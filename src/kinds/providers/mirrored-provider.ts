@@ -260,13 +260,13 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   ): Promise<Answer<VersionList>> {
     const answer = await super.readList(suffices, fetchList);
     if (answer.value.isPrivate && !this.parts.ownNamespaces.providers.find(`${this.address}`)) {
-      await this.parts.ownNamespaces.providers.notePrivate([`${this.address}`]);
+      await this.parts.ownNamespaces.providers.notePrivate(`${this.address}`);
       this.rules.select(this.subject.version);
     }
     return answer;
   }
 
-  /** Refuses the one request that has learned that the provider is private, because it would store it among public ones. */
+  /** Fails if this request has just learned that the provider is private, because it would store it outside `own-providers/`. */
   protected override async find(version: Version): Promise<ListedVersion> {
     const listed = await super.find(version);
     if (!this.isPrivate || this.layout !== providerLayout) return listed;

@@ -37,9 +37,8 @@ import type { ProviderParts } from './mirrored-provider.ts';
 import { MirroredProvider } from './mirrored-provider.ts';
 import { ociRegistry, sendToOci } from './oci-protocol.ts';
 import { ProviderAtRegistry } from './origin.ts';
-import { PublishedOrigin, RESTORE_HINT } from './own/origin.ts';
 import { publishRoutes } from './own/publish-routes.ts';
-import { PublishedProvider } from './own/published-provider.ts';
+import { createPublishedOrigin, PublishedProvider, RESTORE_HINT } from './own/published-provider.ts';
 import { OwnProviderFiles } from './own/stored.ts';
 import type { OpenProvider } from './params.ts';
 import { providerRegistry } from './registry-protocol.ts';
@@ -49,6 +48,8 @@ import { providerUploadRoutes } from './upload-routes.ts';
 
 /** Releases that are fetched ahead are kept this long, because `init` reads dozens of lists before its first release. */
 const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
+/** The User-Agent of an inner mirror that would hand a private provider to its anonymous clients. */
+const LARDER_BEFORE_06 = /^Larder\/0\.[0-5]\./;
 const HASH_FILE = /^(?:h1:\S{44}|zh:\S{64})$/;
 
 /** Providers, and the CLIs, whose releases have the same form. */
@@ -116,14 +117,15 @@ export class Providers implements Kind {
   }
 
   private openPublished(provider: Provider, view: View): PublishedProvider {
-    return new PublishedProvider(this.parts, view, ownProviderLayout, new PublishedOrigin(provider), provider);
+    return new PublishedProvider(this.parts, view, ownProviderLayout, createPublishedOrigin(provider), provider);
   }
 
   protocols(access: Access): Record<string, Router> {
     const { views, files, policy } = this.parts;
     const open: OpenProvider = (res, program) => {
       const provider = this.open(program, views.for(clientOf(res)));
-      if (provider.isPrivate) refuseEarlierLarder(res.req.get('user-agent'), this.parts.version);
+      if (provider.isPrivate && LARDER_BEFORE_06.test(res.req.get('user-agent') ?? ''))
+        throw new LarderError('FORBIDDEN', 'Larder before 0.6 cannot keep a provider private', { hint: 'upgrade it' });
       return openForRequest(res, provider);
     };
     const suggest = (client: Client, missing: Provider): Promise<Provider> =>
@@ -169,13 +171,4 @@ export class Providers implements Kind {
     if (!archive) throw new LarderError('INVALID_ADDRESS', `${path} is no archive of a provider`);
     return { ...archive, mirrored: this.open(archive.program, this.parts.views.forMaintenance()) };
   }
-}
-
-/** An inner mirror before 0.6 would hand a private provider to its anonymous clients. @throws FORBIDDEN */
-function refuseEarlierLarder(userAgent: string | undefined, ownVersion: string): void {
-  const [, version = ownVersion] = /^Larder\/(0\.[0-5]\.\S+)/.exec(userAgent ?? '') ?? [];
-  if (version === ownVersion) return;
-  throw new LarderError('FORBIDDEN', `Larder ${version} would not keep an own provider private`, {
-    hint: 'upgrade it',
-  });
 }

@@ -11,8 +11,9 @@ import { fileRoutes, ifStored, recordRoutes, sendStored } from '../../http/trans
 import type { ProviderNamespaces } from '../../policy/provider-namespaces.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
+import { PublishedProvider } from './own/published-provider.ts';
 import { archiveIn, programIn } from './params.ts';
-import { exportedReleaseSchema, unwrapRelease } from './release.ts';
+import { type ExportedRelease, exportedReleaseSchema, unwrapRelease } from './release.ts';
 
 const PROVIDER = '/files/providers/:hostname/:namespace/:type';
 
@@ -21,6 +22,13 @@ export type ProviderTransferParts = TransferParts<Program, MirroredProvider>;
 /** The routes for `export` and `import`. */
 export function providerTransferRoutes(parts: ProviderTransferParts, namespaces: ProviderNamespaces): Route[] {
   const { open, openSealed } = parts;
+  const requirePrivacy = (provider: Program, exported: ExportedRelease): void => {
+    if (!('private' in exported) || open(provider).isPrivate) return;
+    const own = namespaces.find(`${provider}`);
+    const hint = `remove anonymous: read from ${own?.name} in providers.namespaces`;
+    if (own)
+      throw new LarderError('INVALID_REQUEST', `${provider} is private, but its namespace here is not`, { hint });
+  };
   return [
     ...recordRoutes({
       path: `${PROVIDER}/:version.release.json`,
@@ -34,14 +42,14 @@ export function providerTransferRoutes(parts: ProviderTransferParts, namespaces:
       },
       import: async (params, exported) => {
         const provider = programIn(params);
-        if ('private' in exported && !open(provider).isPrivate) {
-          const own = namespaces.find(`${provider}`);
-          const message = `${provider} is private, and this mirror would not keep it private`;
-          const hint = `remove anonymous: read from ${own?.name} in providers.namespaces`;
-          if (own) throw new LarderError('INVALID_REQUEST', message, { hint });
-          await namespaces.notePrivate([`${provider}`]);
-        }
+        requirePrivacy(provider, exported);
+        if ('private' in exported) await namespaces.notePrivate(`${provider}`);
         await open(provider).importRelease(parseVersion(params.version), unwrapRelease(exported));
+      },
+      check: async (params, exported) => {
+        const [mirrored, version] = [open(programIn(params)), parseVersion(params.version)];
+        requirePrivacy(mirrored.address, exported);
+        if (mirrored instanceof PublishedProvider) await mirrored.isNew(version, unwrapRelease(exported));
       },
     }),
     route({

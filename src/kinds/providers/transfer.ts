@@ -4,7 +4,7 @@ import { type Archive, archiveName, type Program, parseArchiveName, parseProgram
 import { type Build, findFormat } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import { isVersion } from '../../address/version.ts';
-import { explain, hasCode, LarderError } from '../../errors.ts';
+import { explain, hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
 import { parseDisposable } from '../../json.ts';
 import { isInLayout } from '../../storage/layout.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
@@ -147,9 +147,13 @@ async function importArchive(path: string, importer: Importer): Promise<Transfer
   const [sha256, release] = [await reader.verify(path), await findRelease(reader, path, archive)];
   importer.targets.set(path, target);
   const state = (await importer.hasSame(target, sha256)) ? 'present' : 'stored';
-  if (importer.isDryRun) return state;
   const { program, version } = archive;
   const record = `${ROUTES}/${program}/${recordName(version)}`;
+  if (importer.isDryRun) {
+    // Releases before 0.6 lack this route.
+    if (release && state === 'stored') await server.json(`${record}/check`, 'POST', release).catch(ignoreNotFound);
+    return state;
+  }
   const mirrorLacksChecksums = async () =>
     lacksChecksums(program, unwrapRelease(await server.json<ExportedRelease>(record)));
   if (release && (state === 'stored' || (await mirrorLacksChecksums()))) await server.json(record, 'PUT', release);

@@ -8,6 +8,7 @@ import { openPage } from '../../support/browser.ts';
 import { GitHub, toolSettings } from '../../support/github.ts';
 import { LARDER_ADMIN_TOKEN, startLarder } from '../../support/larder.ts';
 import { MONOREPO, READER_TOKEN, startCompanyGit } from '../../support/own-modules.ts';
+import { writeRelease } from '../../support/own-providers.ts';
 import { testWith } from '../../support/resources.ts';
 
 const test = testWith('chromium');
@@ -27,7 +28,10 @@ repositories.commit(
   { 'modules/labels/main.tf': '', 'modules/labels/README.md': README },
   'modules/labels/v1.0.0',
 );
-const larder = await startOwn({ tools: toolSettings(['acme/*']) });
+const larder = await startOwn({
+  tools: toolSettings(['acme/*']),
+  providers: { namespaces: { 'terraform.local/tools': {} } },
+});
 registry.provider(`${TERRAFORM}/acme/cloud`, { versions: ['1.0.0', '1.1.0', '1.2.0'] });
 registry.provider(`${OPENTOFU}/acme/cloud`, { versions: ['1.0.0', '1.1.0', '1.2.0'] });
 registry.provider(`${OPENTOFU}/acme/auth`);
@@ -80,6 +84,20 @@ test('an own module that an operator removes stays removed', async () => {
   await page.getByRole('button', { name: 'Remove' }).click();
   await page.getByRole('button', { name: 'Fetch this version' }).click({ trial: true }); // disabled while it fetches
   await page.getByText(/not cached$/).waitFor();
+});
+
+test('the button Remove warns that an own provider may be the only copy', async () => {
+  await larder.command(['publish', 'tools', writeRelease('widget').directory]);
+  const page = await openPage(`${larder.url}/#token=${LARDER_ADMIN_TOKEN}`);
+  await page.getByRole('button', { name: 'Sign out' }).waitFor();
+  await page.goto(`${larder.url}/#/browse/terraform.local/tools/widget`);
+  const asked = page.waitForEvent('dialog');
+  const clicked = page.getByRole('button', { name: 'Remove' }).click();
+  const dialog = await asked;
+  expect(dialog.message()).toContain('this may be its only copy');
+  await dialog.accept();
+  await clicked;
+  await expect.poll(async () => (await larder.command(['ls'])).output).not.toContain('tools/widget');
 });
 
 test('the manual names this mirror, except where it describes another one', async () => {

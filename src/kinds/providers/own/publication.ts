@@ -29,8 +29,6 @@ export type Publication = z.infer<typeof publicationSchema>;
 
 export const publishedSchema = z.object({
   provider: z.string(),
-  version: z.string(),
-  platforms: z.array(z.string()),
   isNew: z.boolean().describe('False when the version is already published with these archives'),
 });
 export type Published = z.infer<typeof publishedSchema>;

@@ -29,8 +29,7 @@ export function publishRoutes(parts: PublishParts, openProvider: (provider: Prov
     const mirrored = openProvider(provider);
     const isNew = await mirrored.isNew(version, toRelease(publication));
     if (isNew) await parts.requireRoom(archives.reduce((sum, { size }) => sum + size, 0));
-    const platforms = archives.map(({ platform }) => platform);
-    return { mirrored, verdict: { provider: `${provider}`, version, platforms, isNew } };
+    return { mirrored, verdict: { provider: `${provider}`, isNew } };
   };
   const common = { group: 'Own providers', role: 'publish', answer: publishedSchema } as const;
   return [
@@ -61,9 +60,9 @@ export function publishRoutes(parts: PublishParts, openProvider: (provider: Prov
         try {
           const received: ReceivedArchive[] = [];
           for (const archive of archives) received.push(await receive(parts, archive, read(archive.size)));
-          const isNew = await mirrored.publish(verdict.version, toRelease(publication), received);
+          const isNew = await mirrored.publish(publication.version, toRelease(publication), received);
           const sha256 = Object.fromEntries(archives.map((one) => [one.platform, one.sha256]));
-          addToAudit(res, { provider: verdict.provider, version: verdict.version, isNew, sha256 });
+          addToAudit(res, { provider: verdict.provider, version: publication.version, isNew, sha256 });
           return { ...verdict, isNew };
         } finally {
           await Promise.all(archives.map(({ file }) => rm(file, { force: true })));

@@ -1,3 +1,4 @@
+import type { Provider } from '../../../address/address.ts';
 import { parseArchiveName } from '../../../address/archive.ts';
 import type { Build } from '../../../address/format.ts';
 import type { Version } from '../../../address/version.ts';
@@ -7,15 +8,47 @@ import { parseDisposable } from '../../../json.ts';
 import { refuseIfSealed } from '../../../mirror/view.ts';
 import { withLock } from '../../../storage/file-lock.ts';
 import { computeSha256 } from '../../../storage/files.ts';
+import type { Upstream } from '../../../upstream/upstream.ts';
 import type { ListedVersion, VersionList } from '../../../upstream/version-list.ts';
 import { MirroredProvider } from '../mirrored-provider.ts';
+import type { ProviderOrigin } from '../origin.ts';
+import { verifyRelease } from '../registry.ts';
 import { type Release, releaseSchema } from '../release.ts';
 
+export const RESTORE_HINT = 'publish or import the same files again, or restore own-providers/ from a backup';
 /** How long a publication waits for another one of the same version, which may be copying its archives into a bucket. */
 const OTHER_PUBLICATION_MS = 120_000;
 
 /** A verified archive in a local file. `size` is in bytes. */
 export type ReceivedArchive = Readonly<{ build: Build; file: string; size: number; h1: string }>;
+
+/** Returns the origin of a provider that is published at this mirror. It sends no request, and only says what is missing. */
+export function createPublishedOrigin(provider: Provider): ProviderOrigin {
+  const upstream: Upstream = {
+    hostname: provider.hostname,
+    token: async () => undefined,
+    forwardsToken: false,
+    certificates: () => ({ ca: undefined, cert: undefined, key: undefined }),
+    privateNetwork: false,
+    signatures: 'require',
+  };
+  const refuseArchive = async ({ version }: ListedVersion, build: Build): Promise<never> => {
+    const message = `the store has no intact archive of ${provider} ${version} for ${build}`;
+    throw new LarderError('INTEGRITY', message, { hint: RESTORE_HINT });
+  };
+  return {
+    upstream,
+    listHost: new URL(`https://${provider.hostname}`),
+    releaseHosts: [],
+    fileHost: undefined,
+    dates: undefined,
+    versions: () => Promise.reject(new LarderError('NOT_FOUND', `no version of ${provider} has been published`)),
+    release: ({ version }) => Promise.reject(new LarderError('NOT_FOUND', `${provider} ${version} is not published`)),
+    verifyImported: (version, release) => verifyRelease(upstream, `${provider} ${version}`, release),
+    openArchive: refuseArchive,
+    archiveSize: refuseArchive,
+  };
+}
 
 /**
  * A provider that is published at this mirror. The store is its only source, so nothing about it is cached. A version exists
@@ -28,6 +61,8 @@ export class PublishedProvider extends MirroredProvider {
    */
   async isNew(version: Version, release: Release): Promise<boolean> {
     this.rules.select(version);
+    if (!release.signature)
+      throw new LarderError('INTEGRITY', `${this.address} ${version} is not signed`, { hint: 'use larder publish' });
     await this.origin.verifyImported(version, release);
     // Not through the catalog, because another replica may have written or purged the record a moment ago.
     const first = this.parseRecord(version, await this.parts.files.readText(this.recordOf(version)));
@@ -53,7 +88,13 @@ export class PublishedProvider extends MirroredProvider {
       const isNew = await this.isNew(version, release);
       if (isNew) await this.removeLeftovers(version, release.packages, confirmLock);
       try {
-        for (const archive of archives) await this.storeArchive(version, release, archive, confirmLock);
+        for (const { build, file, size, h1 } of archives) {
+          const { path, hashPath } = this.records.placeOfArchive(version, build);
+          const isIntact = await this.hasSha256(path, release.packages[build]?.sha256);
+          confirmLock();
+          if (!isIntact) await this.parts.artifacts.add(file, path, size);
+          await this.parts.catalog.writeText(hashPath, h1);
+        }
       } catch (error) {
         if (isNew) await this.removeLeftovers(version, {}, confirmLock).catch(() => {}); // the next attempt removes them
         throw error;
@@ -79,7 +120,7 @@ export class PublishedProvider extends MirroredProvider {
     return { value, fetchedAt: Date.now() };
   }
 
-  /** Leaves it to the origin to say what is missing. */
+  /** Accepts every version, so that the origin can say whether its release or one of its archives is missing. */
   protected override async find(version: Version): Promise<ListedVersion> {
     refuseIfSealed(this.view, `${this.address} ${version}`);
     return { version, published: version, protocols: [], platforms: [] };
@@ -99,19 +140,6 @@ export class PublishedProvider extends MirroredProvider {
     if (release || text === undefined) return release;
     const hint = `restore it from a backup, or run larder purge '${this.address} ${version}' and publish the same files again`;
     throw new LarderError('INTEGRITY', `${this.recordOf(version)} is damaged`, { hint });
-  }
-
-  private async storeArchive(
-    version: Version,
-    { packages }: Release,
-    { build, file, size, h1 }: ReceivedArchive,
-    confirmLock: () => void,
-  ): Promise<void> {
-    const { path, hashPath } = this.records.placeOfArchive(version, build);
-    const isStored = await this.hasSha256(path, packages[build]?.sha256);
-    confirmLock();
-    if (!isStored) await this.parts.artifacts.add(file, path, size);
-    await this.parts.catalog.writeText(hashPath, h1);
   }
 
   /**

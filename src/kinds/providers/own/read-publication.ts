@@ -1,4 +1,4 @@
-/** Makes a publication from the files of a release, as GoReleaser writes them. It runs in the command. */
+/** Reads and checks the files of a release, as GoReleaser writes them, before `larder publish` sends them. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { canonicalVersion } from '../../../address/version.ts';
@@ -58,9 +58,7 @@ export async function readPublication(namespace: string, given: string[], keyFil
       if (digests && listed !== sha256)
         throw new Error(`its SHA-256 is ${sha256}, but ${sumsFile} ${listed ? `gives ${listed}` : 'does not list it'}`);
       if (keyFile && sums && !sums.includes(` ${filename}`))
-        throw new Error(
-          `the CLIs cannot read its line in ${sumsFile}; write the name without * and without a directory`,
-        );
+        throw new Error(`the CLIs cannot read its line in ${sumsFile}; write its name without * or a directory`);
       archives.push({ platform, filename, sha256, size });
     } catch (error) {
       problems.push(`${path}: ${explain(error)}`);
@@ -103,16 +101,9 @@ async function readSignature(file: string, keyFile: string): Promise<Pick<Public
 async function signWithNewKey(shasums: string): Promise<Pick<Publication, 'signature' | 'key'>> {
   const { createMessage, generateKey, sign } = await import('openpgp');
   const date = new Date(Date.now() - 86_400_000); // a machine whose clock is behind would refuse a signature of now
-  const userIDs = [{ name: 'larder publish' }];
   // RSA, because older releases of Terraform read no other keys.
-  const { privateKey } = await generateKey({
-    type: 'rsa',
-    rsaBits: 2048,
-    userIDs,
-    subkeys: [],
-    date,
-    format: 'object',
-  });
+  const kindOfKey = { type: 'rsa' as const, rsaBits: 2048, userIDs: [{ name: 'larder publish' }], subkeys: [] };
+  const { privateKey } = await generateKey({ ...kindOfKey, date, format: 'object' });
   const message = await createMessage({ binary: Buffer.from(shasums) });
   const signature = await sign({ message, signingKeys: privateKey, detached: true, date, format: 'binary' });
   return { signature: Buffer.from(signature as Uint8Array).toString('base64'), key: privateKey.toPublic().armor() };
