@@ -91,16 +91,11 @@ export function recordUnder(heading: string): void {
   });
 }
 
-/** Puts a table at the end of a section. Removes the other tables too, if they are from another machine or commit. */
+/** Replaces what follows the text of a section: the sentence that names the commit and the machine, and the table. */
 function withTable(readme: string, run: string, heading: string, table: string[]): string {
-  const [introduction = '', ...sections] = readme.split('\n### ');
-  if (!sections.some((section) => section.startsWith(`${heading}\n`)))
-    throw new Error(`bench/README.md has no heading "### ${heading}"`);
-  const isSameRun = introduction.includes(run);
-  const updated = sections.map((section) => {
-    const prose = `${section.split('\n|')[0]?.trimEnd()}\n`;
-    if (section.startsWith(`${heading}\n`)) return `${prose}\n${table.join('\n')}\n`;
-    return isSameRun ? section : prose;
-  });
-  return [introduction.replace(/(?<=\n## Results\n\n).*/, () => run), ...updated].join('\n### ');
+  const sections = readme.split('\n### ');
+  const index = sections.findIndex((section) => section.startsWith(`${heading}\n`));
+  if (index < 0) throw new Error(`bench/README.md has no heading "### ${heading}"`);
+  const [text = ''] = sections[index]?.split(/^(?:Measured at commit |\|)/m) ?? [];
+  return sections.with(index, `${text.trimEnd()}\n\n${run}\n\n${table.join('\n')}\n`).join('\n### ');
 }
