@@ -242,39 +242,32 @@ ask_clients() {
   [ -z "$asks_mise" ] || ask_mise
 }
 
-# Asks which registries the mirror cannot reach. Run it in the background. A mirror of an earlier release responds with 404.
-ask_about_registries() {
+# Prints the registries that the mirror cannot reach. Fails if the mirror is down or refuses the token, and for a mirror
+# of an earlier release.
+list_unreachable_registries() {
   if [ "$action" = check ] && [ -f "$directory/token" ] && [ "$(cat "$directory/url")" = "$URL" ]; then token=$(cat "$directory/token"); fi
-  request -o "$scratch/unreachable" -w '%{http_code}' "$URL/setup/unreachable" 2>/dev/null || :
-}
-has_mirror_responded() { wait; [ "$(cat "$scratch/unreachable-status")" = 200 ]; }
-
-# This is no problem of the machine, and what the mirror has cached still works.
-warn_of_unreachable_registries() {
-  has_mirror_responded || return 0
-  while read -r registry; do
-    say "warning: the mirror cannot reach $registry, so init fails for whatever is not cached yet. The mirror's operator finds the cause with: larder doctor"
-  done <"$scratch/unreachable"
+  [ "$(request -o "$scratch/answer" -w '%{http_code}' "$URL/setup/unreachable" 2>/dev/null)" = 200 ] && cat "$scratch/answer"
 }
 
 check() {
   place=$scratch/check confirmed=0 without_token='' has_checked_cli='' asks_mise=''
   mkdir "$place"
-  ask_about_registries >"$scratch/unreachable-status" &
   check_terragrunt_bypasses
   check_terragrunt
   check_tenv
   check_mise
   check_installed
-  locate_passed_check
-  if [ "$problems" = 0 ] && has_passed_check && has_mirror_responded; then
+  if unreachable=$(list_unreachable_registries); then locate_passed_check; fi
+  # This is no problem of the machine, and what the mirror has cached still works.
+  for registry in $unreachable; do
+    say "warning: the mirror cannot reach $registry, so init fails for whatever is not cached yet. The mirror's operator finds the cause with: larder doctor"
+  done
+  if [ "$problems" = 0 ] && has_passed_check; then
     say "ok: the mirror responds, and the same clients with the same settings have passed the check within the last day"
     [ ! -s "$passed_check" ] || say "$(cat "$passed_check")"
-    warn_of_unreachable_registries
     return
   fi
   ask_clients
-  warn_of_unreachable_registries
 
   # A person who has given the set-up no token has chosen to sign in afterwards.
   if [ -n "$without_token" ] && { [ -z "$HAS_LOGIN" ] || [ -n "$token$is_job" ] || [ "$action" = check ]; }; then

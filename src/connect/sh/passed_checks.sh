@@ -33,10 +33,10 @@ locate_passed_check() {
 
 has_passed_check() { [ -n "$passed_check" ] && [ -n "$(find "$passed_check" -type f -user "$user" -mmin -$PASSED_MINUTES 2>/dev/null)" ]; }
 
-# Says something that later jobs repeat when they skip the clients.
+# Prints a message, and keeps it for the later jobs that start no client, so that they print it too.
 remark() { say "$1"; printf '%s\n' "$1" >>"$scratch/remarks"; }
 
-# Writes the note, which has the remarks. Without a usable provider cache, the next job starts the clients again.
+# Writes the note, which holds those messages. Without a usable provider cache, the next job starts the clients again.
 save_passed_check() {
   [ -n "$passed_check" ] && [ -f "$scratch/remarks" ] || return 0
   [ -n "$(find "${passed_check%/*/*}" -prune -type d -user "$user" 2>/dev/null)" ] || return 0

@@ -109,6 +109,9 @@ describe.for(['sh', 'ps1'])('setup.%s', (language) => {
     const warning = expect.stringMatching(/cannot reach registry\.terraform\.io, .*larder doctor$/);
     expect(await warningsOf('')).toEqual([warning]);
     expect(await warningsOf('--check')).toEqual([warning]);
+    // No client has needed that registry, so the operator has nothing to do.
+    expect(JSON.stringify(await mirror.admin('GET', '/status'))).not.toMatch(/lastTrouble|firewall/);
+    expect(`${(await mirror.get('/metrics')).body}`).not.toMatch(/^larder_upstream_requests_total.*UPSTREAM_.* [1-9]/m);
     await mirror.admin('PUT', '/seal', { sealed: true });
     expect(await warningsOf('--check')).toEqual([]);
   });
