@@ -99,7 +99,8 @@ request_file() {
 # Downloads $path into a file, and compares it with $digest. The mirror has compared that with the publisher's checksums.
 download_file() {
   # curl does not pass the token on when a redirect leads to another host, such as the mirror's bucket.
-  request_file "$1" -L || return 1
+  # That host may have any CA.
+  (ca_file=${AUTHORITY:+$scratch/ca-bundle.pem} && request_file "$1" -L) || return 1
   [ "$(print_sha256 "$1")" = "$digest" ] || { say "${path##*/} does not have the SHA-256 that the mirror names"; return 1; }
 }
 

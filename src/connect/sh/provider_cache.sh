@@ -40,7 +40,8 @@ discard() {
   rm -rf "$store/trash.${scratch##*.}.${1##*/}"
 }
 
-# Whether the cache can be written. If not, prints the reason to stderr, and creates $scratch/full.
+# Whether the cache can be written. If not, prints the reason to stderr, and creates $scratch/full to ask for an eviction.
+# The test file is random, so that it also takes up space on a file system that compresses.
 has_room() {
   probe=$store/trash.${scratch##*.}.${report##*.}
   if head -c 1000000 /dev/urandom >"$probe"; then rm -f "$probe"; return 0; fi

@@ -81,7 +81,7 @@ END='# Larder: end'
 # The options, and what they ask for
 
 action=setup is_dry='' is_job='' is_github='' skips_check='' install='' downloads='' direct='' token='' terminal='' problems=0
-rollback='' saved_paths='' saved_count=0 causes='' passed_check=''
+rollback='' saved_paths='' saved_count=0 causes='' passed_check='' ca_file=''
 HOME=${HOME:-/nonexistent}
 directory=$HOME/.larder-setup
 provider_folders='' wrapped_cli='' provider_cache_size=${LARDER_PROVIDER_CACHE_SIZE:-10GB}
@@ -100,7 +100,7 @@ while [ $# -gt 0 ]; do
     --providers) provider_folders=$provider_folders$2$NEWLINE; shift ;;
     --provider-cache) provider_cache=$2; shift ;;
     --provider-cache-size) provider_cache_size=$2; shift ;;
-    --before) wrapped_cli=$2; shift 2; break ;; # for the wrappers; the CLI's arguments follow
+    --before) wrapped_cli=$2 real_cli=$3; shift 3; break ;; # for the wrappers: the CLI's name, its path and its arguments
     -h | --help) usage; exit ;;
     *) fail "unknown option ${1%%=*}; see --help" ;;
   esac
@@ -139,12 +139,17 @@ scratch=$(mktemp -d)
 trap 'roll_back; rm -rf "$scratch"; [ -z "$terminal" ] || stty "$terminal" </dev/tty' EXIT
 trap 'exit 130' HUP INT TERM
 if [ -n "$AUTHORITY" ]; then
-  system_bundle=$(find_system_bundle)
+  system_bundle=$(find_system_bundle) ca_file=$scratch/ca-bundle.pem
   printf '%s\n' "$AUTHORITY" >"$scratch/ca.pem"
-  { [ -z "$system_bundle" ] || cat "$system_bundle"; printf '\n%s\n' "$AUTHORITY"; } >"$scratch/ca-bundle.pem"
+  { [ -z "$system_bundle" ] || cat "$system_bundle"; printf '\n%s\n' "$AUTHORITY"; } >"$ca_file"
 fi
 
-if [ -n "$wrapped_cli" ]; then speed_up_init "$@"; exit; fi
+if [ -n "$wrapped_cli" ]; then
+  # A program that reads the output of init -json may read stderr along with it.
+  case " $* ${TF_CLI_ARGS:-} ${TF_CLI_ARGS_init:-} " in *'-json '*) exec 2>/dev/null ;; esac
+  speed_up_init "$@"
+  exit
+fi
 if [ "$action" = check ]; then
   check_mirror
   if [ -f "$directory/url" ] && [ ! -f "$directory/token" ]; then leave_git_alone_without_token; fi
@@ -152,6 +157,7 @@ if [ "$action" = check ]; then
   exit
 fi
 
+[ -z "$provider_folders" ] || use_single_ca
 find_token
 if [ -n "$token" ] && [ -z "$skips_check" ]; then
   check_terragrunt_bypasses 2>"$scratch/bypasses"

@@ -27,9 +27,18 @@ read_file() {
 
 # Runs curl with the mirror's CA, and with $token. The token goes through a pipe, so no process list shows it.
 request() {
-  if [ -n "$AUTHORITY" ]; then set -- --cacert "$scratch/ca-bundle.pem" "$@"; fi
+  if [ -n "$ca_file" ]; then set -- --cacert "$ca_file" "$@"; fi
   { [ -z "$token" ] || printf 'header = "Authorization: Bearer %s"\n' "$token"; } |
     curl -q -sS --globoff --proto =https,http --connect-timeout 15 --max-time 60 --config - "$@"
+}
+
+# Each run of curl spends most of its time on loading the system's CAs. This gives curl a file with one CA instead, if that
+# is enough to reach the mirror: the mirror's own CA, or else the system's first one. On Debian, Ubuntu and Alpine any CA
+# will do, because curl then looks the right one up in its default directory.
+use_single_ca() {
+  [ -z "${CURL_CA_BUNDLE:-}" ] || [ -n "$AUTHORITY" ] || return 0
+  [ -n "$AUTHORITY" ] || sed '/^-----END/q' "$(find_system_bundle)" >"$scratch/ca.pem" 2>/dev/null || return 0
+  if request --cacert "$scratch/ca.pem" --max-time 2 "$URL/healthz" >/dev/null 2>&1; then ca_file=$scratch/ca.pem; fi
 }
 
 # Sets $status and $answer. The first argument is a path of the mirror, the others are for curl.

@@ -1,16 +1,25 @@
 # In a job, --providers puts a wrapper before each CLI, which links the providers right before init. Only then is it known
 # which CLI runs in which directory, such as Terragrunt's copy of a unit, and with which lock file.
 
-# Writes the wrapper of $cli. It takes itself out of PATH, so that it runs whichever CLI would have run without it.
+# Writes the wrapper of $cli. It runs the next CLI in PATH, or else $real_cli. It also takes the wrappers out of PATH,
+# because that CLI may be a shim that searches PATH in turn. Its variables have a prefix, so that none of the user's changes.
 write_wrapper() {
   options=$(for word in --job "$directory" --provider-cache "$provider_cache" --provider-cache-size "$provider_cache_size"; do printf ' %s' "$(quote_for_sh "$word")"; done)
   cat >"$wrappers/$cli.new" <<WRAPPER
 #!$bash -p
 # Written by setup.sh of Larder. Links the providers before init, and then runs the real $cli.
-PATH=\$(set -f; IFS=:; for entry in \$PATH; do [ "\$entry/$cli" -ef "\$0" ] || printf :%s "\$entry"; done)
-PATH=\${PATH#:}
-case " \$* " in *' init '*) "\$BASH" --posix -p $(quote_for_sh "$wrappers/.setup.sh")$options --before $cli "\$@" </dev/null >&2 || : ;; esac
-exec $cli "\$@"
+larder_wrappers=$(quote_for_sh "$wrappers") larder_rest=\$PATH: larder_path='' larder_passed='' larder_cli=''
+while [ -n "\$larder_rest" ]; do
+  larder_entry=\${larder_rest%%:*} larder_rest=\${larder_rest#*:}
+  if [ "\$larder_entry" -ef "\$larder_wrappers" ]; then larder_passed=yes; continue; fi
+  larder_path=\$larder_path:\$larder_entry larder_file=\${larder_entry:-.}/$cli
+  if [[ \$larder_passed && ! \$larder_cli && -f \$larder_file && -x \$larder_file ]]; then larder_cli=\$larder_file; fi
+done
+PATH=\${larder_path#:}
+[ -n "\$larder_cli" ] || larder_cli=$(quote_for_sh "$real_cli")
+trap 'exit 130' INT # otherwise bash would go on to run init after Ctrl-C
+case " \$* " in *' init '*) "\$BASH" --posix -p "\$larder_wrappers/.setup.sh"$options --before $cli "\$larder_cli" "\$@" </dev/null >&2 ;; esac
+exec "\$larder_cli" "\$@"
 WRAPPER
   chmod 700 "$wrappers/$cli.new"
   mv -f "$wrappers/$cli.new" "$wrappers/$cli"
@@ -32,14 +41,15 @@ install_wrappers() {
   cp "$scratch/answer" "$wrappers/.setup.sh"
   # Terragrunt uses tofu if PATH has it, so a CLI that is not installed gets no wrapper.
   for cli in tofu terraform; do
-    if has $cli || [ -x "$directory/bin/$cli" ]; then write_wrapper; has_wrappers=yes; fi
+    real_cli=$directory/bin/$cli
+    if [ -x "$real_cli" ] || real_cli=$(command -v $cli); then write_wrapper; has_wrappers=yes; fi
   done
   # A step in another container may read the variables, too.
   # shellcheck disable=SC2016 # for the shell that reads the file
   printf '[ ! -x %s ] || export PATH=%s:"$PATH"\n' "$(quote_for_sh "$bash")" "$(quote_for_sh "$wrappers")" >>"$directory/env"
 }
 
-# The check and the wrappers themselves must run the real CLIs.
+# The check must run the real CLIs, and new wrappers must not lead to the old ones.
 remove_wrappers_from_path() {
   entries=:$PATH:
   while contains "$entries" ":$wrappers:"; do entries=${entries%%":$wrappers:"*}:${entries#*":$wrappers:"}; done
@@ -75,7 +85,7 @@ has_usual_options() (
 # temporary directory, so each download fails at once, with an error that names its URL.
 write_lock_file() {
   trial=$(unset TF_CLI_ARGS TF_CLI_ARGS_init TF_CLI_ARGS_get TF_LOG TF_LOG_PATH
-    "$wrapped_cli" get >/dev/null 2>&1 && TMPDIR=/dev/null/none "$wrapped_cli" init -backend=false -input=false -no-color 2>&1) || :
+    "$real_cli" get >/dev/null 2>&1 && TMPDIR=/dev/null/none "$real_cli" init -backend=false -input=false -no-color 2>&1) || :
   # A provider from anywhere else, as with the user's own provider_installation, is left to init.
   contains "$trial" "$URL/" && [ ! -e "$lock_file" ] || return 0
   printf '%s\n' "$trial" | grep -F -e '- Finding ' -e "$URL/" >"$scratch/sent"
@@ -86,13 +96,14 @@ write_lock_file() {
   mv "$lock_file.${scratch##*.}" "$lock_file"
 }
 
-# Prints what the links of $root depend on. A job links each root module only once.
+# Prints what the links of $root depend on. If .linked has this line, the job has linked $root already.
 describe_root() { printf '%s %s %s\n' "$(print_sha256 "$root/.terraform.lock.hcl")" "$(is_for_tofu && echo tofu)" "$data"; }
 
 # Runs for a wrapper. Arguments: those of the CLI.
 prepare_init() {
   # Terragrunt's provider cache has a configuration of its own, and unpacks each provider once itself.
   [ "${TF_CLI_CONFIG_FILE:-}" = "$directory/larder.tfrc" ] || return 0
+  case $real_cli in /*) ;; *) real_cli=$PWD/$real_cli ;; esac
   case $1 in -chdir=*) cd -P -- "${1#*=}" 2>/dev/null || return 0; shift ;; esac
   [ "${1:-}" = init ] || return 0
   root=$PWD roots=$PWD main_root=$PWD lock_file=$PWD/.terraform.lock.hcl
@@ -101,6 +112,7 @@ prepare_init() {
   if [ -r "$lock_file" ] && [ -d "$data/providers" ] && grep -qsxF -e "$(describe_root)" "$wrappers/.linked"; then return 0; fi
   [ ! -f "$directory/token" ] || token=$(cat "$directory/token")
   read_cache_limit
+  use_single_ca
   umask "$user_umask" # the modes of a module's files can change a plan
   if [ ! -e "$lock_file" ] && [ ! -L "$lock_file" ] && has_usual_options "$@"; then write_lock_file; fi
   link_roots

@@ -15,7 +15,16 @@ import {
   rootOf,
   succeeds,
 } from './providers-world.ts';
-import { createBusyBoxPath, startMirror, TOKEN, takeLeaks, upstream, WITH_TOKENS, writeFiles } from './world.ts';
+import {
+  createBusyBoxPath,
+  createPath,
+  startMirror,
+  TOKEN,
+  takeLeaks,
+  upstream,
+  WITH_TOKENS,
+  writeFiles,
+} from './world.ts';
 
 const test = testWith('terraform', 'tofu', 'terragrunt', 'curl', 'bash', 'busybox');
 const larder = await startMirror({ access: WITH_TOKENS });
@@ -208,6 +217,34 @@ describe.for(CLIS)('%s', (cli) => {
       exitCode: 3,
       output: expect.stringMatching(/"kept"\nlater: a {2}b\n$/),
     });
+  });
+});
+
+describe('a wrapper', async () => {
+  const main = requiring(publish('registry.opentofu.org/acme/wrapped'));
+  const createJobs = () => createRunner(larder, { 'main.tf': main }, { LARDER_TOKEN: TOKEN });
+
+  test('works behind a script or a link that was made from its path, and without its directory in PATH', async () => {
+    const commands = `wrapper=$(command -v tofu); mkdir ../script ../link; ln -s "$wrapper" ../link/
+      printf '#!/bin/sh\necho once; exec "%s" "$@"\n' "$wrapper" >../script/tofu; chmod +x ../script/tofu
+      PATH=../link:$PATH tofu version; PATH=/nonexistent "$wrapper" version; PATH=../script:$PATH tofu init`;
+    const job = await (await createJobs()).job('--providers .', commands);
+    expect(job).toEqual(succeeds(/OpenTofu v.*OpenTofu v.*once.*previously-installed/s));
+    expect(count(job.output, 'once')).toBe(1);
+  });
+
+  test('adds nothing to the output of init -json', async () => {
+    const runner = await createJobs();
+    expect(await runner.job('--providers .', 'tofu init -json >../json 2>&1')).toEqual(succeeds(/^/));
+    const lines = readFileSync(join(runner.root, 'json'), 'utf8').trim().split('\n');
+    expect(lines.map((line) => JSON.parse(line)['@message']).join()).toMatch(REUSED);
+  });
+
+  test('does not start init after an interrupt', async () => {
+    const interrupting = createPath([], { tofu: 'if [ "$1" = get ]; then kill -INT "$WRAPPER"; exit 1; fi; echo ran' });
+    const commands = `PATH=\${PATH%%:*}:${interrupting}:$PATH sh -c 'export WRAPPER=$$; exec tofu init'`;
+    const job = await (await createJobs()).job('--providers .', commands);
+    expect(job).toEqual({ exitCode: 130, output: expect.not.stringMatching(/^ran$/m) });
   });
 });
 

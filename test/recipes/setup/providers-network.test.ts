@@ -1,12 +1,14 @@
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { rootCertificates } from 'node:tls';
 import { expect } from 'vitest';
 import { startChain, TOKEN } from '../../support/chain.ts';
 import { type LarderOptions, startLarder } from '../../support/larder.ts';
 import { startNginx } from '../../support/nginx.ts';
 import { freePort, testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
-import { createRunner, OTHER_PLATFORM, PLATFORM, REUSED, rootOf, succeeds } from './providers-world.ts';
-import { ca } from './world.ts';
+import { createRunner, OTHER_PLATFORM, PLATFORM, publish, REUSED, rootOf, succeeds } from './providers-world.ts';
+import { ca, upstream, writeFiles } from './world.ts';
 
 const test = testWith('tofu', 'curl', 'nginx', 'minio');
 
@@ -44,4 +46,12 @@ test('--providers works at a path and through a chain, and the token does not fo
   expect(first.output).not.toMatch(new RegExp(`${TOKEN}|X-Amz`));
   expect(await runner.job('--providers .')).toEqual(succeeds(/linked from .*: 1\n/));
   expect(tokensAtBucket).toEqual([undefined]);
+});
+
+test("--providers works when the mirror's CA is not the first of the system's", async () => {
+  const larder = await startLarder({ registry: upstream });
+  const runner = await createRunner(larder, await rootOf(publish('registry.opentofu.org/acme/second')));
+  writeFiles(runner.root, { 'bundle.pem': `${rootCertificates[0]}\n${readFileSync(ca, 'utf8')}` });
+  const job = await runner.job('--providers .', '', { SSL_CERT_FILE: join(runner.root, 'bundle.pem') });
+  expect(job).toEqual(succeeds(/linked from .*: 1\n/));
 });
