@@ -4,7 +4,7 @@ import { explain, type LarderError } from '../errors.ts';
 import { upTo } from '../remember.ts';
 import type { Catalog } from '../storage/catalog.ts';
 
-const LISTED = 20;
+const MAX_WARNINGS = 20;
 
 interface Dispute {
   readonly warning: string;
@@ -13,14 +13,21 @@ interface Dispute {
   readonly digest: Promise<string | undefined>;
 }
 
-/** Remembers where this process has found a record damaged or contradicted, because only an operator can settle that. */
+/**
+ * Remembers the disputes that this process has found: records that are damaged, or that contradict a file or another
+ * record. `status` lists them, because only an operator can decide which side is right.
+ */
 export class Disputes {
   /** By the path of the file that is in dispute. */
   private readonly known = new LRUCache<string, Dispute>(upTo(1_000));
 
   constructor(private readonly catalog: Pick<Catalog, 'readText'>) {}
 
-  /** Returns the error, whose hint names the command. @param path the record itself, or a file that contradicts it */
+  /**
+   * Remembers a dispute, and returns `error`.
+   * @param path the record itself, or the file that contradicts it
+   * @param error its hint names the command that resolves the dispute
+   */
   note(path: string, record: string, error: LarderError): LarderError {
     this.known.set(path, { warning: explain(error), record, digest: this.findDigest(record) });
     return error;
@@ -34,14 +41,14 @@ export class Disputes {
   async describe(): Promise<string[]> {
     const warnings: string[] = [];
     for (const { warning, record, digest } of [...this.known.values()]) {
-      if (warnings.length === LISTED) return [...warnings, 'more files differ from their records; see the log'];
+      if (warnings.length === MAX_WARNINGS) return [...warnings, 'more files differ from their records; see the log'];
       const current = await this.findDigest(record);
       if (current !== undefined && current === (await digest)) warnings.push(warning);
     }
     return warnings;
   }
 
-  /** `status` reports an outage of the store by itself. */
+  /** Returns the SHA-256 of a record, or undefined if it cannot be read. `status` reports store outages separately. */
   private async findDigest(record: string): Promise<string | undefined> {
     const text = await this.catalog.readText(record).catch(() => undefined);
     return text === undefined ? undefined : hash('sha256', text);

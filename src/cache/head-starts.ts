@@ -2,44 +2,50 @@ import { LRUCache } from 'lru-cache';
 import { LarderError } from '../errors.ts';
 import { upTo } from '../remember.ts';
 
-/** What nobody has come for is not begun again for this long, because bots ask the same again and again. */
-const UNWANTED_MS = 3_600_000;
+/** After a prefetch has failed or gone unused, its key is not prefetched for this long. Bots repeat their requests. */
+const SKIP_MS = 3_600_000;
 
 interface HeadStartsOptions<T> {
-  /** How long a result waits for its client. */
+  /** How long a result is held for a client to take it. */
   readonly holdMs: number;
-  /** How many at the same time. */
+  /** The maximum number of results that are held or being fetched. */
   readonly limit: number;
-  /** Frees a result that nobody has come for. */
+  /** Frees the resources of a result that no client has taken. */
   readonly drop?: (result: T) => void;
 }
 
-/** Begins what a client will probably ask for next. A result is only held in memory, and dropped if nobody takes it. */
+/**
+ * Prefetches what a client will probably request next. A result is held only in memory, and is dropped if no client
+ * takes it in time.
+ */
 export class HeadStarts<T> {
   private readonly held = new Map<string, { readonly result: Promise<T>; readonly timer: NodeJS.Timeout }>();
-  private readonly unwanted = new LRUCache<string, number>(upTo(10_000));
+  private readonly skippedUntil = new LRUCache<string, number>(upTo(10_000));
 
   constructor(private readonly options: HeadStartsOptions<T>) {}
 
-  /** @param work gets a signal that aborts when it is dropped. If it fails before it is taken, it is forgotten. */
+  /**
+   * Starts a prefetch, unless the limit is reached or the key is already held or was recently discarded.
+   * @param work gets a signal that aborts when the prefetch is dropped. A failure before `take` is ignored.
+   */
   begin(key: string, work: (signal: AbortSignal) => Promise<T>): void {
     const { holdMs, limit, drop } = this.options;
-    const isUnwanted = Date.now() < (this.unwanted.get(key) ?? 0);
-    if (isUnwanted || this.held.has(key) || this.held.size >= limit) return;
+    const isSkipped = Date.now() < (this.skippedUntil.get(key) ?? 0);
+    if (isSkipped || this.held.has(key) || this.held.size >= limit) return;
     const dropping = new AbortController();
     const result = work(dropping.signal);
-    const giveUp = (): void => {
+    const discard = (): void => {
       if (this.held.get(key)?.result !== result) return;
       this.take(key);
-      this.unwanted.set(key, Date.now() + UNWANTED_MS);
+      this.skippedUntil.set(key, Date.now() + SKIP_MS);
       dropping.abort(new LarderError('UPSTREAM_UNREACHABLE', 'no client has asked for it'));
       result.then(drop).catch(() => {});
     };
-    this.held.set(key, { result, timer: setTimeout(giveUp, holdMs).unref() });
-    result.catch(giveUp);
+    this.held.set(key, { result, timer: setTimeout(discard, holdMs).unref() });
+    result.catch(discard);
   }
 
-  /** Returns what has been begun, which belongs to the caller from now on; undefined when there is nothing. */
+  /** Hands the prefetch for a key over to the caller, who must then free its result. Undefined if there is none. */
   take(key: string): Promise<T> | undefined {
     const held = this.held.get(key);
     this.held.delete(key);

@@ -20,7 +20,9 @@ export interface Answer<T> {
   readonly fetchedAt: number;
   /** Set if the value is no longer fresh: the reason why it could not be fetched again. */
   readonly stale?: LarderError;
-  /** Set if `refresh` has found news. The value is then not fresh, so the first client fetches it again. */
+  /**
+   * Set if a background `refresh` has found new versions. The value is not fresh until a client's fetch confirms it.
+   */
   readonly isUnconfirmed?: true;
 }
 
@@ -38,7 +40,7 @@ export interface HostState {
 }
 
 /**
- * Fetches a value from the upstream. If the value has a time in `asOf`, it counts as fetched at that time.
+ * Fetches a value from the upstream. If the value has an `asOf` field, its age counts from that time.
  * @param earlier the cached value, for a conditional request
  */
 type Load<T> = (earlier: T | undefined) => Promise<T>;
@@ -58,9 +60,9 @@ interface CacheOptions {
 }
 
 interface ReadOptions<T> {
-  /** When the client's request began, by `performance.now()`, so that all its reads share one deadline. */
+  /** When the client's request began, by `performance.now()`. All reads for one request share one deadline. */
   startedAt?: number;
-  /** Ends when the value is no longer fresh, or is replaced. */
+  /** The validity of the caller's response. The read makes it end when the value expires or is replaced. */
   validity?: Validity;
   /** Whether a value has what the caller wants. An incomplete value expires soon, and is never served stale. */
   isComplete?: (value: T) => boolean;
@@ -68,7 +70,7 @@ interface ReadOptions<T> {
   isDoubtful?: (value: T) => boolean;
   /** False if the value is known to have changed. It is then stale, however young it is. */
   isCurrent?: (value: T) => boolean;
-  /** Makes a stale value from the store, in case none is cached. */
+  /** Builds a fallback value from the stored files. It is used when no cached value can be served stale. */
   findStored?: () => Promise<T | undefined>;
   /** While one of these hosts is in trouble, a stale value is served immediately. */
   hosts?: HostState;
@@ -77,7 +79,7 @@ interface ReadOptions<T> {
 interface Fetch<T> {
   readonly result: Promise<Answer<T>>;
   /** By `performance.now()`. `patienceMs` counts from here, also for clients that join the fetch later. */
-  readonly since: number;
+  readonly startedAt: number;
 }
 
 /** The caller's deadline has passed. The fetch goes on. */
@@ -93,17 +95,20 @@ class DeadlineError extends LarderError {
 }
 
 /**
- * Caches values from upstreams that may change, such as lists of versions. Callers that need the same value share one
- * fetch. A fetch does not end when they stop waiting, so its result is in the cache for their next try.
+ * Caches upstream metadata that can change, such as lists of versions. A cached value is "fresh" until its maximum age,
+ * and is then "stale": it is served only if the upstream is slow or failing. `freshStaleOrFetch` makes that choice.
+ *
+ * Callers that need the same value share one fetch. The fetch goes on when they stop waiting, so its result is in the
+ * cache when they retry.
  */
 export class MetadataCache {
   private readonly fetches = new Map<string, Fetch<unknown>>();
   /** The `fetchedAt` of the value that was last returned for each key. */
   private readonly lastRead: LRUCache<string, number>;
   /** The NOT_FOUND errors of upstreams. They are only in memory, because clients can ask for any name. */
-  private readonly absent: LRUCache<string, LarderError>;
+  private readonly notFoundErrors: LRUCache<string, LarderError>;
   /** The `fetchedAt` of each cached value that its upstream no longer has. Such a value is never served stale. */
-  private readonly deleted: LRUCache<string, number>;
+  private readonly deletedUpstream: LRUCache<string, number>;
 
   constructor(
     private readonly documents: Pick<Documents, 'get' | 'set'>,
@@ -112,11 +117,13 @@ export class MetadataCache {
     parent?: MetadataCache,
   ) {
     this.lastRead = parent?.lastRead ?? new LRUCache(upTo(10_000));
-    this.absent = parent?.absent ?? new LRUCache({ ...upTo(10_000), ttl: Math.max(1, options.absentMs) }); // 0 is no limit
-    this.deleted = parent?.deleted ?? new LRUCache(upTo(10_000));
+    // To LRUCache, a `ttl` of 0 means no expiry.
+    this.notFoundErrors =
+      parent?.notFoundErrors ?? new LRUCache({ ...upTo(10_000), ttl: Math.max(1, options.absentMs) });
+    this.deletedUpstream = parent?.deletedUpstream ?? new LRUCache(upTo(10_000));
   }
 
-  /** Returns a cache with the same values, whose callers share no fetch with the callers of this one. */
+  /** Returns a cache that shares this one's values, but runs its own fetches and may have other options. */
   fork(changes: Partial<CacheOptions> = {}): MetadataCache {
     return new MetadataCache(this.documents, { ...this.options, ...changes }, this.metrics, this);
   }
@@ -128,9 +135,9 @@ export class MetadataCache {
    * @throws what `load` throws, unless there is a stale value
    */
   async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Answer<T>> {
-    const result = await this.choose(key, freshMs, load, options);
+    const result = await this.freshStaleOrFetch(key, freshMs, load, options);
     const { value, fetchedAt, stale } = result;
-    if (stale?.code === 'SEALED') return result; // nothing replaces it until the seal is lifted
+    if (stale?.code === 'SEALED') return result; // a sealed mirror fetches nothing, so the value stays valid
     this.lastRead.set(key, fetchedAt);
     options.validity?.until(stale ? 0 : fetchedAt + this.maxAgeOf(value, freshMs, options));
     options.validity?.while(() => this.lastRead.get(key) === fetchedAt && options.isCurrent?.(value) !== false);
@@ -144,7 +151,7 @@ export class MetadataCache {
 
   /** Forgets every cached "not found". */
   forgetAbsent(): void {
-    this.absent.clear();
+    this.notFoundErrors.clear();
   }
 
   /** Returns a cached value, however old it is. Fetches nothing. */
@@ -158,17 +165,24 @@ export class MetadataCache {
   }
 
   /**
-   * Fetches a value again before a client needs it, and waits for as long as that takes.
-   * @param hasNews tells whether the new value could send clients to something that only the upstream has
+   * Fetches a value in the background before it expires. Has no deadline.
+   * @param needsConfirmation whether the new value names something, such as a new version, that only the upstream can
+   * deliver. The next client then fetches the value again, which shows whether the upstream is still up.
    * @throws what `load` throws
    */
-  async refresh<T>(key: string, load: Load<T>, hasNews: (earlier: T, later: T) => boolean): Promise<void> {
+  async refresh<T>(key: string, load: Load<T>, needsConfirmation: (earlier: T, later: T) => boolean): Promise<void> {
     const cached = await this.documents.get<Answer<T>>(key);
-    const isUnconfirmed = (value: T): boolean => !cached || cached.isUnconfirmed || hasNews(cached.value, value);
+    const isUnconfirmed = (value: T): boolean =>
+      !cached || cached.isUnconfirmed || needsConfirmation(cached.value, value);
     await this.startOrJoin(key, () => this.fetch(key, cached, load, isUnconfirmed)).result;
   }
 
-  private async choose<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T>): Promise<Answer<T>> {
+  private async freshStaleOrFetch<T>(
+    key: string,
+    freshMs: number,
+    load: Load<T>,
+    options: ReadOptions<T>,
+  ): Promise<Answer<T>> {
     const { startedAt = performance.now(), hosts } = options;
 
     // 1. A fresh value is served from the cache.
@@ -180,8 +194,8 @@ export class MetadataCache {
     // 2. While the host is in trouble, a stale value is served immediately, and fetched again in the background.
     const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetch(key, cached, load));
     const trouble = hosts?.findTrouble();
-    const skipsHost = trouble && (trouble.kind === 'failing' || !this.options.isForJobs);
-    const stale = skipsHost && (await this.findStale(key, cached, trouble.error, options));
+    const prefersStale = trouble && (trouble.kind === 'failing' || !this.options.isForJobs);
+    const stale = prefersStale && (await this.findStale(key, cached, trouble.error, options));
     if (stale) {
       if (!this.fetches.has(key) && hosts?.mayRefresh()) startFetch().result.catch(() => {});
       return stale;
@@ -189,9 +203,9 @@ export class MetadataCache {
 
     // 3. Otherwise the value is fetched, and served if it arrives promptly.
     const fetch = startFetch();
-    const tooLate = (): LarderError => new DeadlineError(key, hosts?.findTrouble(), fetch.result);
+    const deadlineError = (): LarderError => new DeadlineError(key, hosts?.findTrouble(), fetch.result);
     try {
-      return await this.waitWithPatience(fetch, hosts, tooLate);
+      return await this.waitBeforeFallback(fetch, hosts, deadlineError);
     } catch (reason) {
       // 4. If the fetch is slow or has failed, a stale value is served.
       const fallback = await this.findStale(key, cached, reason as LarderError, options);
@@ -199,7 +213,7 @@ export class MetadataCache {
     }
 
     // 5. Without a stale value, the caller waits until its deadline for the result or the error of the fetch.
-    return within(startedAt + this.options.deadlineMs - performance.now(), fetch.result, tooLate);
+    return within(startedAt + this.options.deadlineMs - performance.now(), fetch.result, deadlineError);
   }
 
   /** Returns the cached value. If the copy in memory has expired, another replica may have cached a newer one. */
@@ -219,13 +233,13 @@ export class MetadataCache {
   }
 
   private maxAgeOf<T>(value: T, freshMs: number, { isComplete, isDoubtful }: ReadOptions<T>): number {
-    const isSound = isComplete?.(value) !== false && !isDoubtful?.(value);
-    return isSound ? freshMs : Math.min(freshMs, this.options.incompleteMs);
+    const isReliable = isComplete?.(value) !== false && !isDoubtful?.(value);
+    return isReliable ? freshMs : Math.min(freshMs, this.options.incompleteMs);
   }
 
   /**
-   * Returns the cached value, or else a value from the store, marked as stale. The cached value is not used if the
-   * upstream has said that the value does not exist, is refused or is corrupt.
+   * Returns the cached value, or else the fallback from the store, marked as stale. The cached value is used only in an
+   * outage, not if the fetch failed because the value does not exist, is refused or is corrupt.
    */
   private async findStale<T>(
     key: string,
@@ -234,35 +248,35 @@ export class MetadataCache {
     { isComplete = () => true, findStored }: ReadOptions<T>,
   ): Promise<Answer<T> | undefined> {
     const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
-    const isDeleted = this.deleted.get(key) === cached?.fetchedAt;
+    const isDeleted = this.deletedUpstream.get(key) === cached?.fetchedAt;
     if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
     const value = await findStored?.();
     return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale: reason } : undefined;
   }
 
   /**
-   * Waits for a fetch, and throws when a stale value would be the better choice. For a client, that is when `patienceMs`
-   * is over or one of the hosts turns out to be in trouble. For a job, it is only at the deadline.
+   * Waits for a fetch until it is time to look for a stale value, and then throws. A client waits until `patienceMs` is
+   * over or a host turns out to be in trouble. A job waits for the whole `deadlineMs`.
    */
-  private async waitWithPatience<T>(
-    { result, since }: Fetch<T>,
+  private async waitBeforeFallback<T>(
+    { result, startedAt }: Fetch<T>,
     hosts: HostState | undefined,
-    tooLate: () => LarderError,
+    deadlineError: () => LarderError,
   ): Promise<Answer<T>> {
-    if (this.options.isForJobs) return within(this.options.deadlineMs, result, tooLate);
+    if (this.options.isForJobs) return within(this.options.deadlineMs, result, deadlineError);
     for (;;) {
-      const leftMs = since + this.options.patienceMs - performance.now();
+      const leftMs = startedAt + this.options.patienceMs - performance.now();
       const arrived = await unlessLate(Math.min(leftMs, CHECK_EVERY_MS), result);
       if (arrived) return arrived;
       const trouble = hosts?.findTrouble();
-      if (trouble || leftMs <= CHECK_EVERY_MS) throw trouble?.error ?? tooLate();
+      if (trouble || leftMs <= CHECK_EVERY_MS) throw trouble?.error ?? deadlineError();
     }
   }
 
   private startOrJoin<T>(key: string, start: () => Promise<Answer<T>>): Fetch<T> {
     const running = this.fetches.get(key) as Fetch<T> | undefined;
     if (running) return { ...running, result: joinWork(running.result, () => this.startOrJoin(key, start).result) };
-    const fetch = { result: start().finally(() => this.fetches.delete(key)), since: performance.now() };
+    const fetch = { result: start().finally(() => this.fetches.delete(key)), startedAt: performance.now() };
     this.fetches.set(key, fetch);
     return fetch;
   }
@@ -274,26 +288,26 @@ export class MetadataCache {
     load: Load<T>,
     isUnconfirmed?: (value: T) => boolean,
   ): Promise<Answer<T>> {
-    const notFound = this.absent.get(key);
+    const notFound = this.notFoundErrors.get(key);
     if (notFound) throw notFound;
     try {
-      const askedAt = Date.now();
+      const requestedAt = Date.now();
       const value = await loadPastDeadlines(() => load(cached?.value));
-      const result = { fetchedAt: (value as { asOf?: number } | undefined)?.asOf ?? askedAt, value };
+      const result = { fetchedAt: (value as { asOf?: number } | undefined)?.asOf ?? requestedAt, value };
       this.put(key, isUnconfirmed?.(value) ? { ...result, isUnconfirmed: true } : result);
       return result;
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND') || error.isDerived) throw error;
-      this.absent.set(key, error);
-      if (cached) this.deleted.set(key, cached.fetchedAt);
+      this.notFoundErrors.set(key, error);
+      if (cached) this.deletedUpstream.set(key, cached.fetchedAt);
       throw error;
     }
   }
 }
 
 /**
- * A load may read other cached values, and those reads have the deadline of a client. That deadline must not end the
- * fetch, so this waits until the other value is in the cache, and then runs the load again.
+ * Runs a load that may read other cached values. Those nested reads time out at the client's deadline, but the outer
+ * fetch must go on. So after such a timeout, this waits for the nested fetch and runs the load again.
  */
 async function loadPastDeadlines<T>(load: () => Promise<T>, retries = MAX_NESTED_READS): Promise<T> {
   try {

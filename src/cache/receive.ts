@@ -4,31 +4,34 @@ import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
 
 const MAX_ATTEMPTS = 4;
-/** The largest providers have a few hundred MB. Without a limit, an endless answer would fill the disk. */
+/** The largest providers have a few hundred MB. Without a limit, an endless response would fill the disk. */
 export const MAX_ARTIFACT_BYTES = 4 * 2 ** 30;
 /** A host that stays just above the minimum rate could otherwise keep a download slot for weeks. */
 const LONGEST_HOURS = 6;
-/** A connection that has brought less before it stalled has never worked, and another one would only stall again. */
-const WORKING_BYTES = 30_000;
+/** A connection that stalls before this many bytes is not retried, because a new one would probably stall too. */
+const MIN_BYTES_FOR_RETRY = 30_000;
 /** Many hosts limit the speed of each connection. */
 const CONNECTIONS = 4;
 /** Delays further connections, so that their handshakes do not hold up the first bytes. */
-const HEAD_START_MS = 10;
-const DIVIDED_FROM_BYTES = 64 * 1024 * 1024;
+const EXTRA_CONNECTION_DELAY_MS = 10;
+const MIN_SPLIT_BYTES = 64 * 1024 * 1024;
 
 interface ReceiveOptions {
   /**
-   * Whether a large file may arrive over several connections. Each writes until it comes to where another one has begun,
-   * so nothing is lost when a host accepts only one.
+   * Whether a large file may be downloaded in parts over several connections. A connection continues into the next part
+   * unless another one has started it, so the download also completes if the host accepts only one connection.
    */
   readonly mayDivide: boolean;
   readonly signal: AbortSignal;
-  /** The pause after an interruption grows from this. */
+  /** The base of the exponential backoff between attempts. */
   readonly retryMs: number;
   readonly onBytes: (count: number) => void;
 }
 
-/** Writes a file from its first answer on, resuming after interruptions. @throws UPSTREAM_INVALID past a limit */
+/**
+ * Writes a download to `file`, starting with the response `first`, and resumes it after interruptions.
+ * @throws UPSTREAM_INVALID if the download exceeds the limit for size or time
+ */
 export async function receive(
   file: GrowingFile,
   artifact: Artifact,
@@ -36,9 +39,9 @@ export async function receive(
   { mayDivide, signal, retryMs, onBytes }: ReceiveOptions,
 ): Promise<void> {
   const { size, canResume } = first;
-  const divides = mayDivide && canResume && size !== undefined && size >= DIVIDED_FROM_BYTES;
-  const starts = divides ? [1, 2, 3].map((part) => Math.floor((size * part) / CONNECTIONS)) : [];
-  const free = new Set(starts); // parts that no connection has begun
+  const isSplit = mayDivide && canResume && size !== undefined && size >= MIN_SPLIT_BYTES;
+  const starts = isSplit ? [1, 2, 3].map((part) => Math.floor((size * part) / CONNECTIONS)) : [];
+  const unclaimed = new Set(starts); // parts that no connection has begun
   const { path, maxBytes = MAX_ARTIFACT_BYTES } = artifact;
   const deadline = performance.now() + LONGEST_HOURS * 3_600_000;
   const checkLimits = (bytes: number): void => {
@@ -54,7 +57,7 @@ export async function receive(
       let chunk = bytes.subarray(skip);
       skip = Math.max(0, skip - bytes.length);
       const next = starts.find((other) => other >= position && other < position + chunk.length);
-      const isTaken = next !== undefined && !free.delete(next);
+      const isTaken = next !== undefined && !unclaimed.delete(next);
       if (isTaken) chunk = chunk.subarray(0, next - position);
       checkLimits(Math.max(size ?? 0, position + chunk.length));
       onBytes(chunk.length);
@@ -64,10 +67,10 @@ export async function receive(
     }
   };
   const readFrom = async (start: number) => {
-    await delay(HEAD_START_MS);
+    await delay(EXTRA_CONNECTION_DELAY_MS);
     const part = await artifact.fetch(start, signal);
     if (part.offset === start) return write(part, start);
-    for await (const _ of part.body) return; // closes a connection that would bring everything again
+    for await (const _ of part.body) return; // the host has ignored the range, so close the connection
   };
   const others = Promise.allSettled(starts.map(readFrom));
 
@@ -86,10 +89,10 @@ export async function receive(
     failure ??= new LarderError('UPSTREAM_UNREACHABLE', `the connection ended after ${file.length} of ${size} bytes`);
     if (attempt === MAX_ATTEMPTS || signal.aborted || !hasCode(failure, 'UPSTREAM_UNREACHABLE')) throw failure;
     if (failure.connection?.isTimeout) {
-      if (hasStalled || file.length - start < WORKING_BYTES) throw failure;
+      if (hasStalled || file.length - start < MIN_BYTES_FOR_RETRY) throw failure;
       hasStalled = true;
     }
-    free.add(file.length); // the connection for this part may have failed before its first byte
+    unclaimed.add(file.length); // the connection for this part may have failed before its first byte
     await delay(retryMs * 2 ** attempt, undefined, { signal });
   }
 }

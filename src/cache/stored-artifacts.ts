@@ -9,21 +9,21 @@ import type { Catalog } from '../storage/catalog.ts';
 import { type Chunks, computeSha256, type Files, type OpenFile } from '../storage/files.ts';
 import { type Entry, splitPath } from '../storage/listing.ts';
 
-/** An `h1:` hash is the shortest. A hash file with less has been emptied or cut, and is written again. */
+/** The length of an `h1:` hash, which is the shortest kind. A shorter hash file is truncated, and is written again. */
 const MIN_HASH_BYTES = 47;
 
 /** Where an artifact is in the store, and what the store says about it. */
 export interface Place {
   readonly path: string;
-  /** The file that holds its hash. It is written last, so it vouches for an artifact that is not newer. */
+  /** The path of the hash file. It is written after verification, so an artifact that is not newer is trusted. */
   readonly hashPath: string;
   /** Returns the SHA-256 in the store's records, in hexadecimal. Asks no upstream. */
   recordedSha256(): Promise<string | undefined>;
-  /** Whether the store has another SHA-256 for it too, so that the file is compared before any of it is sent. */
+  /** Whether the store also has a conflicting SHA-256. If so, the file is verified before any of it is sent. */
   isInDoubt?(recorded: string): Promise<boolean>;
   /**
-   * Is called for a file that differs from its record. Returns an error when the record may be the wrong one of the two.
-   * Such a file is neither served nor replaced.
+   * Is called for a file that does not match its record. Returns an error if the record may be wrong and the file
+   * right. Such a file is neither served nor replaced.
    */
   findDispute?(actual: string, recorded: string): Promise<LarderError | undefined>;
 }
@@ -39,13 +39,14 @@ export interface Stored extends Entry {
   readonly findDispute?: Place['findDispute'];
   readonly path: string;
   readonly sha256: string;
-  /** False while its hash is computed, and for a file that was copied in and has not been used yet. */
+  /** Whether the hash file exists. It is missing while it is computed, and until a copied-in file is first used. */
   readonly hasHash: boolean;
 }
 
 /**
- * Tells which files of the store can be served. A file that no hash vouches for is compared with its record first. Any
- * other is compared while this process first sends all of it. A damaged one counts as absent, so a download replaces it.
+ * Decides which stored artifacts can be served, by comparing them with the SHA-256 in their records. A file whose hash
+ * file is missing or older is verified before it is served. Any other file is verified while this process first streams
+ * it in full. A damaged file counts as missing, so a download replaces it.
  */
 export class StoredArtifacts {
   /** The SHA-256 of each download that is verified and has no hash file yet, by path. */
@@ -53,12 +54,12 @@ export class StoredArtifacts {
   /** By `keyOf`. */
   private readonly verdicts = new LRUCache<string, Verdict>(upTo(20_000));
   private readonly comparing = new SingleFlight<Verdict | undefined>();
-  /** The file of the client that hashes what it reads, by `comparisonKeyOf`. */
+  /** The open file of the one reader that hashes an artifact while streaming it, by `comparisonKeyOf`. */
   private readonly hashingReaders = new Map<string, OpenFile>();
   private readonly rereading = new SingleFlight<Verdict>();
-  private readonly few = bulkhead(4, Number.POSITIVE_INFINITY);
-  /** When each was last marked as used, by path. */
-  private readonly marked = new LRUCache<string, number>(upTo(10_000));
+  private readonly comparisonLimit = bulkhead(4, Number.POSITIVE_INFINITY);
+  /** When each artifact was last marked as used, by path. */
+  private readonly markedAt = new LRUCache<string, number>(upTo(10_000));
 
   constructor(
     private readonly files: Files,
@@ -71,28 +72,28 @@ export class StoredArtifacts {
     return entry !== undefined && entry.size > 0 && this.verdicts.get(keyOf(path, entry))?.isIntact !== false;
   }
 
-  /** @throws STORAGE; INTEGRITY when its record and its hash file disagree */
+  /** Returns an artifact if it is stored and can be served. @throws STORAGE; INTEGRITY if its record is disputed */
   async find({ path, hashPath, recordedSha256, isInDoubt, findDispute }: Place): Promise<Stored | undefined> {
     const [entry, hashFile] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
     const hash = hashFile && hashFile.size >= MIN_HASH_BYTES ? hashFile : undefined;
     const sha256 = entry?.size && (await recordedSha256());
     if (!entry || !sha256) return undefined;
     const stored = { ...entry, path, sha256, hasHash: hash !== undefined, findDispute };
-    const isVouchedFor =
+    const isTrusted =
       (hash !== undefined && hash.modifiedAt >= entry.modifiedAt) || this.justVerified.get(path) === sha256;
     let verdict = this.verdictOn(stored);
-    if (!verdict && isVouchedFor && !(hash && (await isInDoubt?.(sha256)))) return stored;
+    if (!verdict && isTrusted && !(hash && (await isInDoubt?.(sha256)))) return stored;
     verdict ??= await this.compare(stored);
     if (verdict?.dispute && stored.hasHash) throw verdict.dispute;
     return verdict?.isIntact ? stored : undefined;
   }
 
-  /** Returns undefined when the file is no longer what `find` has found. @throws STORAGE */
+  /** Returns undefined if the file has vanished or changed its size since `find`. @throws STORAGE */
   async open(stored: Stored): Promise<OpenFile | undefined> {
     const file = await this.files.open(stored.path, stored.sha256);
     if (file?.size !== stored.size) {
       await file?.close();
-      if (await this.catalog.confirm(stored.path)) await this.judge(stored, undefined);
+      if (await this.catalog.confirm(stored.path)) await this.recordVerdict(stored, undefined);
       return undefined;
     }
     if (this.verdictOn(stored)?.isIntact) return file;
@@ -108,12 +109,12 @@ export class StoredArtifacts {
   }
 
   /**
-   * Writes the hash again: the time of that small file is when the artifact was used.
-   * @param everyMs how often at most
+   * Rewrites the hash file, because its modification time records when the artifact was last used.
+   * @param everyMs the minimum time between two writes
    */
   async markUsed({ path, hashPath }: Place, everyMs = 3_600_000): Promise<void> {
-    if (Date.now() - (this.marked.get(path) ?? 0) < everyMs) return;
-    this.marked.set(path, Date.now());
+    if (Date.now() - (this.markedAt.get(path) ?? 0) < everyMs) return;
+    this.markedAt.set(path, Date.now());
     try {
       const hash = await this.catalog.readText(hashPath);
       if (hash !== undefined) await this.catalog.writeText(hashPath, hash);
@@ -122,15 +123,19 @@ export class StoredArtifacts {
     }
   }
 
-  /** Withholds the last chunk of a damaged file. When several clients read a file at once, only the first hashes it. */
+  /**
+   * Streams a file, and throws instead of yielding the last chunk if the file is damaged. Of several concurrent
+   * readers, only the first one computes the hash.
+   */
   private async *readAndCompare(stored: Stored, file: OpenFile): Chunks {
     const key = comparisonKeyOf(stored);
     const hash = this.hashingReaders.has(key) ? undefined : createHash('sha256');
     if (hash) this.hashingReaders.set(key, file);
     const findVerdict = async (): Promise<Verdict> => {
-      if (hash) return this.judge(stored, hash.digest('hex'));
-      // Clients that overtake the first one do not wait for it. They share one more read, unless its client leaves.
-      const reread = async (): Promise<Verdict> => this.judge(stored, await computeSha256(file));
+      if (hash) return this.recordVerdict(stored, hash.digest('hex'));
+      // A reader that finishes before the hashing reader does not wait for it. Such readers share one extra read of the
+      // file. If that read fails because its client has disconnected, each of them reads the file itself.
+      const reread = async (): Promise<Verdict> => this.recordVerdict(stored, await computeSha256(file));
       return this.verdictOn(stored) ?? this.rereading.run(key, reread).catch(reread);
     };
     let bytes = 0;
@@ -149,9 +154,9 @@ export class StoredArtifacts {
   private compare(stored: Stored): Promise<Verdict | undefined> {
     const compare = async (): Promise<Verdict | undefined> => {
       const file = await this.files.open(stored.path);
-      return file && this.judge(stored, await computeSha256(file).finally(() => file.close()));
+      return file && this.recordVerdict(stored, await computeSha256(file).finally(() => file.close()));
     };
-    return this.comparing.run(comparisonKeyOf(stored), () => this.few.execute(compare));
+    return this.comparing.run(comparisonKeyOf(stored), () => this.comparisonLimit.execute(compare));
   }
 
   private verdictOn(stored: Stored): Verdict | undefined {
@@ -159,15 +164,15 @@ export class StoredArtifacts {
     return verdict?.sha256 === stored.sha256 ? verdict : undefined;
   }
 
-  /** @param actual the SHA-256 of the file; undefined when it has the wrong size */
-  private async judge(stored: Stored, actual: string | undefined): Promise<Verdict> {
+  /** Remembers whether a file matches its record. @param actual its SHA-256; undefined if it has the wrong size */
+  private async recordVerdict(stored: Stored, actual: string | undefined): Promise<Verdict> {
     const { path, sha256, hasHash } = stored;
     const isIntact = actual === sha256;
     const dispute = actual && !isIntact ? await stored.findDispute?.(actual, sha256) : undefined;
     const verdict = { sha256, isIntact, dispute };
     this.verdicts.set(keyOf(path, stored), verdict);
     if (!isIntact) this.logger.warn('a stored file does not match its record', { path, hint: 'run larder verify' });
-    // Cached lists of versions have judged this file by its hash file, and were wrong. Drop them.
+    // Cached lists of versions assumed that a file is intact exactly if it has a hash file. Invalidate them if not.
     if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]);
     return verdict;
   }

@@ -1,12 +1,15 @@
-/** Collects what an answer was made from, and tells whether all of it is still the same. */
+/**
+ * Tells whether a cached response may still be sent. Each piece of code that contributes data to the response adds a
+ * condition or an expiry time. The response is valid while all conditions are true and no time has passed.
+ */
 export class Validity {
   private readonly conditions: (() => boolean)[] = [];
   private readonly renewals: (() => Promise<unknown>)[] = [];
   private expiresAt = Number.POSITIVE_INFINITY;
 
   /**
-   * @param condition is called for each request, so it must not read anything
-   * @param renew reloads the data behind a condition that turns false when that data expires
+   * @param condition is called for each request, so it must do no I/O
+   * @param renew reloads the data behind the condition, if the condition also turns false when that data expires
    */
   while(condition: () => boolean, renew?: () => Promise<unknown>): void {
     this.conditions.push(condition);
@@ -18,7 +21,7 @@ export class Validity {
     this.expiresAt = Math.min(this.expiresAt, time);
   }
 
-  /** Reads again what the conditions need. After that it holds again, if nothing has changed. Never rejects. */
+  /** Reloads the expired data behind the conditions. If it is unchanged, `holds` is true again. Never rejects. */
   async renew(): Promise<void> {
     if (Date.now() < this.expiresAt) await Promise.allSettled(this.renewals.map((renew) => renew()));
   }
