@@ -95,9 +95,9 @@ test('the button Remove warns that an own provider may be the only copy', async 
   const clicked = page.getByRole('button', { name: 'Remove' }).click();
   const dialog = await asked;
   expect(dialog.message()).toContain('this may be its only copy');
-  await dialog.accept();
+  await dialog.dismiss();
   await clicked;
-  await expect.poll(async () => (await larder.command(['ls'])).output).not.toContain('tools/widget');
+  expect((await larder.command(['ls'])).output).toContain('tools/widget');
 });
 
 test('the manual names this mirror, except where it describes another one', async () => {
