@@ -15,9 +15,9 @@ import { findDoor } from './door.ts';
 import type { Rendered } from './rendered.ts';
 import { isOpenTofuBefore112 } from './user-agent.ts';
 
-/** So that the store learns that a small file is still in use. */
-const LONGEST_MS = 600_000;
-/** How long a request waits to learn whether an answer still holds. It adds to the time of the router. */
+/** The maximum age of an entry. The next request goes through the router, which marks a stored file as used. */
+const MAX_AGE_MS = 600_000;
+/** How long a request waits for an entry to be revalidated before it goes to the router instead. */
 const RENEW_MS = 500;
 const COUNT_EVERY_MS = 1_000;
 
@@ -25,28 +25,29 @@ interface Entry {
   readonly rendered: Rendered;
   readonly subject: Subject;
   readonly validity: Validity;
-  /** The clients that the policy has let through. The validity ends when a block or an allowance changes. */
+  /** The clients that the policy has already allowed. `validity` ends when a block or an allowance changes. */
   readonly allowed: WeakSet<Client>;
-  /** Of the request, because documents contain URLs with it. */
+  /** The `Host` header of the request, because documents contain URLs that are built from it. */
   readonly host: string | undefined;
   readonly isDownload: boolean;
   readonly countUses: ((count: number) => void) | undefined;
   readonly door: string;
   readonly outcome: string;
-  /** What the metrics do not have yet. */
-  answers: number;
+  /** The responses and bytes that have not been added to the metrics yet. */
+  responses: number;
   bytes: number;
 }
 
 /**
- * Keeps rendered documents and small files for as long as their data stays the same. A request for one identifies the
- * client, asks the policy once for each client, and sends; it needs no router, and the store only to replace an expired listing.
+ * Caches rendered responses (documents and small files) for as long as the data behind them is unchanged. A hit
+ * bypasses the router: it identifies the client, checks the policy once per client, and sends the bytes. It reads the
+ * store only to renew an expired directory listing.
  */
 export class AnswerCache {
-  /** By `keyOf`. An answer that is for one client only has the client's ID before it. */
+  /** By `keyOf`. The key of a response that is for one client only starts with the client's ID. */
   private readonly entries = new LRUCache<string, Entry>({
     maxSize: 32 * 1024 * 1024,
-    sizeCalculation: ({ rendered }, key) => rendered.bytes.length + key.length + 8_192, // for its other forms
+    sizeCalculation: ({ rendered }, key) => rendered.bytes.length + key.length + 8_192, // for its other encodings
   });
   private readonly uncounted = new Set<Entry>();
 
@@ -60,7 +61,7 @@ export class AnswerCache {
     background.every('counting answers', Math.min(COUNT_EVERY_MS, background.timing.countsMs), () => this.count());
   }
 
-  /** Keeps the answer to a request that has opened a provider or a module. */
+  /** Caches the response to a request for mirrored content, such as a provider or a module. */
   keep(res: Response, rendered: Rendered, kind: 'document' | 'download'): void {
     const { mirrored, hasLinks } = res.locals;
     const { id, hasTicket } = clientOf(res);
@@ -70,8 +71,13 @@ export class AnswerCache {
     const key = keyOf(res.req, url);
     const isDownload = kind === 'download';
     const isPersonal = hasLinks || isDownload || upstream.forwardsToken;
-    validity.until(Date.now() + LONGEST_MS);
-    const metrics = { door: findDoor(res.app.locals.doors, url).label, outcome: outcomeOf(res), answers: 0, bytes: 0 };
+    validity.until(Date.now() + MAX_AGE_MS);
+    const metrics = {
+      door: findDoor(res.app.locals.doors, url).label,
+      outcome: outcomeOf(res),
+      responses: 0,
+      bytes: 0,
+    };
     const allowed = new WeakSet<Client>();
     const entry = { rendered, subject, validity, allowed, host: headers.host, isDownload, countUses, ...metrics };
     this.entries.delete(key);
@@ -79,8 +85,8 @@ export class AnswerCache {
   }
 
   /**
-   * Answers a request, or calls `route` when the router has to, as for every refusal.
-   * @param mayRenew false after a renewal, when the client, the policy and the entry are checked once more
+   * Sends a cached response, or else passes the request to `route`. Refusals always come from the router.
+   * @param mayRenew false on the second pass, which checks the client, the policy and the entry again after a renewal
    */
   answer(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
     const { method, url = '', headers } = req;
@@ -112,17 +118,17 @@ export class AnswerCache {
 
   private send(req: IncomingMessage, res: ServerResponse, client: Client, entry: Entry): void {
     entry.bytes += entry.rendered.send(req, res);
-    entry.answers += 1;
+    entry.responses += 1;
     this.uncounted.add(entry);
     if (entry.isDownload && res.statusCode === 200) this.audit.recordDownload(req, client, entry.subject);
   }
 
-  /** Adds the answers since the last call to the metrics. Call it once more when the server stops. */
+  /** Adds the responses since the last call to the metrics. Call it once more when the server stops. */
   count(): void {
     for (const entry of this.uncounted) {
-      this.metrics.countAnswers(entry.answers, entry.door, entry.outcome, entry.bytes);
-      entry.countUses?.(entry.answers);
-      entry.answers = 0;
+      this.metrics.countAnswers(entry.responses, entry.door, entry.outcome, entry.bytes);
+      entry.countUses?.(entry.responses);
+      entry.responses = 0;
       entry.bytes = 0;
     }
     this.uncounted.clear();

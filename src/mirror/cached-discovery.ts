@@ -14,8 +14,8 @@ interface DiscoveryCaches {
 }
 
 /**
- * Returns the services of a registry from the cache, or from its discovery document.
- * @param needed a document without this service is soon asked for again
+ * Returns the services of a registry from the cache, or fetches its discovery document.
+ * @param needed a cached document that lacks this service expires within seconds
  * @throws as `discover`
  */
 export async function discoverCached(

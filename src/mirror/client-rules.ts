@@ -40,7 +40,10 @@ export class ClientRules {
     if (movedTo.length > 0 || movedFrom.length > 0) this.select(this.subject.version);
   }
 
-  /** @param since from when the age of the version counts; without it, no cooldown applies */
+  /**
+   * Returns the policy's refusal of a version, if any, under the current address and those given to `follow`.
+   * @param since the time from which the version's age counts; without it, no cooldown applies
+   */
   refusal(version: Version | undefined, since?: number): LarderError | undefined {
     const { client, policy, subject } = this;
     if (!client) return undefined;

@@ -8,7 +8,9 @@ import type { UpstreamClient } from '../upstream/http-client.ts';
 import { datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** Adds a check that says what happens to a new address of a host, if the host has a cooldown. */
+/**
+ * If a host has a cooldown, adds a check that reports how it treats an address that is requested for the first time.
+ */
 export function withCooldown(
   examination: Examination,
   { cooldown }: Config,

@@ -8,13 +8,13 @@ import type { DatedAddress, DateParts } from './dates.ts';
 import { readDates } from './dates.ts';
 import type { FirstSeenRecords } from './first-seen.ts';
 
-/** From when the age of each version counts. */
+/** The time from which the age of each version counts for the cooldown. */
 export interface Ages {
   /** In milliseconds since the epoch. A version with 0 counts as old. */
   readonly since: Record<Version, number>;
-  /** The versions that may be old, but count from when the mirror first saw them because they have no date. */
+  /** The versions without a publication date. They may be old, but their age counts from when they were first seen. */
   readonly undated?: readonly Version[];
-  /** Why dates of publication are missing, if a version is held back for lack of one. */
+  /** Why publication dates could not be read. Set only if a version is held back for that reason. */
   readonly missingDates?: LarderError | undefined;
 }
 
@@ -23,23 +23,23 @@ export interface CooldownParts extends DateParts {
   readonly firstSeen: FirstSeenRecords;
 }
 
-interface Question {
+interface AgesQuery {
   readonly rules: ClientRules;
   readonly directory: string;
   readonly listed: readonly ListedVersion[];
   readonly listStored: () => Promise<readonly ListedVersion[]>;
-  /** When the client asked, by `performance.now()`. */
+  /** When the client's request began, by `performance.now()`. */
   readonly startedAt: number;
 }
 
 /**
- * Returns the ages of the listed versions of an address that has a cooldown. A version is at least as old as the list in
- * which the mirror first saw it, and only its date of publication can make it older. So a missing date never shortens a
- * cooldown, and dates are looked up only for versions that would otherwise be held back.
+ * Returns the ages of the listed versions of an address that has a cooldown. A version's age counts from when the
+ * mirror first saw it, or from its publication date if that is earlier. So a failed lookup of dates never shortens a
+ * cooldown, and dates are fetched only for versions that would otherwise be held back.
  * @throws STORAGE
  */
-export async function readAges(parts: CooldownParts, dated: DatedAddress, question: Question): Promise<Ages> {
-  const { rules, directory, listed, listStored, startedAt } = question;
+export async function readAges(parts: CooldownParts, dated: DatedAddress, query: AgesQuery): Promise<Ages> {
+  const { rules, directory, listed, listStored, startedAt } = query;
   const { policy, firstSeen: records } = parts;
   const { source, address } = dated;
   const firstSeen = await records.note(directory, listed);
@@ -50,8 +50,8 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
   const isHeld = (version: Version): boolean => rules.heldUntil(version, seenAt(version)) > Date.now();
   const held = listed.map(({ version }) => version).filter(isHeld);
   const since = { ...firstSeen, ...Object.fromEntries(held.map((version) => [version, seenAt(version)])) };
-  // If the mirror has seen a version appear, that time wins over a date of publication that the publisher could
-  // backdate.
+  // If publishers can backdate versions, use publication dates only for the versions of the first list (`firstSeen` is
+  // 0). For later versions, the mirror has seen when they appeared.
   const datable = held.filter((version) => !firstSeen[version] || !source?.canBeBackdated);
   const withoutDates = { since, undated: held.filter((version) => !firstSeen[version]) };
   if (datable.length === 0 || !source) return withoutDates;
@@ -70,7 +70,10 @@ export async function readAges(parts: CooldownParts, dated: DatedAddress, questi
   return { since, undated, missingDates: new LarderError('UPSTREAM_UNREACHABLE', message, { hint: source.hint }) };
 }
 
-/** Applies all rules to a version. The cooldown does not call a version new whose date could not be read. */
+/**
+ * Applies all rules to a version. If the cooldown holds it back only because it has no publication date, the refusal
+ * says so, instead of claiming that the version is new.
+ */
 export function findRefusal(rules: ClientRules, version: Version, ages: Ages): LarderError | undefined {
   const { since, undated, missingDates } = ages;
   const refusal = rules.refusal(version, since[version]);

@@ -7,11 +7,11 @@ import type { Config } from '../settings/schema.ts';
 import type { Timing } from '../timing.ts';
 import type { DateSource } from './origin.ts';
 
-/** What is known of when the versions of an address were published. Cached as JSON. */
+/** The known publication dates of the versions of an address. Cached as JSON. */
 export interface Publication {
   /** False when the origin has no dates for any address. */
   readonly hasDates: boolean;
-  /** In milliseconds since the epoch. A version that was asked about and has no date has null. */
+  /** In milliseconds since the epoch. Null for a version that was looked up and has no date. */
   readonly dates: Readonly<Record<Version, number | null>>;
   /** Why the last lookup has failed. */
   readonly problem?: string | undefined;
@@ -28,27 +28,28 @@ export interface DatedAddress {
   readonly address: string;
   readonly source: DateSource | undefined;
   readonly metadata: MetadataCache;
-  /** How long the request's answer may be reused. That ends when missing dates are asked for again. */
+  /** The validity of the request's response. It ends when the next lookup of missing dates is due. */
   readonly validity: Validity;
 }
 
-interface Question {
+interface DatesQuery {
   /** The versions whose dates are needed. */
   readonly wanted: readonly Version[];
-  /** When the client asked, by `performance.now()`. */
+  /** When the client's request began, by `performance.now()`. */
   readonly startedAt?: number;
-  /** Whether the client can be served something without dates. It then waits only briefly for the first lookup. */
+  /** Whether some versions can be offered without dates. If so, the client waits only briefly for the first lookup. */
   readonly canDoWithout: boolean;
 }
 
 /**
- * Returns dates of publication. A date that is known is not asked for again. A version that has got none is asked about
- * again in the background. Never rejects: a failure is the `problem` of the answer.
+ * Returns publication dates. Known dates never expire. A version that was never looked up is looked up now. One that
+ * had no date is retried in the background, unless the last lookup failed and the client cannot do without dates. Never
+ * rejects: a failure is returned in `problem`.
  */
 export async function readDates(
   parts: DateParts,
   { address, source, metadata, validity }: DatedAddress,
-  { wanted, startedAt = performance.now(), canDoWithout }: Question,
+  { wanted, startedAt = performance.now(), canDoWithout }: DatesQuery,
 ): Promise<Publication> {
   if (!source) return { hasDates: false, dates: {} };
   const unknown = (problem: string): Publication => ({ hasDates: true, dates: {}, problem });
@@ -74,12 +75,12 @@ export async function readDates(
   const isDue = !hasWaited && (isNew || Date.now() - fetchedAt >= retryMs);
   const again = isDue ? read(0, known) : first;
   const mustWait = isNew || (known.problem !== undefined && !canDoWithout);
-  const answer = mustWait ? await again : first;
-  if (lacksDates(answer.value)) validity.until(answer.fetchedAt + retryMs);
-  return answer.value;
+  const result = mustWait ? await again : first;
+  if (lacksDates(result.value)) validity.until(result.fetchedAt + retryMs);
+  return result.value;
 }
 
-/** Asks the origin. A failure is an answer too, so that it is cached and the next client does not wait for it. */
+/** Fetches the dates. A failure is returned as a value, so that it is cached and the next client does not wait. */
 async function lookUp(
   parts: DateParts,
   address: string,

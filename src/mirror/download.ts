@@ -1,7 +1,7 @@
 import type { OnBytes } from '../cache/artifact.ts';
 import type { OpenFile } from '../storage/files.ts';
 
-/** A file for clients: an artifact, or the files of a commit. */
+/** A file that clients download: an artifact, or an archive of a commit. */
 export interface Download {
   /** In bytes; undefined when it is not stored. */
   readonly size: number | undefined;
@@ -9,10 +9,10 @@ export interface Download {
   readonly sha256: string | undefined;
   /** Fetches the file unless it is stored. */
   open(): Promise<OpenFile>;
-  /** Like `open`, but does not read the file. It also counts as a use. Resolves when the file is stored. */
+  /** Fetches the file unless it is stored, and marks it as used. Resolves when the file is in the store. */
   store(onBytes?: OnBytes): Promise<void>;
-  /** Asks the upstream for the file, in case the client comes for it within seconds. */
+  /** Prefetches the file, in case the client requests it within seconds. */
   beginEarly?(): void;
-  /** Returns a URL of the bucket for a stored file, with `s3.redirect`. */
+  /** Returns a direct URL to the stored file in the bucket, if `s3.redirect` is set. */
   link?(): Promise<string | undefined>;
 }

@@ -10,16 +10,16 @@ import { parseStored } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';
 
-/** When a registry first listed each version, in milliseconds since the epoch. Those of the first list have 0. */
+/** When the mirror first saw each version, in milliseconds since the epoch. 0 for the versions of the first list. */
 export type FirstSeen = Record<Version, number>;
 
 const RECORD = '/first-seen.json';
-/** The key for the time of the first list. Releases before 0.4 do not write it, but keep it. */
+/** The key under which the time of the first list is stored. Larder before 0.4 does not write it, but preserves it. */
 const FIRST_LIST = 'first list';
 const COPIES = 'state/first-seen';
 const COPY_EVERY_MS = 3_600_000;
-const LOOK_AGAIN_MS = 2_000;
-/** For how many addresses dates may wait in memory until the store can be written again. */
+const RECHECK_EVERY_MS = 2_000;
+/** The maximum number of addresses whose dates are kept in memory while the store cannot be written. */
 const MAX_UNWRITTEN = 10_000;
 
 const datesSchema = z
@@ -28,16 +28,18 @@ const datesSchema = z
 
 /** What the store knows about an address. */
 interface Reading {
-  /** Undefined when the address has never been listed; `lost` when only a damaged file says that it has. */
+  /** Undefined if the address has never been listed; `lost` if it has, but no intact file has its dates. */
   readonly dates: FirstSeen | 'lost' | undefined;
-  /** What became of the record. One that is not good is never overwritten. */
+  /** The condition of the record. A bad or unreachable record is never overwritten. */
   readonly record: 'good' | 'absent' | 'bad' | 'unreachable';
 }
 
 /**
- * The dates for cooldowns. They are not part of the cached list, which a process without a cooldown may have written.
- * The record lies beside the versions of its address, where earlier releases read it. A copy in `state/` stands in while
- * it is missing or bad, so a backup of `state/` keeps all cooldowns.
+ * Records when the mirror first saw each version, for cooldowns. The dates are not part of the cached list, because a
+ * process without a cooldown may have written that list.
+ *
+ * The record is in the directory of its address, where earlier releases of Larder read it. A backup copy in `state/` is
+ * used while the record is missing or bad, so a backup of `state/` preserves all cooldowns.
  */
 export class FirstSeenRecords {
   /**
@@ -48,25 +50,25 @@ export class FirstSeenRecords {
     maxSize: 8 * 1024 * 1024,
     sizeCalculation: ({ text }) => text.length,
   });
-  /** The records of which a problem is reported. */
-  private readonly troubled = new Set<string>();
+  /** The records with a reported problem. They are polled until it is gone. */
+  private readonly withProblems = new Set<string>();
 
   constructor(
     private readonly catalog: Catalog,
     private readonly store: StateStore,
   ) {}
 
-  /** Copies the records that earlier releases write, and notices when a bad one is mended. */
+  /** Starts two tasks: copying the records that earlier releases of Larder wrote, and polling bad records. */
   start(background: Background): void {
     background.every('copying first-seen dates to state/', COPY_EVERY_MS, (signal) => this.copyAll(signal), 0);
-    background.every('looking at bad first-seen dates', LOOK_AGAIN_MS, () =>
-      Promise.allSettled(Array.from(this.troubled, (record) => this.read(record))),
+    background.every('looking at bad first-seen dates', RECHECK_EVERY_MS, () =>
+      Promise.allSettled(Array.from(this.withProblems, (record) => this.read(record))),
     );
   }
 
   /**
-   * Returns the dates of all listed versions, and stores the new ones.
-   * @throws STORAGE when they cannot be read, or when those of a first list can be neither stored nor kept in memory
+   * Returns the first-seen dates of all listed versions, and stores those of new versions.
+   * @throws STORAGE if the dates cannot be read, or if those of a first list can be neither stored nor kept in memory
    */
   async note(directory: string, listed: readonly ListedVersion[]): Promise<FirstSeen> {
     const record = directory.toLowerCase() + RECORD; // most registries accept any spelling of a module
@@ -83,7 +85,8 @@ export class FirstSeenRecords {
     for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
     await this.write(record, { ...seen }, reading.record);
     const isOverLimit = !unwritten && this.unwritten.size > MAX_UNWRITTEN && this.unwritten.delete(record);
-    // With a stored record, a forgotten date only makes its version newer. Without one, it would make it count as old.
+    // If a record is stored, dropping the dates only makes versions look newer, which is safe. If none is, the next
+    // list would count as the first, and its versions as old.
     if (isOverLimit && !stored) {
       const message = `the dates for the cooldown of ${directory} cannot be stored, and those of ${MAX_UNWRITTEN} other addresses already wait in memory`;
       throw new LarderError('STORAGE', message, { hint: 'see the log for why the store cannot be written' });
@@ -92,8 +95,8 @@ export class FirstSeenRecords {
   }
 
   /**
-   * Returns when the first list was noted, in milliseconds since the epoch. For the record of an earlier release, returns
-   * the latest time at which that can have been.
+   * Returns when the mirror first saw a list of the address, in milliseconds since the epoch. Records from before
+   * Larder 0.4 lack that time, so for them this returns the latest possible time.
    * @param dates from `note`
    */
   async findFirstList(directory: string, dates: FirstSeen): Promise<number> {
@@ -125,13 +128,13 @@ export class FirstSeenRecords {
     const copy = copyOf(record);
     const inRecord = await this.readFile(record, record);
     if (inRecord.found === 'good') {
-      if (this.troubled.delete(record)) this.store.report(copy, undefined);
+      if (this.withProblems.delete(record)) this.store.report(copy, undefined);
       return { dates: inRecord.dates, record: 'good' };
     }
     const known = this.lastGood.get(record)?.dates;
     const inCopy = inRecord.found === 'unreachable' ? inRecord : await this.readFile(record, copy);
     const isBad = inRecord.found === 'bad' || inCopy.found === 'bad';
-    if (!isBad && inCopy.found !== 'unreachable') this.troubled.delete(record);
+    if (!isBad && inCopy.found !== 'unreachable') this.withProblems.delete(record);
     if (inCopy.found === 'absent' && inRecord.found === 'absent') return { dates: undefined, record: 'absent' };
     const found = inCopy.found === 'unreachable' ? inCopy.found : inRecord.found;
     if (known || inCopy.dates) return { dates: { ...inCopy.dates, ...known }, record: found };
@@ -150,7 +153,7 @@ export class FirstSeenRecords {
       text = await this.store.readText(path, path === record ? this.catalog : undefined);
     } catch (cause) {
       const error = await this.store.explainFailure(path, cause);
-      this.troubled.add(record);
+      this.withProblems.add(record);
       return { found: this.store.failure ? 'unreachable' : 'bad', error };
     }
     try {
@@ -162,7 +165,7 @@ export class FirstSeenRecords {
       return { found: 'good', dates };
     } catch (error) {
       this.store.report(path, { condition: 'damaged', message: explain(error) });
-      this.troubled.add(record);
+      this.withProblems.add(record);
       return { found: 'bad' };
     }
   }
@@ -185,7 +188,10 @@ export class FirstSeenRecords {
   }
 }
 
-/** Reads all records and copies. Returns the number of records. @throws STORAGE, which names those that are not good */
+/**
+ * Checks all records and their copies, and returns the number of records.
+ * @throws STORAGE, which names the unreadable and damaged files
+ */
 export async function checkFirstSeen(files: Files, roots: readonly string[]): Promise<number> {
   const records = new Set<string>();
   for (const root of roots) {

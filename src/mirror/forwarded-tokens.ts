@@ -6,16 +6,16 @@ import type { Config } from '../settings/schema.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 export interface TokenParts {
-  /** Whether a registry shows an address to the owner of a token. In memory, because each CI job may have a new token. */
+  /** Caches whether a token may see an address. Only in memory, because each CI job may have a new token. */
   readonly permissions: MetadataCache;
   readonly freshness: Config['freshness'];
 }
 
 /**
- * Asks a registry with `credentials.forward` whether it shows something to the client. A client that the mirror would
- * refuse passes only if the registry checks its token.
- * @param name what the client wants
- * @param request asks the registry for it
+ * Checks that a registry with `credentials.forward` lets the client's token see an address. A client that has no rights
+ * at the mirror itself is accepted only if the registry really checks tokens for that address.
+ * @param name the address that the client has requested
+ * @param request sends a request for that address to the registry
  * @param options as for `MetadataCache.read`
  * @throws UNAUTHENTICATED, or what `request` throws
  */
@@ -27,7 +27,7 @@ export async function confirmToken(
   request: (upstream: Upstream) => Promise<unknown>,
   options: { startedAt?: number; validity?: Validity; hosts?: HostState } = {},
 ): Promise<void> {
-  const isShown = async (token: string | undefined) => {
+  const isVisibleWith = async (token: string | undefined) => {
     try {
       await request({ ...upstream, token: async () => token });
       return true;
@@ -37,8 +37,11 @@ export async function confirmToken(
     }
   };
   const key = `access ${name} ${client.token ? client.id : ''}`;
-  const ask = () => isShown(client.token);
-  const { value: maySee } = await permissions.read(key, freshness.versions, ask, { ...options, isComplete: Boolean });
+  const checkToken = () => isVisibleWith(client.token);
+  const { value: maySee } = await permissions.read(key, freshness.versions, checkToken, {
+    ...options,
+    isComplete: Boolean,
+  });
   if (!maySee) {
     throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} refuses ${name} to this client`, {
       hint: `it needs a token of ${upstream.hostname}`,
@@ -46,11 +49,11 @@ export async function confirmToken(
   }
   if (client.addresses.length > 0) return;
 
-  // A registry that shows the address to anybody has not checked the client's token. It is asked without a token first,
-  // because registries lock out whoever sends many wrong ones.
-  const isPublic = async () => (await isShown(undefined)) && isShown('not-a-token');
-  const look = () => isPublic().catch(ignoreNotFound);
-  if ((await permissions.read(`public ${name}`, freshness.versions, look, options)).value) {
+  // If the address is public, the registry's success says nothing about the client's token. Try without a token before
+  // trying a wrong one, because registries lock out callers that send many wrong tokens.
+  const isPublic = async () => (await isVisibleWith(undefined)) && isVisibleWith('not-a-token');
+  const checkPublic = () => isPublic().catch(ignoreNotFound);
+  if ((await permissions.read(`public ${name}`, freshness.versions, checkPublic, options)).value) {
     throw new LarderError('UNAUTHENTICATED', `${upstream.hostname} does not check tokens for ${name}`, {
       hint: 'it needs a token of this mirror',
     });

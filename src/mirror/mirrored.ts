@@ -29,36 +29,37 @@ import { readWithheld } from './withheld.ts';
 /** How long a request to a sealed mirror waits for downloads that are being moved into the store. */
 const SETTLE_MS = 6_000;
 
-/** What every kind with versions needs. */
+/** The dependencies of every kind of content that has versions. */
 export interface VersionParts extends StoreParts, CooldownParts, TokenParts {
   readonly health: HostHealth;
   readonly usedLists: UsedLists;
 }
 
-/** How to read and fetch what an origin says about one version. */
-interface ReleaseQuestion<T> {
-  /** The path of its record. */
+/** How to read and fetch a release: the origin's metadata for one version, such as its files and checksums. */
+interface ReleaseQuery<T> {
+  /** The path of the release's record in the store. */
   readonly record: string;
   readonly schema: z.ZodType<T>;
   readonly freshMs: number;
-  /** Asks the origin, and writes the record. @param cached the last answer, if the cache has it */
+  /** Fetches the release from the origin, and writes the record. @param cached the cached release, if any */
   readonly load: (cached: T | undefined) => Promise<T>;
   /** An incomplete release expires within seconds. */
   readonly isComplete: (release: T) => boolean;
 }
 
 /**
- * An address with versions, from its origin and the store, for one request. While the origin is in trouble, its last
- * answers and stored files are used. A subclass adds the files of its kind.
+ * Serves one address, such as a provider or a module, for the duration of one request. It combines the origin's
+ * metadata, which it reads through the metadata cache, with the stored files, and applies the policy. While the origin
+ * is slow or failing, it serves stale metadata and stored files. A subclass adds the files of its kind.
  */
 export abstract class Mirrored<
   A extends object = object,
   O extends Origin = Origin,
   P extends VersionParts = VersionParts,
 > {
-  /** Tells the answer cache for how long everything that this object has returned stays true. */
+  /** Tells `AnswerCache` how long it may reuse a response that was built from this object's results. */
   readonly validity = new Validity();
-  /** Set by `offer`. Counts further requests that get the same answer. */
+  /** Set by `offer`. `AnswerCache` calls it to count the requests that it serves with the cached response. */
   countUses: ((count: number) => void) | undefined;
   /**
    * When the request began, by `performance.now()`. All waits of this object share one deadline that counts from here,
@@ -105,48 +106,47 @@ export abstract class Mirrored<
   }
 
   get listHost(): HostState {
-    return this.stateOf(() => [this.origin.listHost]);
+    return this.healthOf(() => [this.origin.listHost]);
   }
 
   /**
-   * Lists the versions that clients can have: those of the origin and those that are stored. While the mirror is sealed,
-   * only the latter.
-   * @param suffices tells whether a cached list has what the caller wants; one that does not expires within seconds
+   * Lists the versions that a client may use: the origin's and the stored ones. A sealed mirror lists only stored ones.
+   * @param isSufficient whether a cached list has what the caller needs. If not, the list expires within seconds.
    * @throws NOT_FOUND, SEALED
    */
-  async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+  async versions(isSufficient?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
     const stored = await this.listStoredIfKnown();
     if (stored.length === 0) refuseIfSealed(this.view, `${this.address}`);
-    const answer = await this.readList(this.view.isSealed() ? undefined : suffices);
+    const result = await this.readList(this.view.isSealed() ? undefined : isSufficient);
     const isSealed = this.view.isSealed();
-    const ages = await this.readAges(isSealed ? [] : answer.value.versions, async () => stored);
-    const sources = { list: answer.value, stored, ages, isSealed, listsBlocked: this.listsBlocked };
+    const ages = await this.readAges(isSealed ? [] : result.value.versions, async () => stored);
+    const sources = { list: result.value, stored, ages, isSealed, listsBlocked: this.listsBlocked };
     const stale = this.store.outage ?? ages.missingDates;
-    return { ...(stale && { stale }), ...answer, value: makeOffer(sources, this.rules, this.validity) };
+    return { ...(stale && { stale }), ...result, value: makeOffer(sources, this.rules, this.validity) };
   }
 
   /**
-   * Lists the versions for a client that will choose one and download it. During an outage, leaves out new versions that
-   * it would choose instead of a stored one, so that an `init` that has succeeded before succeeds again.
+   * Lists the versions for a client that will choose one and download it. During an outage, it omits new versions that
+   * are not stored and that the client might prefer to a stored one. So an `init` that has worked before still works.
    * @throws as `versions`; UPSTREAM_UNREACHABLE when all versions are held back because their dates cannot be read
    */
   async offer(): Promise<Answer<Offer & News>> {
-    const answer = await this.versions();
+    const result = await this.versions();
     const { kind, address } = this.subject;
     const { usedLists } = this.parts;
     const { hostname, forwardsToken } = this.upstream;
     // Only clients have a token for such a registry, so its lists cannot be refreshed ahead.
     if (!forwardsToken) this.countUses = (count) => usedLists.note(kind, address, count);
     this.countUses?.(1);
-    if (answer.value.missingDates && answer.value.versions.length === 0) throw answer.value.missingDates;
-    const displacing = selectDisplacing(answer.value);
-    if (displacing.length === 0) return answer;
-    const storedHost = await this.findStoredFileHost(answer.value.stored);
-    const fileHost = this.stateOf(() => [storedHost ?? this.origin.fileHost]);
-    return leaveOutInOutage(answer, displacing, { hostname, listHost: this.listHost, fileHost }, this.validity);
+    if (result.value.missingDates && result.value.versions.length === 0) throw result.value.missingDates;
+    const displacing = selectDisplacing(result.value);
+    if (displacing.length === 0) return result;
+    const storedHost = await this.findStoredFileHost(result.value.stored);
+    const fileHost = this.healthOf(() => [storedHost ?? this.origin.fileHost]);
+    return leaveOutInOutage(result, displacing, { hostname, listHost: this.listHost, fileHost }, this.validity);
   }
 
-  /** Returns when versions were published, as far as the origin says. */
+  /** Returns the publication dates that the origin provides. */
   readDates(wanted: readonly Version[]): Promise<Publication> {
     return readDates(this.parts, this.datedAddress, { wanted, canDoWithout: false });
   }
@@ -156,7 +156,7 @@ export abstract class Mirrored<
     return this.view.metadata.findFetchedAt(this.listKey);
   }
 
-  /** Asks the origin for its list before a client needs it. */
+  /** Fetches the list of versions in the background, before the cached one expires. */
   refreshList(): Promise<void> {
     return this.view.metadata.refresh(this.listKey, (earlier) => this.fetchList(earlier, true), hasAdditions);
   }
@@ -166,15 +166,15 @@ export abstract class Mirrored<
     if (this.view.isSealed()) await unlessLate(SETTLE_MS, this.parts.artifacts.settle(`${this.artifactRoot}/`));
   }
 
-  /** Asks a registry that gets the client's own token whether the client may see this. @throws UNAUTHENTICATED */
+  /** With `credentials.forward`, checks that the registry lets this client see the address. @throws UNAUTHENTICATED */
   async confirmAccess(): Promise<void> {
     const { parts, upstream, startedAt, validity } = this;
     const { client } = this.view;
     if (!upstream.forwardsToken || !client || client.hasTicket) return;
     const request = async (asked: Upstream): Promise<void> => {
       const list = await this.ask((origin) => origin.versions(undefined, asked));
-      // Cache this answer, so that a slow registry is not asked again for the same list.
-      await this.readList(undefined, (earlier) => this.compareList(earlier, list));
+      // Cache this list, so that the same client does not wait for a slow registry twice.
+      await this.readList(undefined, (earlier) => this.annotateList(earlier, list));
     };
     await confirmToken(parts, upstream, client, `${this.address}`, request, {
       startedAt,
@@ -183,14 +183,17 @@ export abstract class Mirrored<
     });
   }
 
-  /** Applies all rules to a version, also when its release is known. @throws a refusal of the policy */
+  /**
+   * Applies all rules to a version, including the cooldown, even if its release is cached.
+   * @throws a refusal of the policy
+   */
   async checkWithCooldown(version: Version): Promise<void> {
     this.rules.select(version);
     if (!this.view.client || this.view.isSealed() || !this.rules.hasCooldown) return;
     if (!(await this.listStoredIfKnown()).some((each) => each.version === version)) await this.find(version);
   }
 
-  /** The directory below which all artifacts of this address are. */
+  /** The directory that contains all artifacts of this address. */
   protected get artifactRoot(): string {
     return this.directory;
   }
@@ -225,11 +228,11 @@ export abstract class Mirrored<
     return isPartial(list) ? [] : versions.filter((version) => !withheld.has(version));
   }
 
-  /** Every question to the origin goes through this, so that a sealed view asks nobody. @throws SEALED */
-  protected async ask<T>(question: (origin: O) => Promise<T>): Promise<T> {
+  /** Every request to the origin goes through this method, so that a sealed view sends none. @throws SEALED */
+  protected async ask<T>(request: (origin: O) => Promise<T>): Promise<T> {
     if (this.view.isSealed())
       throw new LarderError('SEALED', `the mirror is sealed and does not ask ${this.upstream.hostname}`);
-    return question(this.origin);
+    return request(this.origin);
   }
 
   /** Describes an artifact without fetching it. Each step of its download has a deadline of its own. */
@@ -242,15 +245,15 @@ export abstract class Mirrored<
   }
 
   /**
-   * Gives the origin its full time for the documents that a step of a download needs. The store, another replica or an
-   * earlier transfer may have used up the deadline of the request.
+   * Restarts the deadline for a step of a download that may fetch metadata. Waiting for the store, another replica or
+   * an earlier transfer may have used up the request's deadline.
    */
   protected withNewDeadline<T>(step: () => Promise<T>): Promise<T> {
     this.startedAt = performance.now();
     return step();
   }
 
-  /** Returns what the origin lists for a version. @throws NOT_FOUND, SEALED; NOT_ALLOWED during its cooldown */
+  /** Returns a version's entry in the origin's list. @throws NOT_FOUND, SEALED; NOT_ALLOWED during its cooldown */
   protected async find(version: Version): Promise<ListedVersion> {
     refuseIfSealed(this.view, `${this.address} ${version}`);
     const { value, stale } = await this.readList((versions) => versions.includes(version));
@@ -268,26 +271,28 @@ export abstract class Mirrored<
   }
 
   /**
-   * Returns what the origin says about a version. A cached answer counts only while the store has its record, because
-   * operators remove the record to have the origin asked again.
+   * Returns the release of a version through the metadata cache. The release's record in the store decides how long the
+   * cached release is fresh, and is the fallback if none is cached.
    */
   protected async readRelease<T>(
     version: Version,
-    { record, schema, freshMs, load, isComplete }: ReleaseQuestion<T>,
+    { record, schema, freshMs, load, isComplete }: ReleaseQuery<T>,
   ): Promise<Answer<T>> {
     const { store } = this;
     this.rules.select(version);
     const recorded = await store.withoutOutage(store.readRecord(record, schema));
-    // While the record cannot be read, the cached answer is all that is known of it, and is not replaced.
+    // If the record exists, the cached release is fresh for `freshMs`. If it is missing, the release is fetched now,
+    // because operators remove a record to force that. If the store is down, the cached release does not expire,
+    // because a new one could not be compared with the record.
     const isUnreadable = recorded === undefined && store.outage !== undefined && freshMs > 0;
     const maxAgeMs = isUnreadable ? Number.POSITIVE_INFINITY : recorded ? freshMs : 0;
-    // Another request may have loaded the release since the record was looked for.
-    const loadOnce = async (cached: T | undefined): Promise<T> => {
+    // A concurrent request may have written the record since it was read above. Then no fetch is needed.
+    const loadUnlessRecorded = async (cached: T | undefined): Promise<T> => {
       const isNew = !recorded && (await store.withoutOutage(this.parts.catalog.find(record)));
       const written = isNew ? await store.withoutOutage(store.readRecord(record, schema)) : undefined;
       return written && isComplete(written) ? written : load(cached);
     };
-    const reading = this.view.metadata.read(this.releaseKey(version), maxAgeMs, loadOnce, {
+    const reading = this.view.metadata.read(this.releaseKey(version), maxAgeMs, loadUnlessRecorded, {
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: (release) => (isUnreadable || recorded !== undefined) && isComplete(release),
@@ -302,8 +307,8 @@ export abstract class Mirrored<
     return `release ${this.directory} ${version}`;
   }
 
-  /** Only modules may come from git. */
-  private stateOf(listHosts: () => readonly (URL | undefined)[]): HostState {
+  /** Returns the health of some hosts. For a module, a pause of git's credentials counts too. */
+  private healthOf(listHosts: () => readonly (URL | undefined)[]): HostState {
     return this.parts.health.of(listHosts, this.subject.kind === 'module' ? 'git' : 'http');
   }
 
@@ -312,8 +317,11 @@ export abstract class Mirrored<
     return (await this.store.withoutOutage(this.listStored())) ?? [];
   }
 
-  /** @param isAhead whether no client has asked, so that an unchanged list should cost no request to the store */
-  private async fetchList(earlier: VersionList | undefined, isAhead = false): Promise<VersionList> {
+  /**
+   * Fetches the list of versions from the origin, and records which stored versions the publisher has withdrawn.
+   * @param isBackground true for a background refresh, in which an unchanged list should cost no request to the store
+   */
+  private async fetchList(earlier: VersionList | undefined, isBackground = false): Promise<VersionList> {
     const list = await this.ask((origin) => origin.versions(earlier)).catch(async (error) => {
       // A registry that gets the client's own token may only hide the address from this client.
       if (hasCode(error, 'NOT_FOUND') && !error.answer?.meaning && !this.upstream.forwardsToken)
@@ -322,19 +330,19 @@ export abstract class Mirrored<
     });
     const namesOf = ({ versions }: VersionList): string => versions.map(({ version }) => version).join();
     // If the list is unchanged and nothing is withdrawn, the stored versions need not be compared with it again.
-    if (isAhead && earlier?.withdrawn?.length === 0 && namesOf(earlier) === namesOf(list)) {
+    if (isBackground && earlier?.withdrawn?.length === 0 && namesOf(earlier) === namesOf(list)) {
       const listing = await this.parts.catalog.recall(this.directory).catch(() => undefined);
       if (!listing?.has(WITHDRAWN_FILE)) return { ...noteAdditions(earlier, list), withdrawn: [] };
     }
-    return this.compareList(earlier, list);
+    return this.annotateList(earlier, list);
   }
 
-  /** Returns a new list with what the origin has added and withdrawn. */
-  private async compareList(earlier: VersionList | undefined, list: VersionList): Promise<VersionList> {
+  /** Returns a fetched list, annotated with the versions that were added and those that were withdrawn. */
+  private async annotateList(earlier: VersionList | undefined, list: VersionList): Promise<VersionList> {
     return { ...noteAdditions(earlier, list), withdrawn: await this.updateWithdrawn(list, earlier) };
   }
 
-  /** Notes the stored versions that are withdrawn, and returns them. The list is served even if the store fails. */
+  /** Records which stored versions are withdrawn, and returns them. A failure of the store does not fail the list. */
   private async updateWithdrawn(
     list: VersionList | undefined,
     earlier: VersionList | undefined,
@@ -356,17 +364,19 @@ export abstract class Mirrored<
   }
 
   /**
-   * Returns the origin's list from the cache; an empty and stale one when the origin is in trouble and something is stored.
-   * @param suffices as for `versions`
+   * Returns the origin's list of versions through the metadata cache. If the fetch is slow or fails and no cached list
+   * can be served, the fallback is an empty list marked as stale, provided that versions are stored. `versions` then
+   * adds the stored ones.
+   * @param isSufficient as for `versions`
    */
   protected readList(
-    suffices?: (versions: Version[]) => boolean,
+    isSufficient?: (versions: Version[]) => boolean,
     fetchList = (earlier: VersionList | undefined) => this.fetchList(earlier),
   ): Promise<Answer<VersionList>> {
     const reading = this.view.metadata.read(this.listKey, this.parts.freshness.versions, fetchList, {
       startedAt: this.startedAt,
       validity: this.validity,
-      isComplete: ({ versions }) => suffices?.(versions.map(({ version }) => version)) ?? true,
+      isComplete: ({ versions }) => isSufficient?.(versions.map(({ version }) => version)) ?? true,
       isDoubtful: ({ versions }) => versions.length === 0,
       isCurrent: (list) => this.origin.isCurrent?.(list) ?? true,
       findStored: async () =>

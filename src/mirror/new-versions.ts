@@ -7,7 +7,9 @@ export interface News {
   readonly newcomers: readonly Version[];
 }
 
-/** Returns a registry's list with a note of the versions that it has added since the mirror first had one. */
+/**
+ * Returns the list `later`, with `added` set to the versions that were not in the first list that the mirror fetched.
+ */
 export function noteAdditions(earlier: VersionList | undefined, later: VersionList): VersionList {
   if (!earlier) return { ...later, knownSince: Date.now(), added: [] };
   const original = new Set(earlier.versions.map(({ version }) => version));
@@ -29,16 +31,16 @@ export function selectDisplacing({ stored, newcomers }: News): Version[] {
 }
 
 /**
- * Returns the new versions that clients will probably choose next: the newest of all, and the newest of each major and
- * each minor version that is stored.
+ * Returns the new versions that clients will probably choose next: the newest overall, and the newest in each major and
+ * minor series that has a stored version.
  */
 export function selectSuccessors(news: News): Version[] {
   const stored = news.stored.map(({ version }) => version).filter((version) => !isPrerelease(version));
   const newestFirst = [...selectDisplacing(news), ...stored].sort((a, b) => compareVersions(b, a));
-  const lines = stored.flatMap((version) => {
+  const prefixes = stored.flatMap((version) => {
     const [major, minor] = version.split('.');
     return ['', `${major}.`, `${major}.${minor}.`];
   });
-  const newest = Array.from(new Set(lines), (line) => newestFirst.find((version) => version.startsWith(line)));
+  const newest = Array.from(new Set(prefixes), (prefix) => newestFirst.find((version) => version.startsWith(prefix)));
   return news.newcomers.filter((version) => newest.includes(version));
 }

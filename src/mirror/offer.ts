@@ -12,13 +12,13 @@ import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
 const SEALED_WARNING = 'This mirror is sealed and lists only what is stored.';
 const OUTAGE_WARNING = 'Not stored, and left out while';
 
-/** The versions that a client is told about, and those that the policy refuses. */
+/** The versions that are listed for a client, and those that the policy withholds from it. */
 export interface Offer extends VersionList {
   readonly withheld: readonly Withheld[];
   readonly stored: readonly ListedVersion[];
   /** The stored versions that are offered without the origin, because it does not list them or the mirror is sealed. */
   readonly unlisted: readonly Version[];
-  /** Why versions are held back although they may be old enough. */
+  /** Why publication dates could not be read. Set only if versions are held back for that reason. */
   readonly missingDates?: LarderError | undefined;
 }
 
@@ -33,7 +33,7 @@ interface Sources {
 }
 
 /**
- * Joins the versions of the origin and of the store, and applies the rules. Limits `validity` to the time when the next
+ * Merges the origin's versions with the stored ones, and applies the policy. Makes `validity` end when the next
  * cooldown ends.
  */
 export function makeOffer(
@@ -48,7 +48,7 @@ export function makeOffer(
     const listed = versions.get(entry.version) ?? entry;
     const platforms = new Set([...listed.platforms, ...entry.platforms]);
     versions.set(entry.version, { ...listed, platforms: [...platforms] });
-    delete since[entry.version]; // what is stored has no cooldown
+    delete since[entry.version]; // a stored version has no cooldown
   }
   const now = Date.now();
   const withheld = [...versions.keys()].flatMap((version): Withheld[] => {
@@ -76,12 +76,12 @@ export function makeOffer(
   return { versions: [...versions.values()], warnings, withdrawn, withheld, unlisted, missingDates, stored, newcomers };
 }
 
-/** Whether a list is that of another Larder, which says that it has left out versions that its origin has. */
+/** Whether a list comes from another Larder that has omitted versions, because it is sealed or in an outage. */
 export function isPartial(list: VersionList): boolean {
   return findOmission(list) !== undefined;
 }
 
-/** Returns the warning by which a list says that versions are left out. */
+/** Returns the warning with which another Larder says that its list omits versions. */
 export function findOmission({ warnings }: VersionList): string | undefined {
   return warnings.find((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
 }
@@ -94,25 +94,25 @@ interface Hosts {
 }
 
 /**
- * Leaves versions out of an offer while the origin or its files cannot be reached. `validity` ends when such an outage
- * begins.
+ * Removes the `unstored` versions from an offer while the origin or its file host is unreachable. A host that is only
+ * slow does not count. `validity` ends when an outage begins, so a shortened offer is never reused.
  */
 export function leaveOutInOutage(
-  answer: Answer<Offer & News>,
+  offer: Answer<Offer & News>,
   unstored: readonly Version[],
   { hostname, listHost, fileHost }: Hosts,
   validity: Validity,
 ): Answer<Offer & News> {
   const findFailure = (): LarderError | undefined =>
     [listHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
-  const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : answer.stale);
+  const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : offer.stale);
   validity.while(() => !outage && !findFailure());
-  if (!outage) return answer;
-  const versions = answer.value.versions.filter(({ version }) => !unstored.includes(version));
+  if (!outage) return offer;
+  const versions = offer.value.versions.filter(({ version }) => !unstored.includes(version));
   const warning = `${OUTAGE_WARNING} ${hostname} or its files cannot be reached: ${unstored.join(', ')}.`;
   return {
-    ...answer,
+    ...offer,
     stale: outage,
-    value: { ...answer.value, versions, warnings: [...answer.value.warnings, warning] },
+    value: { ...offer.value, versions, warnings: [...offer.value.warnings, warning] },
   };
 }

@@ -3,9 +3,9 @@ import type { Upstream } from '../upstream/upstream.ts';
 import type { VersionList } from '../upstream/version-list.ts';
 
 /**
- * Where the versions of one address come from, such as its registry. Each kind adds the methods for its files. An origin
- * applies no rule, and leaves the caching of lists and releases to `Mirrored`. It names its hosts, each by any URL of it,
- * so that `Mirrored` can tell when they are in trouble.
+ * The source of one address, such as its registry. Each kind adds the methods for its files. An origin only sends
+ * requests: `Mirrored` applies the policy and caches lists and releases. The hosts are exposed so that `Mirrored` can
+ * check their health. Any URL on a host identifies it.
  */
 export interface Origin {
   readonly upstream: Upstream;
@@ -13,7 +13,7 @@ export interface Origin {
   readonly listHost: URL;
   /** All hosts that are needed to describe one version. */
   readonly releaseHosts: readonly URL[];
-  /** The host that has the files. Undefined while no answer of a registry has named it. */
+  /** The host that has the files. Undefined until a response of the registry has named it. */
   readonly fileHost: URL | undefined;
   /** Undefined when the origin does not tell when versions were published. */
   readonly dates: DateSource | undefined;
@@ -23,15 +23,15 @@ export interface Origin {
    * @throws NOT_FOUND when the origin has no such address
    */
   versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
-  /** Returns false for a list that the origin has announced a change of. It is called for each request, and reads nothing. */
+  /** Returns false if the list is known to have changed. It is called for each request, so it must do no I/O. */
   isCurrent?(list: VersionList): boolean;
 }
 
 export interface DateSource {
   /** Whether a publisher can choose the date, as that of a git tag. */
   readonly canBeBackdated: boolean;
-  /** Says how to do without dates that cannot be read. */
+  /** Tells operators what to do if the dates cannot be read. */
   readonly hint: string;
-  /** Leaves out versions without a date. Resolves to undefined when another mirror is asked and has no dates at all. */
+  /** Omits versions without a date. Resolves to undefined if the upstream is another mirror that provides no dates. */
   fetch(): Promise<Dates | undefined>;
 }

@@ -9,8 +9,8 @@ import type { Mirrored } from './mirrored.ts';
 import { type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 
 const REFRESH_EVERY_MS = 250;
-/** How many lists one run looks at for a registry, so that a start does not read all of them at once. */
-const MAX_LOOKS = 50;
+/** How many lists of one registry a run checks, so that a process that has just started does not read them all. */
+const MAX_CHECKS = 50;
 /**
  * The shortest time between two refreshes of a list. `warm.follow` needs refreshes also with `freshness.versions: 0`.
  */
@@ -20,7 +20,7 @@ const SHORTEST_PERIOD_MS = 1_000;
 interface Turn {
   /** When the next request may be sent, in milliseconds since the epoch. */
   readonly nextAt: number;
-  /** The lists that were asked for last. Their answers may still be on the way. */
+  /** The lists that were requested last. Other replicas skip them, because their fetches may still be running. */
   readonly addresses: readonly string[];
 }
 
@@ -29,19 +29,19 @@ interface RefresherOptions {
   readonly documents: Pick<Documents, 'get' | 'set'>;
   /** @throws a refusal of the policy */
   readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'listHost'>;
-  /** Is told whenever a list that `warm.follow` names has been fetched. */
+  /** Implements `warm.follow`. It is notified when a list has been fetched. */
   readonly follower: { wants(address: string): boolean; follow(use: ListUse): void };
   readonly freshMs: number;
-  /** For each registry. */
+  /** The rate limit for each registry. */
   readonly requestsPerSecond: number;
   readonly isSealed: () => boolean;
   readonly logger: Pick<Logger, 'debug'>;
   readonly metrics: Metrics;
 }
 
-/** Asks registries for the lists that clients use before those expire, so that no client waits for a registry. */
+/** Refreshes the lists of versions that clients use before they expire, so that clients rarely wait for a registry. */
 export class Refresher {
-  /** When to look at each list again, by address. Times are in milliseconds since the epoch. */
+  /** When to check each list again, by address. Times are in milliseconds since the epoch. */
   private readonly dueAt = new LRUCache<string, number>(upTo(20_000));
   private readonly nextTurnAt = new Map<string, number>();
 
@@ -51,7 +51,7 @@ export class Refresher {
     background.every('refreshing lists', REFRESH_EVERY_MS, () => this.run());
   }
 
-  /** Sends the requests that are due and within the budgets. Does not wait for their answers. */
+  /** Starts the refreshes that are due, as far as the rate limits allow. Does not wait for their responses. */
   private async run(): Promise<void> {
     const { usedLists, follower, freshMs, requestsPerSecond, isSealed } = this.options;
     if (requestsPerSecond === 0 || isSealed()) return;
@@ -70,7 +70,7 @@ export class Refresher {
   private async runFor(hostname: string, uses: readonly ListUse[]): Promise<void> {
     const { documents, requestsPerSecond } = this.options;
     const gapMs = 1_000 / requestsPerSecond;
-    if (isAhead(this.nextTurnAt.get(hostname), gapMs)) return;
+    if (isInFuture(this.nextTurnAt.get(hostname), gapMs)) return;
     const { periodMs } = this;
     // Lists that were fetched together expire together. Start early enough that the rate limit lets the last one be
     // refreshed in time.
@@ -105,12 +105,12 @@ export class Refresher {
   /** Returns the most used lists that no replica has fetched within `renewAfterMs`. */
   private async findDue(uses: readonly ListUse[], renewAfterMs: number, limit: number): Promise<ListUse[]> {
     const { open, follower } = this.options;
-    const candidates = uses.filter(({ address }) => !isAhead(this.dueAt.get(address), this.periodMs));
+    const candidates = uses.filter(({ address }) => !isInFuture(this.dueAt.get(address), this.periodMs));
     const due: ListUse[] = [];
-    for (const use of candidates.sort(mostUsedFirst).slice(0, MAX_LOOKS)) {
+    for (const use of candidates.sort(mostUsedFirst).slice(0, MAX_CHECKS)) {
       try {
         const dueAt = (await open(use).findListedAt()) + renewAfterMs;
-        if (!isAhead(dueAt, renewAfterMs)) {
+        if (!isInFuture(dueAt, renewAfterMs)) {
           if (due.push(use) === limit) break;
         } else {
           this.dueAt.set(use.address, dueAt);
@@ -142,10 +142,10 @@ export class Refresher {
 }
 
 /**
- * Whether a time is yet to come. A time more than `longestMs` ahead does not count, because it was noted while a clock
- * was wrong.
+ * Whether a time is in the future. A time more than `longestMs` ahead does not count, because it must come from a wrong
+ * clock.
  */
-function isAhead(time: number | undefined, longestMs: number): boolean {
+function isInFuture(time: number | undefined, longestMs: number): boolean {
   const leftMs = (time ?? 0) - Date.now();
   return leftMs > 0 && leftMs <= longestMs;
 }

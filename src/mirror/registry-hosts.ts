@@ -6,10 +6,10 @@ import type { Upstream } from '../upstream/upstream.ts';
 
 export type Service = 'providers' | 'modules';
 
-/** Remembers which hosts the answers of registries have named for their APIs and for their files. */
+/** Remembers the API hosts and file hosts that registries have named in their responses, for health checks. */
 export class RegistryHosts {
   private readonly apis = new Map<string, URL>();
-  /** By address, and by hostname for the address of that registry that was used last. */
+  /** File hosts by address. The entry for a registry's hostname has the file host that the registry named last. */
   private readonly files = new LRUCache<string, URL>(upTo(20_000));
 
   noteApi({ hostname }: Upstream, service: Service, url: URL): void {
@@ -29,7 +29,9 @@ export class RegistryHosts {
     return this.files.get(`${address}`);
   }
 
-  /** After a start the file host of an address is not known yet, so the one that its registry named last stands for it. */
+  /**
+   * Returns a provider's file host. If that is unknown, as after a restart, guesses the one its registry named last.
+   */
   likelyFilesOf(provider: Provider): URL | undefined {
     return this.filesOf(provider) ?? this.files.get(provider.hostname);
   }

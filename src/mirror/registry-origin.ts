@@ -8,7 +8,7 @@ import type { VersionList } from '../upstream/version-list.ts';
 import type { DateSource, Origin } from './origin.ts';
 import type { RegistryHosts, Service } from './registry-hosts.ts';
 
-/** What is needed to ask a registry. */
+/** The dependencies for requests to a registry. */
 export interface RegistryParts {
   readonly upstreamClient: UpstreamClient;
   readonly registryHosts: RegistryHosts;
@@ -53,21 +53,21 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
   }
 
   /**
-   * Asks the registry something. Believes "not found" only while its discovery document is there, because load balancers
-   * say the same of a registry that is down.
-   * @param question gets the URL of the registry's API
+   * Sends a request to the registry's API. After "not found", it fetches the discovery document again and fails if that
+   * fails, because a load balancer may also respond with 404 while the registry is down.
+   * @param request gets the base URL of the API
    */
-  protected async ask<T>(question: (base: string) => Promise<T>): Promise<T> {
+  protected async ask<T>(request: (base: string) => Promise<T>): Promise<T> {
     const { upstream, service } = this;
     const { upstreamClient, registryHosts, discover: findServices } = this.parts;
     const id = `${service}.v1` as const;
     const base = serviceUrl(await findServices(upstream, id), id, upstream.hostname);
     registryHosts.noteApi(upstream, service, new URL(base));
-    return question(base).catch(async (error) => {
+    return request(base).catch(async (error) => {
       if (!hasCode(error, 'NOT_FOUND')) throw error;
       const current = (await discover(upstreamClient, upstream))[id] ?? base;
       if (current === base) throw error;
-      return question(current); // the API has moved since the document was cached
+      return request(current); // the API has moved since the document was cached
     });
   }
 }

@@ -23,37 +23,41 @@ export interface StoreParts {
   readonly timing: Timing;
 }
 
-/** The store, as one request uses it. While the store fails, the request goes on with the origin alone. */
+/** Access to the store for one request. If the store fails or is slow, the request continues with the origin alone. */
 export class RequestStore {
-  /** Why the store could not be asked. Nothing is "not found" then, because the store may have it. */
+  /**
+   * Set once the store has failed. The request must then not report "not found", because the store may have the file.
+   */
   outage: LarderError | undefined;
-  private patienceMs: number;
+  /** How much longer this request may wait for the store, over all its operations. */
+  private remainingMs: number;
 
-  /** @param validity of the request's answer, which must not be reused after an outage */
+  /** @param validity of the request's response, which must not be reused if the store has failed */
   constructor(
     private readonly parts: StoreParts,
     private readonly view: View,
     private readonly validity: Validity,
   ) {
-    this.patienceMs = parts.timing.storeMs;
+    this.remainingMs = parts.timing.storeMs;
   }
 
   /**
-   * Resolves to undefined when the store fails or is slow, and the origin can be asked instead. Operators wait and get
-   * the error, because their commands report on the store.
+   * Waits for an operation on the store. If it fails, or the request has used up its time for the store, this sets
+   * `outage` and resolves to undefined, so that the caller can use the origin instead. Operators, maintenance and a
+   * sealed mirror wait and get the error: the first two report on the store, and the last has no origin to use.
    */
   async withoutOutage<T>(reading: Promise<T>): Promise<T | undefined> {
     const { client, isSealed } = this.view;
     if (isSealed() || !client || client === OPERATOR) return reading;
-    const deadline = performance.now() + this.patienceMs;
+    const deadline = performance.now() + this.remainingMs;
     try {
-      return await within(this.patienceMs, reading, () => new LarderError('STORAGE', 'the store takes too long'));
+      return await within(this.remainingMs, reading, () => new LarderError('STORAGE', 'the store takes too long'));
     } catch (error) {
       if (!hasCode(error, 'STORAGE')) throw error;
       this.outage = error;
       this.validity.until(0);
     } finally {
-      this.patienceMs = Math.max(0, deadline - performance.now());
+      this.remainingMs = Math.max(0, deadline - performance.now());
     }
   }
 
@@ -64,7 +68,7 @@ export class RequestStore {
   async hashFile(
     opening: Promise<OpenFile | undefined>,
   ): Promise<{ sha256: string; size: number | undefined } | undefined> {
-    const { patienceMs } = this;
+    const { remainingMs } = this;
     const hash = createHash('sha256');
     try {
       const file = await this.withoutOutage(opening);
@@ -74,14 +78,14 @@ export class RequestStore {
         if (!next) return undefined;
         if (next.done) return { sha256: hash.digest('hex'), size: file?.size };
         hash.update(next.value);
-        this.patienceMs = patienceMs; // the store is not stalled, so the time so far does not count
+        this.remainingMs = remainingMs; // the store is not stalled, so the time so far does not count
       }
     } finally {
       opening.then((file) => file?.close()).catch(() => {}); // it may open after the request has stopped waiting
     }
   }
 
-  /** Throws the error, or the failure of the store in place of "not found". */
+  /** Rethrows an error. During an outage of the store, throws the store's error instead of NOT_FOUND. */
   rethrow(error: unknown): never {
     throw (hasCode(error, 'NOT_FOUND') && this.outage) || error;
   }
@@ -110,7 +114,7 @@ export class RequestStore {
     return value;
   }
 
-  /** Writes a record as JSON. Only logs an error, so that clients get their answers while the disk is full. */
+  /** Writes a record as JSON. A failure is only logged, so that clients still get responses while the disk is full. */
   async writeRecord(path: string, value: unknown): Promise<void> {
     if (this.outage) return; // the write might replace a record that could not be read
     const writing = this.parts.catalog.writeText(path, JSON.stringify(value)).catch((error) => {

@@ -13,14 +13,14 @@ const KEY = 'used lists';
 const useSchema = z.object({
   kind: z.enum(KIND_NAMES),
   address: z.string(),
-  /** How often clients have asked for it. A request counts half after a day. */
+  /** How often clients have requested the list. The count decays with a half-life of one day. */
   count: z.number(),
   /** In milliseconds since the epoch. */
   lastAt: z.number(),
 });
 export type ListUse = z.infer<typeof useSchema>;
 
-/** Counts which lists of versions clients ask for. Replicas share the counts as they share the lists. */
+/** Counts the requests for each list of versions. Replicas share the counts through `Documents`. */
 export class UsedLists {
   /** By address. */
   private readonly uses = new Map<string, ListUse>();
@@ -43,8 +43,8 @@ export class UsedLists {
   }
 
   /**
-   * Adds this replica's counts to those of all, and takes theirs. Replicas that do so at the same moment lose some
-   * counts.
+   * Adds this replica's new counts to the shared ones, and adopts the result. If two replicas do so at the same moment,
+   * some counts are lost.
    */
   async share(): Promise<void> {
     const { data: shared = [] } = z.array(useSchema).safeParse(await this.documents.get(KEY, 0));
@@ -52,11 +52,11 @@ export class UsedLists {
     for (const use of this.unshared.values()) addUse(merged, use);
     const kept = [...merged.values()].filter(({ lastAt }) => Date.now() - lastAt < KEEP_MS).sort(mostUsedFirst);
     kept.splice(MAX_LISTS);
-    const hasNews = this.unshared.size > 0;
+    const hasChanged = this.unshared.size > 0;
     this.unshared.clear();
     this.uses.clear();
     for (const use of kept) this.uses.set(use.address, use);
-    if (hasNews) await this.documents.set(KEY, kept, KEEP_MS);
+    if (hasChanged) await this.documents.set(KEY, kept, KEEP_MS);
   }
 }
 

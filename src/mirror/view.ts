@@ -2,21 +2,22 @@ import type { MetadataCache } from '../cache/metadata-cache.ts';
 import { LarderError } from '../errors.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 
-/** For whom something is opened, and whether upstreams may be asked for it. */
+/** The context of a request: who sends it, and whether upstreams may be contacted for it. */
 export interface View {
-  /** Whom the policy is asked about; undefined for maintenance, to which no rule applies. */
+  /** The client whose rules apply; undefined for maintenance, to which no rule applies. */
   readonly client: Client | undefined;
   readonly isSealed: () => boolean;
-  /** The cache of what origins have answered. */
+  /** The cache for the origins' responses. */
   readonly metadata: MetadataCache;
 }
 
-/** How long a job waits for one value. Each request for it has a shorter deadline of its own. */
+/** How long a job waits for one metadata value. Each upstream request has a shorter deadline of its own. */
 const JOB_DEADLINE_MS = 300_000;
 
 /**
- * Makes the views through which everything mirrored is opened. A fetch follows the rules of the view that began it: an
- * operator's fails while the store does, and a sealed one always. So these views share cached values, but no fetches.
+ * Creates the views for clients, operators, jobs and maintenance. They share cached values but not running fetches,
+ * because a fetch behaves like the view that started it: an operator's fetch fails while the store is down, and a
+ * sealed view's fetch always fails. A client must not inherit such a failure.
  */
 export class Views {
   private readonly operatorMetadata: MetadataCache;
@@ -35,17 +36,17 @@ export class Views {
     return { client, isSealed: this.isSealed, metadata: client === OPERATOR ? this.operatorMetadata : this.metadata };
   }
 
-  /** Waits for slow upstreams, because no client waits for a job. */
+  /** Returns a view that waits for slow upstreams instead of using stale values, because no client waits for a job. */
   forJob(client: Client): View {
     return { client, isSealed: this.isSealed, metadata: this.jobMetadata };
   }
 
-  /** Shows what the client could have if the mirror were sealed. */
+  /** Returns a view of what the client would get if the mirror were sealed. */
   sealedFor(client: Client): View {
     return { client, isSealed: () => true, metadata: this.sealedMetadata };
   }
 
-  /** Has no rules, so it must serve no client. */
+  /** Returns a view without any rules. Never use it to serve a client. */
   forMaintenance(): View {
     return { client: undefined, isSealed: this.isSealed, metadata: this.operatorMetadata };
   }

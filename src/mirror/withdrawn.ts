@@ -1,6 +1,6 @@
 /**
- * Notes which versions of an address its publisher has withdrawn after the mirror stored them. The note is in the store,
- * so it holds after a restart, in an outage and while the mirror is sealed.
+ * Records which stored versions of an address their publisher has withdrawn. The record is a file in the store, so it
+ * is also available after a restart, during an outage of the origin and while the mirror is sealed.
  */
 import * as z from 'zod';
 import type { Version } from '../address/version.ts';
@@ -23,8 +23,8 @@ export async function readWithdrawn(catalog: Catalog, directory: string): Promis
 }
 
 /**
- * Notes withdrawn versions, and returns all that are noted now. Replaces a damaged note only when `listed` is given.
- * @param listed all versions that the origin lists now, which are no longer withdrawn
+ * Adds versions to the record, and returns all that it now has. A damaged record is replaced only if `listed` is given.
+ * @param listed all versions that the origin lists now; they are removed from the record
  * @throws INTEGRITY, STORAGE
  */
 export async function noteWithdrawn(

@@ -12,8 +12,8 @@ export interface Withheld {
 }
 
 /**
- * Returns one warning for all versions that are refused for the same reason. Never reword it: inner mirrors of all releases
- * read this sentence.
+ * Returns one warning for each reason, with the versions that are refused for it. Never reword the warning: every
+ * release of Larder that uses this mirror as its upstream parses it with `readWithheld`.
  */
 export function describeWithheld(withheld: readonly Withheld[]): string[] {
   const byReason = new Map<string, Version[]>();
@@ -26,7 +26,9 @@ export function describeWithheld(withheld: readonly Withheld[]): string[] {
   return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
 }
 
-/** Reads what another Larder has written with `describeWithheld`. Its list has no other place for a reason. */
+/**
+ * Parses the warnings of another Larder's `describeWithheld`. The registry protocol has no other field for a reason.
+ */
 export function readWithheld(address: string, { warnings }: VersionList): readonly Withheld[] {
   return warnings.flatMap((warning) => {
     const [, versions = '', reason = ''] = /^This mirror does not offer ([^(]+) \((.+)\)\.$/.exec(warning) ?? [];

@@ -10,7 +10,7 @@ const LONGEST_PROBE_GAP_MS = 8_000;
 /** A host counts as down when this many different paths in a row get no response. One broken path is not enough. */
 const DOWN_AFTER_PATHS = 3;
 
-/** The configured upstream that a host is asked for. Metrics use its hostname as a label. */
+/** The configured upstream on whose behalf requests go to a host. Metrics use its hostname as a label. */
 export type AskedFor = Pick<Upstream, 'hostname'> & { readonly gitHost?: string | undefined };
 
 /** The last failure of an upstream, also a refusal or an invalid response. `status` shows it even after a recovery. */
@@ -62,7 +62,7 @@ export type Protocol = 'git' | 'http';
 
 /** Tracks the state of one host from the outcomes of its requests. Times are from `performance.now()`. */
 export class Host {
-  /** The upstream that the host was last asked for. */
+  /** The upstream of the last request to this host. */
   upstream: AskedFor | undefined;
   /** By the name of the upstream. A file host may serve several. */
   readonly lastTroubles = new Map<string, LastTrouble>();
@@ -84,7 +84,9 @@ export class Host {
   private lastProbed: HostRequest | undefined;
   /** Whether a document or a probe has timed out since the last timely response. */
   private hasTimedOut = false;
-  /** After an overdue document has arrived, the host is known to be only slow. Until this time, no request fails early. */
+  /**
+   * An overdue document that arrives proves that the host is slow, not down. `admit` refuses nothing until this time.
+   */
   private mayBeSlowUntil = 0;
   private isProbing = false;
   private nextProbeAt = 0;

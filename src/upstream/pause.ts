@@ -27,7 +27,7 @@ export const pauseSchema = z.object({
   /** Set when only the limit for requests without credentials is used up. Names the setting for credentials. */
   loginSetting: z.string().optional(),
 });
-/** A time in which a host wants no requests from one identity. */
+/** A period during which a host wants no requests from one identity. */
 export type Pause = Infer<typeof pauseSchema>;
 
 /** The parts of a response that can ask for a pause. */
@@ -54,7 +54,7 @@ export function readPause(response: Refusal, unavailableMs: number, loginSetting
   // A rate limit has a known end. The end of an outage is a guess, and the host is often back much sooner.
   const longestMs = status < 500 ? LONGEST_PAUSE_MS : unavailableMs;
   const lasting = (ms: number): Pause => ({ until: now + Math.min(ms, longestMs), identity, status });
-  // A host names times by its own clock.
+  // Times in the headers are by the host's clock, which may differ from ours.
   const sentAt = Date.parse(`${headers.date}`);
   const hostNow = Math.abs(sentAt - now) > DATE_PRECISION_MS ? sentAt : now;
   const asked = `${headers['retry-after']}`; // seconds or a date

@@ -36,7 +36,7 @@ export type PauseRecord = Infer<typeof recordSchema>;
 interface Sharing {
   readonly files: Files;
   readonly redis: Redis | undefined;
-  /** How long a read of the store is used. A bucket charges for each one. */
+  /** The minimum time between two reads of the store, because a bucket charges for each one. */
   readonly storeMs: number;
   readonly logger: Pick<Logger, 'warn'>;
 }
