@@ -163,7 +163,7 @@ provide_archive() {
   [ -d "$scratch" ] || return 0
   [ ! -f "$report.damaged" ] || say "warning: removed the cached copy of ${path##*/}, because its files had changed"
   if [ $outcome != 0 ]; then printf '%s\n' "warning: ${path##*/} is left to init: $(tail -n 3 "$report")" >>"$scratch/failures"; return; fi
-  [ ! -f "$report.downloaded" ] || say "unpacked ${path##*/}"
+  [ ! -f "$report.downloaded" ] || say_progress "unpacked ${path##*/}"
   touch -c "$entry/used" 2>/dev/null
   printf '%s\n' "$h1 $path" >>"$scratch/provided"
 }

@@ -152,8 +152,8 @@ create_links() {
     grep -qsxF -e "$link" "$store/$h1/links" || (printf '%s\n' "$link" >>"$store/$h1/links") 2>/dev/null || :
     linked_count=$((linked_count + 1))
   done
-  say "providers linked from $provider_cache: $linked_count"
-  [ "$installed_count" = 0 ] || say "providers that init has installed already: $installed_count"
+  say_progress "providers linked from $provider_cache: $linked_count"
+  [ "$installed_count" = 0 ] || say_progress "providers that init has installed already: $installed_count"
 }
 
 name_slow_roots() {

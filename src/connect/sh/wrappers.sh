@@ -96,6 +96,9 @@ write_lock_file() {
   mv "$lock_file.${scratch##*.}" "$lock_file"
 }
 
+# Terragrunt logs each line of a wrapper as an error, so a wrapper in its copy of a unit prints only notes and warnings.
+say_progress() { case $wrapped_cli:$PWD/ in ?*:*/.terragrunt-cache/*) ;; *) say "$@" ;; esac; }
+
 # Prints what the links of $root depend on. If .linked has this line, the job has linked $root already.
 describe_root() { printf '%s %s %s\n' "$(print_sha256 "$root/.terraform.lock.hcl")" "$(is_for_tofu && echo tofu)" "$data"; }
 
@@ -106,10 +109,13 @@ prepare_init() {
   case $real_cli in /*) ;; *) real_cli=$PWD/$real_cli ;; esac
   case $1 in -chdir=*) cd -P -- "${1#*=}" 2>/dev/null || return 0; shift ;; esac
   [ "${1:-}" = init ] || return 0
+  for option; do case $option in -h | -help | --help) return 0 ;; esac; done
   root=$PWD roots=$PWD main_root=$PWD lock_file=$PWD/.terraform.lock.hcl
   if contains "$root${TF_DATA_DIR:-}" "$NEWLINE"; then return 0; fi
   choose_data_directory
-  if [ -r "$lock_file" ] && [ -d "$data/providers" ] && grep -qsxF -e "$(describe_root)" "$wrappers/.linked"; then return 0; fi
+  # Only the last record counts, because linking for another CLI or lock file removes the earlier links.
+  last_linked=$(grep -sF -e " $data" "$wrappers/.linked" | tail -n 1)
+  if [ -r "$lock_file" ] && [ -d "$data/providers" ] && [ "$last_linked" = "$(describe_root)" ]; then return 0; fi
   [ ! -f "$directory/token" ] || token=$(cat "$directory/token")
   read_cache_limit
   use_single_ca

@@ -71,7 +71,8 @@ describe.for(CLIS)('%s', (cli) => {
   test('run --all links into each unit whose lock file allows it, and a later job meets a block', async () => {
     const runner = await createJobs(await unitsOf('units'));
     const { exitCode, output } = await runner.job('--providers .', 'cd live; terragrunt run --all plan');
-    expect([exitCode, count(output, 'No changes'), count(output, 'unpacked')], output).toEqual([0, 4, 1]);
+    expect([exitCode, count(output, 'No changes'), runner.cached().length], output).toEqual([0, 4, 1]);
+    expect(output).not.toMatch(/ERROR.*(unpacked|providers linked)/);
     const reusing = Array.from(output.matchAll(/\[(\w+)\].*Using previously-installed/g), ([, unit]) => unit);
     expect(reusing.sort(), output).toEqual(['backend', 'linux', 'none']);
     expect(existsSync(join(runner.project, 'live/none', LOCK))).toBe(true);
@@ -79,7 +80,7 @@ describe.for(CLIS)('%s', (cli) => {
     // The checkout outlasts the provider cache.
     rmSync(runner.store, { recursive: true });
     expect(await runner.job('--providers .', 'cd live/backend; terragrunt plan')).toEqual(
-      succeeds(/unpacked.*previously-installed.*No changes/s),
+      succeeds(/previously-installed.*No changes/s),
     );
     await larder.admin('PUT', '/blocks', { patterns: [`${REGISTRY_OF[cli]}/acme/units 1.0.0`], reason: 'it leaks' });
     expect(await runner.job('--providers .', 'cd live/linux; terragrunt plan')).toEqual({
@@ -197,6 +198,17 @@ describe.for(CLIS)('%s', (cli) => {
     const job = await runner.job('--providers .', plan('.'));
     expect(job).toEqual(succeeds(/Installing acme\/own-\w+ v0\.9\.0.*No changes/s));
     expect(job.output).toMatch(/previously-installed acme\/mirrored/);
+  });
+
+  test("the other CLI's help leaves the links alone, and after its init the first CLI gets them back", async () => {
+    const other = cli === 'tofu' ? 'terraform' : 'tofu';
+    const provider = publishFor('switched');
+    const files = await rootOf(provider);
+    const runner = await createJobs({ ...files, './main.tf': requiring(provider) });
+    const commands = `${cli} init; ${other} init -help; ${cli} plan
+      ${other} init; echo @@; ${cli} init`;
+    const job = await runner.job('--providers .', commands);
+    expect(job).toEqual(succeeds(/No changes.*@@.*providers linked.*previously-installed/s));
   });
 
   test('parallel jobs without lock files unpack once', async () => {
