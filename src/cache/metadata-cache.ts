@@ -14,7 +14,7 @@ const REREAD_MS = 100;
 const MAX_NESTED_READS = 2;
 
 /** A value from an upstream, and when it was fetched. */
-export interface Answer<T> {
+export interface Fetched<T> {
   readonly value: T;
   /** Milliseconds since the epoch. */
   readonly fetchedAt: number;
@@ -77,7 +77,7 @@ interface ReadOptions<T> {
 }
 
 interface Fetch<T> {
-  readonly result: Promise<Answer<T>>;
+  readonly result: Promise<Fetched<T>>;
   /** By `performance.now()`. `patienceMs` counts from here, also for clients that join the fetch later. */
   readonly startedAt: number;
 }
@@ -134,7 +134,7 @@ export class MetadataCache {
    * @param freshMs how long a value is served without fetching it again, in milliseconds
    * @throws what `load` throws, unless there is a stale value
    */
-  async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Answer<T>> {
+  async read<T>(key: string, freshMs: number, load: Load<T>, options: ReadOptions<T> = {}): Promise<Fetched<T>> {
     const result = await this.freshStaleOrFetch(key, freshMs, load, options);
     const { value, fetchedAt, stale } = result;
     if (stale?.code === 'SEALED') return result; // a sealed mirror fetches nothing, so the value stays valid
@@ -145,7 +145,7 @@ export class MetadataCache {
   }
 
   /** Caches a value that has been fetched. */
-  put<T>(key: string, result: Answer<T>): void {
+  put<T>(key: string, result: Fetched<T>): void {
     void this.documents.set(key, result, this.options.keepMs); // clients need not wait for the disk
   }
 
@@ -156,12 +156,12 @@ export class MetadataCache {
 
   /** Returns a cached value, however old it is. Fetches nothing. */
   async findCached<T>(key: string): Promise<T | undefined> {
-    return (await this.documents.get<Answer<T>>(key))?.value;
+    return (await this.documents.get<Fetched<T>>(key))?.value;
   }
 
   /** Returns when any replica has last fetched a value, in milliseconds since the epoch; 0 if none is cached. */
   async findFetchedAt(key: string): Promise<number> {
-    return (await this.documents.get<Answer<unknown>>(key, 0))?.fetchedAt ?? 0;
+    return (await this.documents.get<Fetched<unknown>>(key, 0))?.fetchedAt ?? 0;
   }
 
   /**
@@ -171,7 +171,7 @@ export class MetadataCache {
    * @throws what `load` throws
    */
   async refresh<T>(key: string, load: Load<T>, needsConfirmation: (earlier: T, later: T) => boolean): Promise<void> {
-    const cached = await this.documents.get<Answer<T>>(key);
+    const cached = await this.documents.get<Fetched<T>>(key);
     const isUnconfirmed = (value: T): boolean =>
       !cached || cached.isUnconfirmed || needsConfirmation(cached.value, value);
     await this.startOrJoin(key, () => this.fetch(key, cached, load, isUnconfirmed)).result;
@@ -182,7 +182,7 @@ export class MetadataCache {
     freshMs: number,
     load: Load<T>,
     options: ReadOptions<T>,
-  ): Promise<Answer<T>> {
+  ): Promise<Fetched<T>> {
     const { startedAt = performance.now(), hosts } = options;
 
     // 1. A fresh value is served from the cache.
@@ -217,14 +217,14 @@ export class MetadataCache {
   }
 
   /** Returns the cached value. If the copy in memory has expired, another replica may have cached a newer one. */
-  private async readCached<T>(key: string, freshMs: number, options: ReadOptions<T>): Promise<Answer<T> | undefined> {
-    const cached = await this.documents.get<Answer<T>>(key);
+  private async readCached<T>(key: string, freshMs: number, options: ReadOptions<T>): Promise<Fetched<T> | undefined> {
+    const cached = await this.documents.get<Fetched<T>>(key);
     if (!cached || freshMs === 0 || this.isFresh(cached, freshMs, options)) return cached;
-    return (await unlessLate(REREAD_MS, this.documents.get<Answer<T>>(key, 0))) ?? cached;
+    return (await unlessLate(REREAD_MS, this.documents.get<Fetched<T>>(key, 0))) ?? cached;
   }
 
   private isFresh<T>(
-    { value, fetchedAt, isUnconfirmed }: Answer<T>,
+    { value, fetchedAt, isUnconfirmed }: Fetched<T>,
     freshMs: number,
     options: ReadOptions<T>,
   ): boolean {
@@ -243,10 +243,10 @@ export class MetadataCache {
    */
   private async findStale<T>(
     key: string,
-    cached: Answer<T> | undefined,
+    cached: Fetched<T> | undefined,
     reason: LarderError,
     { isComplete = () => true, findStored }: ReadOptions<T>,
-  ): Promise<Answer<T> | undefined> {
+  ): Promise<Fetched<T> | undefined> {
     const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
     const isDeleted = this.deletedUpstream.get(key) === cached?.fetchedAt;
     if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
@@ -262,7 +262,7 @@ export class MetadataCache {
     { result, startedAt }: Fetch<T>,
     hosts: HostState | undefined,
     deadlineError: () => LarderError,
-  ): Promise<Answer<T>> {
+  ): Promise<Fetched<T>> {
     if (this.options.isForJobs) return within(this.options.deadlineMs, result, deadlineError);
     for (;;) {
       const leftMs = startedAt + this.options.patienceMs - performance.now();
@@ -273,7 +273,7 @@ export class MetadataCache {
     }
   }
 
-  private startOrJoin<T>(key: string, start: () => Promise<Answer<T>>): Fetch<T> {
+  private startOrJoin<T>(key: string, start: () => Promise<Fetched<T>>): Fetch<T> {
     const running = this.fetches.get(key) as Fetch<T> | undefined;
     if (running) return { ...running, result: joinWork(running.result, () => this.startOrJoin(key, start).result) };
     const fetch = { result: start().finally(() => this.fetches.delete(key)), startedAt: performance.now() };
@@ -284,10 +284,10 @@ export class MetadataCache {
   /** Fetches a value and caches it. "Not found" is cached too. */
   private async fetch<T>(
     key: string,
-    cached: Answer<T> | undefined,
+    cached: Fetched<T> | undefined,
     load: Load<T>,
     isUnconfirmed?: (value: T) => boolean,
-  ): Promise<Answer<T>> {
+  ): Promise<Fetched<T>> {
     const notFound = this.notFoundErrors.get(key);
     if (notFound) throw notFound;
     try {

@@ -1,5 +1,5 @@
 import type { Version } from '../address/version.ts';
-import type { Answer, MetadataCache } from '../cache/metadata-cache.ts';
+import type { Fetched, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, hasCode } from '../errors.ts';
 import type { Logger } from '../logger.ts';
@@ -53,7 +53,7 @@ export async function readDates(
 ): Promise<Publication> {
   if (!source) return { hasDates: false, dates: {} };
   const unknown = (problem: string): Publication => ({ hasDates: true, dates: {}, problem });
-  const read = (freshMs: number, earlier?: Publication): Promise<Answer<Publication>> =>
+  const read = (freshMs: number, earlier?: Publication): Promise<Fetched<Publication>> =>
     metadata
       .read(`dates ${address}`, freshMs, () => lookUp(parts, address, source, wanted, earlier), {
         startedAt,

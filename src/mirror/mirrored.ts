@@ -3,7 +3,7 @@ import type { KindName, Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { unlessLate } from '../async.ts';
 import type { Artifact } from '../cache/artifact.ts';
-import type { Answer, HostState } from '../cache/metadata-cache.ts';
+import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Layout } from '../storage/layout.ts';
@@ -114,7 +114,7 @@ export abstract class Mirrored<
    * @param isSufficient whether a cached list has what the caller needs. If not, the list expires within seconds.
    * @throws NOT_FOUND, SEALED
    */
-  async versions(isSufficient?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+  async versions(isSufficient?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
     const stored = await this.listStoredIfKnown();
     if (stored.length === 0) refuseIfSealed(this.view, `${this.address}`);
     const result = await this.readList(this.view.isSealed() ? undefined : isSufficient);
@@ -130,7 +130,7 @@ export abstract class Mirrored<
    * are not stored and that the client might prefer to a stored one. So an `init` that has worked before still works.
    * @throws as `versions`; UPSTREAM_UNREACHABLE when all versions are held back because their dates cannot be read
    */
-  async offer(): Promise<Answer<Offer & News>> {
+  async offer(): Promise<Fetched<Offer & News>> {
     const result = await this.versions();
     const { kind, address } = this.subject;
     const { usedLists } = this.parts;
@@ -277,7 +277,7 @@ export abstract class Mirrored<
   protected async readRelease<T>(
     version: Version,
     { record, schema, freshMs, load, isComplete }: ReleaseQuery<T>,
-  ): Promise<Answer<T>> {
+  ): Promise<Fetched<T>> {
     const { store } = this;
     this.rules.select(version);
     const recorded = await store.withoutOutage(store.readRecord(record, schema));
@@ -372,7 +372,7 @@ export abstract class Mirrored<
   protected readList(
     isSufficient?: (versions: Version[]) => boolean,
     fetchList = (earlier: VersionList | undefined) => this.fetchList(earlier),
-  ): Promise<Answer<VersionList>> {
+  ): Promise<Fetched<VersionList>> {
     const reading = this.view.metadata.read(this.listKey, this.parts.freshness.versions, fetchList, {
       startedAt: this.startedAt,
       validity: this.validity,

@@ -1,5 +1,5 @@
 import type { Version } from '../address/version.ts';
-import type { Answer, HostState } from '../cache/metadata-cache.ts';
+import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, type LarderError } from '../errors.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
@@ -98,11 +98,11 @@ interface Hosts {
  * slow does not count. `validity` ends when an outage begins, so a shortened offer is never reused.
  */
 export function leaveOutInOutage(
-  offer: Answer<Offer & News>,
+  offer: Fetched<Offer & News>,
   unstored: readonly Version[],
   { hostname, listHost, fileHost }: Hosts,
   validity: Validity,
-): Answer<Offer & News> {
+): Fetched<Offer & News> {
   const findFailure = (): LarderError | undefined =>
     [listHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
   const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : offer.stale);

@@ -2,7 +2,7 @@ import type { Module, Platform } from '../address/address.ts';
 import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
 import { Tool } from '../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../address/version.ts';
-import type { Answer } from '../cache/metadata-cache.ts';
+import type { Fetched } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import { NO_CHECKSUMS, NO_CHECKSUMS_HINT } from '../kinds/providers/signed-checksums.ts';
@@ -49,7 +49,7 @@ export class NotCachedError extends LarderError {
 
 /** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
 export class Resolver {
-  private readonly offers = new Map<string, Promise<Answer<Offer>>>();
+  private readonly offers = new Map<string, Promise<Fetched<Offer>>>();
   private readonly choices = new Map<string, Promise<Version>>();
   private readonly withoutChecksums = new Map<string, Promise<Version[]>>();
   private readonly hashes = new Map<string, Promise<Hashes>>();

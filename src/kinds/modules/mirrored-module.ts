@@ -4,7 +4,7 @@ import { Module } from '../../address/address.ts';
 import { compareVersions, isVersion, type Version } from '../../address/version.ts';
 import { type SingleFlight, unlessLate } from '../../async.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import type { Answer } from '../../cache/metadata-cache.ts';
+import type { Fetched } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
@@ -70,7 +70,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return this.parts.ownNamespaces.isPrivate(`${this.address}`);
   }
 
-  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
     const answer = await super.versions(suffices);
     this.origin.noteWithheld?.(answer.value.withheld);
     return answer;
@@ -256,7 +256,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   protected override async readList(
     suffices?: (versions: Version[]) => boolean,
     fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
-  ): Promise<Answer<VersionList>> {
+  ): Promise<Fetched<VersionList>> {
     const answer = await super.readList(suffices, fetchList);
     if (answer.value.isPrivate) {
       await this.parts.ownNamespaces.notePrivate(this.address);

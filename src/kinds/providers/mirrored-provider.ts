@@ -4,7 +4,7 @@ import type { Version } from '../../address/version.ts';
 import { unlessLate } from '../../async.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { HeadStarts } from '../../cache/head-starts.ts';
-import type { Answer } from '../../cache/metadata-cache.ts';
+import type { Fetched } from '../../cache/metadata-cache.ts';
 import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
@@ -54,7 +54,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /** Also begins to fetch the release of the newest version, which the client will probably ask for next. */
-  override async offer(): Promise<Answer<Offer & News>> {
+  override async offer(): Promise<Fetched<Offer & News>> {
     const answer = await super.offer();
     if (!answer.stale && !this.view.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
     return answer;
@@ -64,7 +64,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
    * Returns the versions of an offer that clients with `host` blocks cannot install, also those that an outer mirror names.
    * A version that the origin lists gets its SHA256SUMS when a client asks for it, unless the origin is in trouble.
    */
-  async selectWithoutChecksums({ value: offer, stale }: Answer<Offer>): Promise<Version[]> {
+  async selectWithoutChecksums({ value: offer, stale }: Fetched<Offer>): Promise<Version[]> {
     const named = readWithheld(`${this.address}`, offer).filter(({ refusal }) =>
       refusal.message.endsWith(NO_CHECKSUMS),
     );
@@ -99,13 +99,13 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
    * @param build an archive that the release must have; a release without it is fetched again, since it may have been added
    * @throws NOT_FOUND
    */
-  async release(version: Version, build?: Build): Promise<Answer<Release>> {
+  async release(version: Version, build?: Build): Promise<Fetched<Release>> {
     await this.checkWithCooldown(version); // the record may have been written before a cooldown was configured
     return this.releaseAtAnyAge(version, build);
   }
 
   /** Like `release`, but without the cooldown, which does not apply to an import. */
-  protected async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
+  protected async releaseAtAnyAge(version: Version, build?: Build): Promise<Fetched<Release>> {
     const ask = async (): Promise<Release> => {
       const listed = await this.find(version);
       return this.parts.nextReleases.take(`${this.address} ${version}`) ?? this.askForRelease(listed);
@@ -139,7 +139,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
    * is stored. While the mirror is sealed, lists only the platforms whose archive is stored.
    * @throws NOT_FOUND
    */
-  async hashes(version: Version): Promise<Answer<Record<Build, string[]>>> {
+  async hashes(version: Version): Promise<Fetched<Record<Build, string[]>>> {
     const answer = await this.release(version);
     const [stored] = (await this.store.withoutOutage(this.listStored(version))) ?? [];
     const reading = Object.entries(answer.value.packages).map(async ([build, { sha256, h1 }]) => {
@@ -257,7 +257,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   protected override async readList(
     suffices?: (versions: Version[]) => boolean,
     fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
-  ): Promise<Answer<VersionList>> {
+  ): Promise<Fetched<VersionList>> {
     const answer = await super.readList(suffices, fetchList);
     if (answer.value.isPrivate && !this.parts.ownNamespaces.providers.find(`${this.address}`)) {
       await this.parts.ownNamespaces.providers.notePrivate(`${this.address}`);

@@ -3,7 +3,7 @@ import type { Platform } from '../../address/address.ts';
 import type { Tool } from '../../address/tool.ts';
 import { compareVersions, isPrerelease, type Version } from '../../address/version.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
-import type { Answer } from '../../cache/metadata-cache.ts';
+import type { Fetched } from '../../cache/metadata-cache.ts';
 import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../errors.ts';
 import type { Download } from '../../mirror/download.ts';
@@ -50,7 +50,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /** Leaves out withdrawn releases, so that only a client that names the exact version gets one. */
-  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Answer<Offer & News>> {
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
     const answer = await super.versions(suffices);
     const withdrawn = await this.listWithdrawn(answer.value.withdrawn);
     // A stored release from a later page must not pass for the newest of its line.
@@ -70,7 +70,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /** Does what `offer` does, with the newest version first. While the mirror is sealed, names only stored files. */
-  async listReleases(): Promise<Answer<ListedRelease[]>> {
+  async listReleases(): Promise<Fetched<ListedRelease[]>> {
     const answer = await this.offer();
     const releases = answer.value.versions as readonly ListedRelease[]; // as the origin and `listStored` make them
     return { ...answer, value: releases.toSorted((a, b) => compareVersions(b.version, a.version)) };
@@ -136,7 +136,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
    * @param suffices tells whether the release has what the caller wants; a new one that has not is soon asked for again
    * @throws NOT_FOUND, INTEGRITY, a refusal of the policy
    */
-  async release(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
+  async release(version: Version, suffices?: (release: Release) => boolean): Promise<Fetched<Release>> {
     await this.checkWithCooldown(version); // its record may be older than the cooldown
     return this.releaseAtAnyAge(version, suffices);
   }
@@ -307,7 +307,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     }
   }
 
-  protected override async readList(suffices?: (versions: Version[]) => boolean): Promise<Answer<VersionList>> {
+  protected override async readList(suffices?: (versions: Version[]) => boolean): Promise<Fetched<VersionList>> {
     const answer = await super.readList(suffices);
     const { movedTo, hasMorePages = false } = answer.value as ReleaseList;
     this.hasMorePages = hasMorePages;
@@ -391,7 +391,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     throw unlessSealed(stale) ?? new LarderError('NOT_FOUND', missing);
   }
 
-  private async releaseAtAnyAge(version: Version, suffices?: (release: Release) => boolean): Promise<Answer<Release>> {
+  private async releaseAtAnyAge(version: Version, suffices?: (release: Release) => boolean): Promise<Fetched<Release>> {
     const answer = await this.readRelease(version, {
       record: recordPath(this.address, version),
       schema: releaseSchema,

@@ -2,7 +2,7 @@ import type { Provider } from '../../../address/address.ts';
 import { parseArchiveName } from '../../../address/archive.ts';
 import type { Build } from '../../../address/format.ts';
 import type { Version } from '../../../address/version.ts';
-import type { Answer } from '../../../cache/metadata-cache.ts';
+import type { Fetched } from '../../../cache/metadata-cache.ts';
 import { LarderError } from '../../../errors.ts';
 import { parseDisposable } from '../../../json.ts';
 import { refuseIfSealed } from '../../../mirror/view.ts';
@@ -114,7 +114,7 @@ export class PublishedProvider extends MirroredProvider {
   /** There is no list to refresh. */
   override async refreshList(): Promise<void> {}
 
-  protected override async readList(): Promise<Answer<VersionList>> {
+  protected override async readList(): Promise<Fetched<VersionList>> {
     const versions = await this.listStored();
     const value = versions.length > 0 ? { versions, warnings: [] } : await this.origin.versions(undefined);
     return { value, fetchedAt: Date.now() };
@@ -126,7 +126,7 @@ export class PublishedProvider extends MirroredProvider {
     return { version, published: version, protocols: [], platforms: [] };
   }
 
-  protected override async releaseAtAnyAge(version: Version, build?: Build): Promise<Answer<Release>> {
+  protected override async releaseAtAnyAge(version: Version, build?: Build): Promise<Fetched<Release>> {
     this.rules.select(version);
     const recorded = this.parseRecord(version, await this.parts.catalog.readText(this.recordOf(version)));
     const value = recorded ?? (await this.origin.release(await this.find(version)));
