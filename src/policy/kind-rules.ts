@@ -108,7 +108,8 @@ function notIncluded({ registries, clis }: Rules, subject: Subject): LarderError
   const { address, version } = subject;
   const host = hostOf(address);
   const registry = registries.get(host);
-  if (!registry) return refuse(host, 'an operator can add it to upstreams.hosts');
+  const orOwn = subject.kind === 'provider' ? ', or an own namespace to providers.namespaces' : '';
+  if (!registry) return refuse(host, `an operator can add it to upstreams.hosts${orOwn}`);
   if (address === host) return undefined; // the registry itself, as for a search
   const cli = Cli.at(address);
   if (cli && !clis.some(({ path }) => path === cli.path))

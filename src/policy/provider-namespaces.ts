@@ -80,7 +80,10 @@ export class ProviderNamespaces {
     const [own, other] = published.filter((each) => [each.namespace, each.name].includes(name.toLowerCase()));
     if (own && !other) return Provider.parse(own.hostname, own.namespace, type);
     if (other) throw new LarderError('INVALID_ADDRESS', `several hostnames have ${name}; write HOSTNAME/${name}`);
-    const hint = 'an operator can add it to providers.namespaces, without registry';
+    const meant = published.find((each) => [each.namespace, each.name].includes(name.replace(/\/[^/]*$/, '')));
+    const hint = meant
+      ? `write only ${meant.name}, because the zips name the provider`
+      : 'an operator can add it to providers.namespaces, without registry';
     throw new LarderError('INVALID_ADDRESS', `${name} is no namespace that this mirror publishes`, { hint });
   }
 

@@ -150,6 +150,10 @@ describe('publishing', () => {
     expect((await publish(temporaryDirectory())).output).toContain('has no file named like');
     const { directory } = writeRelease('large', { platforms: PLATFORMS, content: randomBytes(600_000) });
     expect((await larder.command(['publish', 'hashicorp', directory])).output).toContain('is no namespace that');
+    expect((await larder.command(['publish', `${ACME}/large`, directory])).output).toContain(`write only ${ACME},`);
+    const misnamed = join(temporaryDirectory(), 'terraform-provider-large_1.0.0_Linux_x86_64.zip');
+    writeFileSync(misnamed, '');
+    expect((await publish(join(misnamed, '..'))).output).toContain(`rename ${misnamed}`);
     const refusal = { exitCode: 2, output: expect.stringContaining('limits.disk leaves no room') };
     expect([await publish(directory, '--dry-run'), await publish(directory)]).toEqual([refusal, refusal]);
     expect(listFiles('large')).toEqual([]);

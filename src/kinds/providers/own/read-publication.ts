@@ -31,7 +31,11 @@ export async function readPublication(namespace: string, given: string[], keyFil
   const paths = [...new Set((await Promise.all(given.map(listFiles))).flat())].sort();
   const zips = paths.flatMap((path) => parseZipName(path) ?? []);
   const [first] = zips;
-  if (!first) throw new LarderError('INVALID_REQUEST', `${given.join(', ')} has no file named like ${ZIP_FORM}`);
+  if (!first) {
+    const misnamed = paths.find((path) => path.endsWith('.zip'));
+    const hint = misnamed && `rename ${misnamed}, with a platform such as linux_amd64`;
+    throw new LarderError('INVALID_REQUEST', `${given.join(', ')} has no file named like ${ZIP_FORM}`, { hint });
+  }
   const { type, version } = first;
   const releases = new Set(zips.map((zip) => `${zip.type} ${zip.version}`));
   if (releases.size > 1) {
