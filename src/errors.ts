@@ -12,7 +12,7 @@ export type ErrorCode =
   | 'INVALID_REQUEST' // a command, a setting or a request to the admin API that cannot be followed
   | 'NOT_FOUND' // its registry says that it does not exist
   | 'NOT_ALLOWED' // the registry or the address is not mirrored here
-  | 'BLOCKED' // an operator has withdrawn it
+  | 'BLOCKED' // an operator has blocked it
   | 'NOT_MIRRORED' // a module that no mirror can hold, and clients may not be sent to it
   | 'UPSTREAM_UNREACHABLE' // DNS, connection, TLS, timeout, 429, 5xx: may pass by itself
   | 'UPSTREAM_REFUSED' // 401 or 403: the credentials configured for the upstream are missing or wrong
