@@ -1,10 +1,9 @@
 import { describeConnectionError } from '../connection-errors.ts';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
-import { isClient } from './identity.ts';
+import { type Identity, isClient } from './identity.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';
-import { isPassedOn, pauseError, type Refusal } from './pause.ts';
-import type { Response } from './response.ts';
+import { isPassedOn, type Pause, pauseError, type Refusal } from './pause.ts';
 import { LOOP_HINT } from './via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
@@ -75,7 +74,10 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
  * Returns what the status of a failed request means.
  * @param setting the setting that would give the host credentials, for the hint
  */
-export function errorOf(answer: WrongAnswer & Pick<Response, 'identity' | 'pause'>, setting: string): LarderError {
+export function errorOf(
+  answer: WrongAnswer & { identity: Identity; pause: Pause | undefined },
+  setting: string,
+): LarderError {
   const { statusCode: status, url, text, authorization, identity, pause } = answer;
   const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
     new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });
