@@ -74,7 +74,10 @@ test('every released route is served, with the fields of its answer', async () =
 
 test('every released command takes its flags', () => {
   const flagsOf = ({ options }: Command): string[] => options.flatMap(({ short = '', long = '' }) => [short, long]);
-  const today = Object.fromEntries(program.commands.map((command) => [command.name(), flagsOf(command)]));
+  const today: Names = {};
+  for (const command of program.commands) {
+    for (const name of [command.name(), ...command.aliases()]) today[name] = flagsOf(command);
+  }
   expect(listLost(released.commands, today)).toEqual([]);
 });
 

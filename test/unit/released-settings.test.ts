@@ -24,7 +24,7 @@ function expectAccepted(examples: readonly string[]): void {
   for (const example of examples) expect.soft(() => load(example), example).not.toThrow();
 }
 
-test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples', '0.3-default', '0.4-default'])(
+test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples', '0.3-default', '0.4-default', '0.5-default'])(
   'the settings of %s are accepted',
   (name) => {
     expectAccepted(

@@ -7,7 +7,15 @@ import { startRegistry } from '../../support/registry.ts';
 import { testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
 import { BLOCK, CLI_ARCHIVE, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
-import { clone, expectInit, expectOwnAndTools, HOSTS, OWN_AND_TOOLS, unpack } from '../../upgrade/fixtures/open.ts';
+import {
+  clone,
+  expectInit,
+  expectOwnAndTools,
+  expectWithdrawnAndMoved,
+  HOSTS,
+  OWN_AND_TOOLS,
+  unpack,
+} from '../../upgrade/fixtures/open.ts';
 
 const test = testWith('terraform', 'minio');
 vi.setConfig({ testTimeout: 60_000 });
@@ -61,6 +69,18 @@ test('an export of 0.4 is imported with its own modules, their bindings, its too
   expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^14 imported$/m) });
   await expectInit(larder, root);
   await expectOwnAndTools(larder, root);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+  expect(await larder.command(['block'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
+});
+
+test('an export of 0.5 is imported with all that, and with its withdrawn release and its moved tool', async () => {
+  const root = unpack('0.5-disk');
+  const larder = await startSealed({ ...OWN_AND_TOOLS, clis: { 'get.opentofu.org': { key: join(root, 'key.asc') } } });
+  const imported = await larder.command(['import', join(root, 'export')]);
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^17 imported$/m) });
+  await expectInit(larder, root);
+  await expectOwnAndTools(larder, root);
+  await expectWithdrawnAndMoved(larder);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
   expect(await larder.command(['block'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
 });

@@ -8,28 +8,32 @@ import { expect, vi } from 'vitest';
 import { IssuedTokens } from '../../../src/policy/issued-tokens.ts';
 import { DiskFiles, type Files } from '../../../src/storage/files.ts';
 import { upgradeStore } from '../../../src/upgrade/store/upgrade.ts';
+import { startInProcess } from '../../support/in-process.ts';
 import { type Larder, MAIN, startLarder } from '../../support/larder.ts';
 import { MemoryFiles } from '../../support/memory-files.ts';
 import { silentLogger } from '../../support/parts.ts';
 import { startRedis } from '../../support/redis.ts';
 import { startRegistry } from '../../support/registry.ts';
-import { freePort, start, temporaryDirectory, testWith } from '../../support/resources.ts';
+import { atEnd, freePort, start, temporaryDirectory, testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
 import { openStore } from '../../support/state.ts';
 import { init } from '../../support/terraform.ts';
 import {
   BLOCK,
   CLI_ARCHIVE,
+  ISSUER,
   OLD_VERSIONS,
   PINS,
   REFRESH_GRANT,
   REPOSITORY,
   TOKEN_GRANT,
+  WARM_GRANT,
 } from '../../upgrade/fixtures/contents.ts';
 import {
   clone,
   expectInit,
   expectOwnAndTools,
+  expectWithdrawnAndMoved,
   type Fixture,
   fillBucket,
   HOSTS,
@@ -64,6 +68,7 @@ async function open(name: Fixture) {
     root,
     data,
     files,
+    config,
     serve: (more = {}) => startLarder({ registry, config: { ...config, ...more }, env: s3.env }),
     /** Upgrades it in this process. */
     upgrade: () => upgradeStore({ files, local, data, scratch, redis: undefined }, '1.2.3', logger),
@@ -154,7 +159,9 @@ test.for(['0.3-disk', '0.3-bucket'] as const)('%s opens with its block, token an
   expect([client.name, listed]).toMatchObject([TOKEN_GRANT.name, [TOKEN_GRANT]]);
 });
 
-test.for(['0.4-disk', '0.4-bucket'] as const)('%s opens with its own modules, bindings and tools', async (name) => {
+const SINCE_04 = ['0.4-disk', '0.4-bucket', '0.5-disk', '0.5-bucket'] as const;
+
+test.for(SINCE_04)('%s opens with its own modules, bindings and tools', async (name) => {
   const store = await open(name);
   rmSync(join(store.data, 'git'), { recursive: true }); // so that the bundle is read
   const clis = { 'get.opentofu.org': { key: join(store.root, 'key.asc') } };
@@ -177,8 +184,36 @@ test.for(['0.4-disk', '0.4-bucket'] as const)('%s opens with its own modules, bi
   await copy.writeText('state/tokens.json', text);
   const now = vi.spyOn(Date, 'now').mockReturnValue(Date.parse(JSON.parse(text)[0].createdAt));
   const listed = await new IssuedTokens(openStore(copy)).list().finally(() => now.mockRestore());
-  expect(listed).toMatchObject([REFRESH_GRANT, TOKEN_GRANT]);
+  expect(listed.slice(-2)).toMatchObject([REFRESH_GRANT, TOKEN_GRANT]);
+  expect(listed).toHaveLength(name.startsWith('0.4') ? 2 : 3);
 });
+
+test.for(['0.5-disk', '0.5-bucket'] as const)(
+  '%s opens with its job tokens, roles, counts and notes on tools',
+  async (name) => {
+    const { root, config } = await open(name);
+    const { createdAt, warm, job, revokedJob } = JSON.parse(readFileSync(join(root, 'secrets.json'), 'utf8'));
+    // Tokens and counts expire, so Larder runs in this process, on the day of their creation.
+    vi.useFakeTimers({ toFake: ['Date'], now: createdAt + 60_000, shouldAdvanceTime: true });
+    atEnd(() => void vi.useRealTimers());
+    const access = { ...OWN_AND_TOOLS.access, issuers: [ISSUER] };
+    const larder = await startInProcess({ registry, config: { ...config, ...OWN_AND_TOOLS, access }, env: s3.env });
+
+    expect((await larder.admin('GET', '/tokens')).tokens).toContainEqual(
+      expect.objectContaining({ ...WARM_GRANT, lastUsedAt: expect.any(String) }),
+    );
+    expect(JSON.stringify(await larder.admin('GET', '/usage'))).toContain(WARM_GRANT.name);
+    expect(JSON.stringify(await larder.admin('GET', '/overview'))).toContain('acme/widget');
+
+    const whoami = async (token: string) =>
+      (await larder.get('/admin/whoami', { headers: { authorization: `Bearer ${token}` } })).json();
+    expect(await whoami(warm)).toMatchObject({ name: WARM_GRANT.name });
+    expect(await whoami(job)).toMatchObject({ name: 'ci:acme/app' });
+    expect(await whoami(revokedJob)).toMatchObject({ errors: ["the job's token has been revoked"] });
+    await expectWithdrawnAndMoved(larder);
+    expect(larder.output()).not.toMatch(/damaged|upgrading/);
+  },
+);
 
 test('the last use in 0.1 counts until the next one', async () => {
   const store = await open('0.1-disk');
