@@ -214,8 +214,14 @@ export function nameOf({ addresses, version }: Entry, role: Role): string {
   return `${addresses[role]} ${version}`.trim();
 }
 
-async function get(larder: Larder, path: string, token?: string) {
+/**
+ * The first list of an own module takes many git commands, which on a busy machine outlast `limits.metadataDeadline`, even
+ * at its maximum. Larder then says so and goes on fetching, so this waits for that fetch. Any other error is final.
+ */
+async function get(larder: Larder, path: string, token?: string, deadlinesLeft = 8) {
   const answer = await larder.get(path, { headers: token ? { authorization: `Bearer ${token}` } : {} });
+  const isStillFetching = answer.status === 502 && answer.body.includes('takes too long to answer');
+  if (isStillFetching && deadlinesLeft > 0) return get(larder, path, token, deadlinesLeft - 1);
   if (answer.status >= 300) throw new Error(`${answer.status} ${answer.body}`);
   return answer;
 }
