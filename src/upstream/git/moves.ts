@@ -2,6 +2,9 @@
  * Notes in a repository which other addresses its content came from, after its host has redirected to them. The notes
  * are refs, so they travel with the content: in bundles to replicas and exports, and by fetches along a chain.
  */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { runGit } from './process.ts';
 
 /** Below `refs/commits`, which replicas of 0.3 keep when they write a bundle. */
@@ -25,7 +28,18 @@ export async function noteMove(directory: string, { address, isPublic }: Move): 
   await runGit(directory, ['update-ref', `${MOVES}/${isPublic ? 'public' : 'served'}/${name}/to`, empty]);
 }
 
+/** Few repositories have moved, and each request of a client asks, so this looks at git's files without starting git. */
+async function mayHaveMoves(directory: string): Promise<boolean> {
+  // Loose refs come first: git writes a ref to `packed-refs` before it removes the ref's own file.
+  if (existsSync(join(directory, MOVES)) || existsSync(join(directory, 'reftable'))) return true;
+  return readFile(join(directory, 'packed-refs')).then(
+    (packed) => packed.includes(` ${MOVES}/`),
+    (error: NodeJS.ErrnoException) => error.code !== 'ENOENT',
+  );
+}
+
 export async function listMoves(directory: string): Promise<Move[]> {
+  if (!(await mayHaveMoves(directory))) return [];
   const refs = await runGit(directory, ['for-each-ref', '--format=%(refname)', MOVES]);
   return Array.from(refs.matchAll(/\/(public|served)\/([\da-f/]+)\/to$/gm), ([, access, name = '']) => ({
     address: Buffer.from(name.replaceAll('/', ''), 'hex').toString(),
