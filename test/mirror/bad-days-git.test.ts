@@ -14,7 +14,8 @@ atEnd(() => repositories.remove());
 registry.on('.git/', repositories.serve);
 const ca = join(inject('identity'), 'ca.pem');
 const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
-const start = () => startInProcess({ registry, config: { git, freshness: { versions: '0s' } } });
+const timing = { suspectMs: 1_500 };
+const start = () => startInProcess({ registry, config: { git, freshness: { versions: '0s' } }, timing });
 const [larder, forModules] = await Promise.all([start(), start()]);
 
 // The tests mostly wait for git, so they run side by side, each with its own host. A poll for a list may start git.

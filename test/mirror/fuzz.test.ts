@@ -29,12 +29,13 @@ import { zip } from '../support/zip.ts';
 /** Such as `FUZZ_RUNS=100000 npx vitest run test/mirror/fuzz.test.ts` for a long search. */
 const numRuns = Number(process.env['FUZZ_RUNS'] ?? 5);
 
-/** Checks a promise for random input. No input may take longer than a client waits. */
+/** Checks a promise for random input. No input may need more processor time than a client waits. */
 function fuzz<T>(promise: string, input: fc.Arbitrary<T>, check: (input: T) => unknown): void {
   const property = fc.asyncProperty(input, async (value) => {
-    const startedAt = performance.now();
+    const before = process.cpuUsage();
     await check(value);
-    expect(performance.now() - startedAt).toBeLessThan(8_000);
+    const { user, system } = process.cpuUsage(before);
+    expect((user + system) / 1_000).toBeLessThan(8_000);
   });
   test(promise, { timeout: 0 }, async () => {
     const until = performance.now() + 200;

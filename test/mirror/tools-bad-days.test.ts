@@ -12,8 +12,12 @@ const publish = (repository: string, version: string) => github.tool(repository,
 const start = (versions: string) =>
   startInProcess({
     registry,
-    config: { tools: toolSettings(['acme/*']), freshness: { versions, packages: '0s' } },
-    timing: { incompleteMs: 300 },
+    config: {
+      tools: toolSettings(['acme/*']),
+      freshness: { versions, packages: '0s' },
+      limits: { metadataDeadline: '4s' },
+    },
+    timing: { incompleteMs: 300, suspectMs: 1_500, documentMs: 6_000 },
   });
 const readList = async (larder: Larder, repository: string) =>
   `${(await larder.get(`/tools/github.com/${repository}/releases/download/`)).body}`;

@@ -1,6 +1,5 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { expect, inject, test } from 'vitest';
 import { GitRepositories } from '../support/git-host.ts';
 import { startInProcess } from '../support/in-process.ts';
@@ -111,7 +110,8 @@ test('a cancelled job fetches no more until it is retried', async () => {
   const { job } = await larder.admin('POST', '/warm', { providers: [`${provider}`], platforms });
   await expect.poll(() => registry.count(/cancelled.*\.zip/)).toBe(8); // half of `limits.downloads`
   await larder.admin('POST', `/jobs/${job}/cancel`);
-  await delay(2_000); // the job looks each second whether it is still wanted
+  // The replica that works on a job reports it as running until it has noticed the cancellation.
+  await expect.poll(() => larder.admin('GET', `/jobs/${job}`)).toMatchObject({ state: 'cancelled' });
   resume();
   for (const next of held) next();
   expect((await end(larder, job)).state).toBe('cancelled');

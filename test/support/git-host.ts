@@ -6,6 +6,9 @@ import { dirname, join } from 'node:path';
 import { buffer, json } from 'node:stream/consumers';
 import { type Handler, send } from './registry.ts';
 
+/** Keeps the git configuration of the developer and of the machine out of the tests. */
+const WITHOUT_CONFIGURATION = { GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null' };
+
 /** Repositories in a temporary directory, and a handler that serves them over HTTP with git's own server program. */
 export class GitRepositories {
   readonly root = mkdtempSync(join(tmpdir(), 'git-host-'));
@@ -64,6 +67,7 @@ export class GitRepositories {
     const backend = spawn('git', ['http-backend'], {
       env: {
         ...process.env,
+        ...WITHOUT_CONFIGURATION,
         GIT_PROJECT_ROOT: this.root,
         GIT_HTTP_EXPORT_ALL: '1',
         GIT_PROTOCOL: String(req.headers['git-protocol'] ?? ''),
@@ -97,7 +101,7 @@ function runAll(cwd: string, commands: string[][], env = {}): string {
   const script = commands.map((args) => `${git} ${args.map(quote).join(' ')}`).join(' && ');
   return execFileSync('sh', ['-c', script], {
     cwd,
-    env: { ...process.env, GIT_CONFIG_NOSYSTEM: '1', GIT_CONFIG_GLOBAL: '/dev/null', ...env },
+    env: { ...process.env, ...WITHOUT_CONFIGURATION, ...env },
     encoding: 'utf8',
     stdio: ['ignore', 'pipe', 'pipe'],
   }).trim();

@@ -1,5 +1,6 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { createSocket } from 'node:dgram';
+import { type EventEmitter, once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -47,18 +48,32 @@ export function temporaryDirectory(): string {
   return directory;
 }
 
-/** Finds a port below those that the system gives to clients, so that it stays free while a server is restarted. */
+/**
+ * Finds a port below those that the system gives to clients, and reserves it until the end of the test file. The
+ * reservation is the UDP port of the same number, so no test in any process gets the port while its server is not running.
+ */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = 10_000 + Math.floor(Math.random() * 20_000);
-    const server = createServer().listen(port, '127.0.0.1');
-    const isFree = await once(server, 'listening').then(
-      () => true,
-      () => false,
-    );
-    server.close();
-    if (isFree) return port;
+    const reservation = createSocket('udp4').bind(port, '127.0.0.1').unref();
+    if ((await isListening(reservation)) && (await isFree(port))) {
+      releases.push(() => reservation.close());
+      return port;
+    }
+    reservation.close();
   }
+}
+
+async function isFree(port: number): Promise<boolean> {
+  const server = createServer().listen(port, '127.0.0.1');
+  return isListening(server).finally(() => server.close());
+}
+
+function isListening(socket: EventEmitter): Promise<boolean> {
+  return once(socket, 'listening').then(
+    () => true,
+    () => false,
+  );
 }
 
 /** Starts a program that is killed at the end. `output` collects what it writes. */
