@@ -206,7 +206,9 @@ describe('at a terminal', () => {
     await storePinned();
     atTerminal();
     expect(await larder.command(['ls', `${pinned}`])).toEqual(printed(/^RELEASE +SIZE +LAST USE +PIN +PLATFORMS/));
-    expect((await larder.command(['ls', '*/acme/none'])).output).toBe(`nothing in the cache matches (${larder.url})\n`);
+    expect((await larder.command(['ls', '*/acme/none'])).output).toBe(
+      `nothing in the cache matches (the mirror at ${larder.url})\n`,
+    );
   });
 
   test.for([

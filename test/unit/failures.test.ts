@@ -1,17 +1,26 @@
 import { expect, test } from 'vitest';
 import { LarderError } from '../../src/errors.ts';
-import { explainMissingDates } from '../../src/mirror/cooldown.ts';
+import { findRefusal } from '../../src/mirror/cooldown.ts';
 import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
 import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { problemOf, syntaxErrorAt } from '../../src/terraform/input.ts';
 import { errorOf, unreachable } from '../../src/upstream/failures.ts';
+import { ANONYMOUS } from '../../src/upstream/identity.ts';
 import { Network } from '../../src/upstream/network.ts';
 
 const network = new Network({});
 const url = new URL('https://timeout.example.test/v1/providers/acme/widget/versions');
 const answer = (statusCode: number, message: string) =>
   errorOf(
-    { network, url, statusCode, headers: {}, text: JSON.stringify({ errors: [message] }), authorization: undefined },
+    {
+      network,
+      url,
+      statusCode,
+      headers: {},
+      text: JSON.stringify({ errors: [message] }),
+      authorization: undefined,
+      identity: ANONYMOUS,
+    },
     '',
   );
 
@@ -63,8 +72,11 @@ test('a refusal travels along a chain in the sentence that released mirrors read
 
 test('missing dates explain a cooldown, but no block whose reason has the same words', () => {
   const missingDates = new LarderError('UPSTREAM_UNREACHABLE', 'no dates');
+  const ages = { since: {}, undated: ['1.0.0'], missingDates };
+  const explained = (refusal) => findRefusal({ refusal: () => refusal, heldUntil: () => 0 }, '1.0.0', ages);
   const tooNew = new WithheldError('NOT_ALLOWED', 'a 1.0.0', 'new and held back until May', { isCooldown: true });
-  expect(explainMissingDates(tooNew, missingDates)).toMatchObject({ reason: tooNew.reason, hint: 'no dates' });
+  const reason = 'held back until 1970-01-01, because no date of publication could be read';
+  expect(explained(tooNew)).toMatchObject({ reason, hint: 'no dates' });
   const blocked = new WithheldError('BLOCKED', 'a 1.0.0', 'blocked: held back by security');
-  expect(explainMissingDates(blocked, missingDates).hint).toBeUndefined();
+  expect(explained(blocked)).toBe(blocked);
 });
