@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 const PARTS =
   `installation timing environment connection-errors errors text json async remember priority logger metrics background address schemas paging terraform settings
   connect storage cache upstream policy activity jobs mirror http transfer kinds protocols inventory needs doctor admin ui upgrade
-  worker workers base app cli main`.split(/\s+/);
+  worker workers parts app cli main`.split(/\s+/);
 
 const source = resolve(import.meta.dirname, '../../src');
 const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((name) => /\.tsx?$/.test(name));

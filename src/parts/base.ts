@@ -1,39 +1,39 @@
 import { join } from 'node:path';
-import { Background } from './background.ts';
-import type { Dependencies } from './doctor/doctor.ts';
-import type { Environment } from './environment.ts';
-import { AUTHORITY_FILE, readCertificate } from './http/certificates.ts';
-import { PINS_FILE } from './inventory/retention.ts';
-import { listStandIns } from './kinds/index.ts';
-import type { Logger } from './logger.ts';
-import { Metrics } from './metrics.ts';
-import { Upstreams } from './mirror/upstreams.ts';
-import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from './policy/added-roles.ts';
-import { ALLOWANCES_FILE } from './policy/allowances.ts';
-import { BLOCKS_FILE } from './policy/blocks.ts';
-import { ADMIN_TOKEN_FILE } from './policy/clients.ts';
-import { INHERITED_BLOCKS_FILE } from './policy/inherited-blocks.ts';
-import { TOKENS_FILE } from './policy/issued-tokens.ts';
-import { keysFileOf } from './policy/issuer-keys.ts';
-import { JOB_NAMES_FILE } from './policy/job-names.ts';
-import { JOB_TOKEN_KEY_FILE } from './policy/job-tokens.ts';
-import { NAMESPACE_HISTORY_FILE } from './policy/namespace-history.ts';
-import { SEAL_FILE, Seal } from './policy/seal.ts';
-import { SignIn } from './policy/sign-in.ts';
-import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from './policy/tickets.ts';
-import type { Config } from './settings/schema.ts';
-import { DiskFiles, type Files } from './storage/files.ts';
-import { ProvenFiles } from './storage/proven-files.ts';
-import type { StateFile } from './storage/state.ts';
-import { StateStore } from './storage/state-store.ts';
-import { witnessOf } from './storage/witness.ts';
-import { CliCredentials } from './upstream/cli-credentials.ts';
-import { UpstreamClient } from './upstream/http-client.ts';
-import { createLibraryAgents } from './upstream/library-agents.ts';
-import { Network } from './upstream/network.ts';
-import { findSecretPaths } from './upstream/secret-paths.ts';
-import { SharedPauses } from './upstream/shared-pauses.ts';
-import { Workers } from './workers.ts';
+import { Background } from '../background.ts';
+import type { Dependencies } from '../doctor/doctor.ts';
+import type { Environment } from '../environment.ts';
+import { AUTHORITY_FILE, readCertificate } from '../http/certificates.ts';
+import { PINS_FILE } from '../inventory/retention.ts';
+import { listStandIns } from '../kinds/index.ts';
+import type { Logger } from '../logger.ts';
+import { Metrics } from '../metrics.ts';
+import { Upstreams } from '../mirror/upstreams.ts';
+import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from '../policy/added-roles.ts';
+import { ALLOWANCES_FILE } from '../policy/allowances.ts';
+import { BLOCKS_FILE } from '../policy/blocks.ts';
+import { ADMIN_TOKEN_FILE } from '../policy/clients.ts';
+import { INHERITED_BLOCKS_FILE } from '../policy/inherited-blocks.ts';
+import { TOKENS_FILE } from '../policy/issued-tokens.ts';
+import { keysFileOf } from '../policy/issuer-keys.ts';
+import { JOB_NAMES_FILE } from '../policy/job-names.ts';
+import { JOB_TOKEN_KEY_FILE } from '../policy/job-tokens.ts';
+import { NAMESPACE_HISTORY_FILE } from '../policy/namespace-history.ts';
+import { SEAL_FILE, Seal } from '../policy/seal.ts';
+import { SignIn } from '../policy/sign-in.ts';
+import { TICKET_KEY_FILE, TICKET_KEYS_FILE } from '../policy/tickets.ts';
+import type { Config } from '../settings/schema.ts';
+import { DiskFiles, type Files } from '../storage/files.ts';
+import { ProvenFiles } from '../storage/proven-files.ts';
+import type { StateFile } from '../storage/state.ts';
+import { StateStore } from '../storage/state-store.ts';
+import { witnessOf } from '../storage/witness.ts';
+import { CliCredentials } from '../upstream/cli-credentials.ts';
+import { UpstreamClient } from '../upstream/http-client.ts';
+import { createLibraryAgents } from '../upstream/library-agents.ts';
+import { Network } from '../upstream/network.ts';
+import { findSecretPaths } from '../upstream/secret-paths.ts';
+import { SharedPauses } from '../upstream/shared-pauses.ts';
+import { Workers } from '../workers.ts';
 
 /** How much of `limits.metadataDeadline` an upstream gets. */
 const UPSTREAM_SHARE = 7 / 8;
@@ -64,7 +64,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
   const disk = new DiskFiles(config.data, scratch);
   // These two are loaded only where they are used, because their packages are large.
   const unproven = s3.bucket
-    ? new (await import('./storage/cached-bucket.ts')).CachedBucket(
+    ? new (await import('../storage/cached-bucket.ts')).CachedBucket(
         s3.bucket,
         { ...s3, createAgents: (pool, timeoutMs) => createLibraryAgents(network, pool, timeoutMs) },
         join(config.data, 'cache'),
@@ -74,7 +74,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
       )
     : disk;
   const redis = config.redis.url
-    ? new (await import('./storage/redis.ts')).Redis(
+    ? new (await import('../storage/redis.ts')).Redis(
         { ...config.redis, tlsOptions: () => network.tlsOptions() },
         logger,
         metrics,
