@@ -47,8 +47,6 @@ export class Metrics {
   readonly minutes = new PeriodCounts(MINUTE_MS);
   /** The same by day, until `Days` collects them: the `sent` and `fetched` bytes of files, and each `hit` and `miss`. */
   readonly days = new PeriodCounts(DAY_MS);
-  /** Is called for each scrape. Resolves to undefined while the tokens cannot be read. */
-  countExpiringTokens: () => Promise<number | undefined> = async () => undefined;
 
   // Requests of clients
   readonly requests = this.counter({
@@ -291,17 +289,6 @@ export class Metrics {
       'This shows whether the mirror is sealed, and so sends no requests to upstreams: 1 if it is, and 0 if it is ' +
       'not.',
   });
-  readonly expiringTokens: Gauge = this.gauge({
-    name: 'larder_tokens_expiring',
-    help:
-      'This counts the tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI ' +
-      'jobs, and the tokens that people create for themselves, are not counted.',
-    collect: async () => {
-      const count = await this.countExpiringTokens();
-      if (count === undefined) this.expiringTokens.remove();
-      else this.expiringTokens.set(count);
-    },
-  });
 
   constructor() {
     // A series has to exist before its first event, or alerts miss that event.
@@ -354,6 +341,21 @@ export class Metrics {
     this.upstreamRequests.inc({ registry: host, code: codeOf(error) });
     const reason = reasonOf(error);
     if (reason) this.upstreamFailures.inc({ host, reason });
+  }
+
+  /** @param countTokens is called for each scrape, and resolves to undefined while the tokens cannot be read */
+  addExpiringTokens(countTokens: () => Promise<number | undefined>): void {
+    const gauge: Gauge = this.gauge({
+      name: 'larder_tokens_expiring',
+      help:
+        'This counts the tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI ' +
+        'jobs, and the tokens that people create for themselves, are not counted.',
+      collect: async () => {
+        const count = await countTokens();
+        if (count === undefined) gauge.remove();
+        else gauge.set(count);
+      },
+    });
   }
 
   private counter<Label extends string>(configuration: CounterConfiguration<Label>): Counter<Label> {

@@ -109,8 +109,6 @@ export class Jobs {
   private readonly needs: KeptNeeds;
   /** The IDs of the jobs in `requests` that clients have started. */
   private readonly ofClients = new Set<string>();
-  /** Is called when a job has run to its end in this process. */
-  onEnd = (_job: Job): void => {};
   /** Aborts when this process is about to end. */
   readonly stopping = new AbortController();
 
@@ -119,6 +117,8 @@ export class Jobs {
     private readonly logger: Logger,
     private readonly operations: Readonly<Record<Job['operation'], Operation>>,
     recordNeeds: RecordNeeds,
+    /** Is called when a job has run to its end in this process. */
+    private readonly onEnd: (job: Job) => void = () => {},
   ) {
     this.needs = new KeptNeeds(files, recordNeeds);
   }

@@ -44,6 +44,8 @@ export interface SharedParts extends VersionParts, RegistryParts {
   /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
   readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
   readonly packer: Packer;
+  /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
+  readonly confirmPackage: (path: string) => Promise<void>;
   readonly secrets: SecretPaths;
   /** Parses configuration files for a client that waits. */
   readonly parsers: Workers;

@@ -40,6 +40,8 @@ const UPSTREAM_SHARE = 7 / 8;
 
 /** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
 export interface Base extends Dependencies {
+  readonly environment: Environment;
+  readonly logger: Logger;
   readonly metrics: Metrics;
   readonly background: Background;
   readonly scratch: string;
@@ -115,6 +117,8 @@ export async function createBase(config: Config, logger: Logger, environment: En
   );
   return {
     config,
+    environment,
+    logger,
     metrics,
     background,
     scratch,

@@ -50,10 +50,9 @@ export type LastUse = (path: string, hashedAt: number) => number;
  * listing expires. Every asynchronous method throws STORAGE.
  */
 export class Catalog {
-  /** Called after a purge in any process that shares the store. */
-  onPurge = (): void => {};
   /** Called when this process writes a small file (with its tag and text) or removes any file. */
   onEdit = (_path: string, _written?: { tag: string; text: string }): void => {};
+  private readonly purgeListeners: (() => void)[] = [];
   private readonly directories: LRUCache<string, Directory>;
   /** A summary of every directory that has files. It is complete after the first scan. */
   private readonly summaries = new Map<string, Summary>();
@@ -92,7 +91,7 @@ export class Catalog {
   ) {
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });
     const onChange = (directory: string): void => {
-      if (directory === PURGED) this.onPurge();
+      if (directory === PURGED) for (const listener of this.purgeListeners) listener();
       else this.outdated.set(directory, performance.now());
     };
     this.changes = new Changes(files, onChange, () => this.expireAll());
@@ -245,10 +244,15 @@ export class Catalog {
     await Promise.all(Array.from(directories, (directory) => this.load(directory).done));
   }
 
-  /** Calls `onPurge` in this process now, and in the others within two seconds. */
+  /** Adds a function that is called after a purge in any process that shares the store. */
+  onPurge(listener: () => void): void {
+    this.purgeListeners.push(listener);
+  }
+
+  /** Calls the listeners of `onPurge` in this process now, and in the others within two seconds. */
   announcePurge(): void {
     this.changes.announce(PURGED);
-    this.onPurge();
+    for (const listener of this.purgeListeners) listener();
   }
 
   /** Moves a file to `damaged/`. */

@@ -35,7 +35,7 @@ export class PrivatePackages {
   private listing: Promise<void> | undefined;
 
   constructor(
-    private readonly parts: SharedParts,
+    private readonly parts: Omit<SharedParts, 'confirmPackage'>,
     private readonly isSealed: () => boolean,
     private readonly registries: readonly Upstream[],
   ) {

@@ -53,8 +53,10 @@ test('no file imports itself through others', () => {
   expect(circles).toEqual([]);
 });
 
-test('only app.ts needs upgrade/', () => {
-  expect(listImports((from, to) => partOf(to) === 'upgrade' && !['upgrade', 'app'].includes(partOf(from)))).toEqual([]);
+test('only parts/ needs upgrade/', () => {
+  expect(listImports((from, to) => partOf(to) === 'upgrade' && !['upgrade', 'parts'].includes(partOf(from)))).toEqual(
+    [],
+  );
 });
 
 test('only cli/print.ts writes to a terminal, so that all text of strangers is escaped', () => {

@@ -56,8 +56,6 @@ export class Modules implements Kind {
       text.split('/').length === 4 ? `${this.parts.ownNamespaces.resolve(Module.at(text))}` : undefined,
     open: (address, view) => this.open(Module.at(address), view),
   };
-  /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
-  confirmPackage = async (_path: string): Promise<void> => {};
   private readonly parts: SharedParts & ModuleParts;
   /** Undefined unless the settings have a namespace with a repository. */
   readonly own: OwnModules | undefined;
@@ -81,7 +79,6 @@ export class Modules implements Kind {
       readmes: new Readmes(),
       twinSearches: new SingleFlight(),
       openTwin: (module, view) => this.open(module, { ...view, client: OPERATOR }, view.client?.token),
-      confirmPackage: (path) => this.confirmPackage(path),
     };
   }
 

@@ -15,6 +15,7 @@ interface PageParts {
   readonly files: Files;
   readonly logger: Logger;
   readonly parse: Parse;
+  readonly confirmPackage: (path: string) => Promise<void>;
   /** Finds the description in a README, in a worker thread. */
   readonly summarize: (readme: string) => Promise<string>;
 }
@@ -43,7 +44,7 @@ async function describeStored(parts: PageParts, { address, version }: Described)
   const location = await module.locate(version);
   if ('elsewhere' in location) return '';
   const path = packagePath(module.address.hostname, location.package);
-  if (!views.forMaintenance().isSealed()) await modules.confirmPackage(path);
+  if (!views.forMaintenance().isSealed()) await parts.confirmPackage(path);
   const file = await files.open(path);
   if (!file) throw new LarderError('NOT_FOUND', `the package of ${address} ${version} is no longer stored`);
   const { readme } = await readReadme(file, location.subdir).finally(() => file.close());

@@ -1,0 +1,29 @@
+import { Days } from '../activity/days.ts';
+import { Failures } from '../activity/failures.ts';
+import { TokenUses } from '../activity/token-uses.ts';
+import { Traffic } from '../activity/traffic.ts';
+import { Usage } from '../activity/usage.ts';
+import { Audit } from '../http/audit.ts';
+import { ClientAddresses } from '../http/client-address.ts';
+import type { Base } from './base.ts';
+
+export interface ActivityParts {
+  readonly counts: { traffic: Traffic; days: Days; usage: Usage; failures: Failures; tokenUses: TokenUses };
+  readonly addresses: ClientAddresses;
+  readonly audit: Audit;
+}
+
+/** Creates the parts that record what clients have done: the counts in the store, and the audit log. */
+export function createActivity({ config, files, background, metrics, logger }: Base): ActivityParts {
+  const days = new Days(files, logger, metrics);
+  const counts = {
+    traffic: new Traffic(files, logger, metrics),
+    days,
+    usage: new Usage(files, logger, days),
+    failures: new Failures(files, logger),
+    tokenUses: new TokenUses(files, logger),
+  };
+  for (const each of Object.values(counts)) each.start(background);
+  const addresses = new ClientAddresses(config.trustedProxies);
+  return { counts, addresses, audit: new Audit(config.log.audit, logger, counts.usage, addresses) };
+}

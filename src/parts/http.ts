@@ -1,0 +1,73 @@
+import type { Server } from 'node:http';
+import express from 'express';
+import { admin } from '../admin/admin.ts';
+import { withOpenApi } from '../admin/openapi.ts';
+import { listAdminRoutes } from '../admin/routes.ts';
+import { doctorProbe } from '../doctor/probe.ts';
+import { LarderError } from '../errors.ts';
+import { AnswerCache } from '../http/answer-cache.ts';
+import { application } from '../http/application.ts';
+import { answerConditionally } from '../http/conditions.ts';
+import { errorHandler } from '../http/errors.ts';
+import { health } from '../http/health.ts';
+import { login } from '../http/login.ts';
+import { createServer } from '../http/server.ts';
+import { protocols } from '../protocols/protocols.ts';
+import { upgradeRoutes } from '../upgrade/api.ts';
+import { addEarlierMetrics } from '../upgrade/metrics.ts';
+import { upgradePaths } from '../upgrade/paths.ts';
+import type { ActivityParts } from './activity.ts';
+import type { Base } from './base.ts';
+import type { IdentityParts } from './identity.ts';
+import type { JobParts } from './jobs.ts';
+import type { KindParts } from './kinds.ts';
+import type { RuleParts } from './rules.ts';
+import type { StorageParts } from './storage.ts';
+
+export type Parts = Base & StorageParts & ActivityParts & RuleParts & KindParts & IdentityParts & JobParts;
+
+interface HttpParts {
+  readonly server: Server;
+  readonly responses: AnswerCache;
+  /** Makes `/readyz` fail, and gives load balancers time to notice that. */
+  readonly leave: () => Promise<void>;
+  /** Stops listening, and waits for the requests under way. */
+  readonly close: () => Promise<void>;
+}
+
+/** Creates the server, with its routes in the order in which a request meets them. */
+export async function createHttp(parts: Parts): Promise<HttpParts> {
+  const { config, store, background, metrics, shared, kinds, allKinds, mirrors, access, audit, counts } = parts;
+  const { version, programDirectory } = parts.environment;
+  addEarlierMetrics(metrics.registry);
+  metrics.info.set({ version }, 1);
+  const responses = new AnswerCache(parts.clients, parts.policy, audit, metrics, background);
+  const { router: healthRoutes, leave } = health(store, config, parts.isSealed, background, metrics);
+  const adminRoutes = listAdminRoutes({
+    ...parts,
+    ...counts,
+    base: parts,
+    kinds: allKinds,
+    usedLists: shared.usedLists,
+    disputes: parts.artifacts.disputes,
+    jobNames: parts.issuers.jobNames,
+  });
+  const discoverByName = (hostname: string) => shared.discover(parts.upstreams.get(hostname));
+
+  const app = answerConditionally(express().disable('x-powered-by'));
+  app.locals.doors = allKinds.flatMap(({ doors }) => doors);
+  app.locals.audit = audit;
+  app.locals.answers = responses;
+  app.use(upgradePaths, healthRoutes, doctorProbe(parts.files, access, parts.addresses));
+  app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, parts.jobs), version)));
+  if (parts.signIn) app.use('/login', login(parts.signIn, parts.issued, `${config.publicUrl}`));
+  app.use(protocols({ ...shared, kinds, mirrors, access, defaultRegistry: config.upstreams.default }));
+  app.use(application(config, version, programDirectory, access, discoverByName));
+  app.use((req, _res) => {
+    throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
+      hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
+    });
+  });
+  app.use(errorHandler(parts.logger, counts.failures));
+  return { ...(await createServer(config, store, parts.local, background, metrics, app)), responses, leave };
+}

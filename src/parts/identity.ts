@@ -1,0 +1,31 @@
+import { Access } from '../http/access.ts';
+import { addAdminToken, Clients } from '../policy/clients.ts';
+import { IssuedTokens } from '../policy/issued-tokens.ts';
+import { Issuers } from '../policy/issuers.ts';
+import { Tickets } from '../policy/tickets.ts';
+import type { ActivityParts } from './activity.ts';
+import type { Base } from './base.ts';
+
+export interface IdentityParts {
+  /** The token in the store, when the configuration has none for operators. */
+  readonly adminToken: Awaited<ReturnType<typeof addAdminToken>>;
+  readonly issued: IssuedTokens;
+  readonly issuers: Issuers;
+  readonly clients: Clients;
+  readonly tickets: Tickets;
+  readonly access: Access;
+}
+
+/** Creates the parts that find out who has sent a request. */
+export async function createIdentity(base: Base, { counts }: ActivityParts): Promise<IdentityParts> {
+  const { config, store, background } = base;
+  const adminToken = await addAdminToken(config.access, store);
+  const issued = new IssuedTokens(store, (id) => counts.tokenUses.add([id]));
+  base.metrics.addExpiringTokens(async () => (await issued.listExpiring())?.length);
+  const issuers = new Issuers(config.access.issuers, base.client, store, base.logger);
+  const clients = new Clients(config.access, issued, issuers);
+  await Promise.all([issuers.start(background), clients.start(background)]);
+  const tickets = new Tickets(config.access.links.lifetime, clients, store);
+  await tickets.start();
+  return { adminToken, issued, issuers, clients, tickets, access: new Access(config, clients, tickets) };
+}

@@ -1,0 +1,71 @@
+import { bulkhead } from 'cockatiel';
+import { verify } from '../inventory/verify.ts';
+import { Jobs } from '../jobs/jobs.ts';
+import { Schedules } from '../jobs/schedules.ts';
+import { Refresher } from '../mirror/refresher.ts';
+import { Follower } from '../needs/follow.ts';
+import { recordNeeds } from '../needs/record-needs.ts';
+import { warm } from '../needs/warm.ts';
+import { type Client, createClient, OPERATOR } from '../policy/client.ts';
+import type { ActivityParts } from './activity.ts';
+import type { Base } from './base.ts';
+import type { KindParts } from './kinds.ts';
+import type { RuleParts } from './rules.ts';
+import type { StorageParts } from './storage.ts';
+
+const DESCRIBE_EVERY_MS = 300_000;
+
+export interface JobParts {
+  readonly jobs: Jobs;
+  readonly schedules: Schedules;
+  /** Begins to refresh lists, and to follow releases and the blocks of outer mirrors. A command that runs without a server does not. */
+  readonly refreshAhead: () => void;
+}
+
+/** Creates the parts that work without a waiting client. */
+export function createJobs(parts: Base & StorageParts & ActivityParts & RuleParts & KindParts): JobParts {
+  const { config, files, catalog, documents, kinds, mirrors, workers, isSealed, background, metrics, logger } = parts;
+  const { usedLists, timing } = parts.shared;
+  const { downloads } = config.limits;
+  const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
+  const limit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
+  const jobs = new Jobs(
+    files,
+    logger,
+    {
+      warm: (needs, job, signal) => {
+        const client = clientOf(job.startedBy?.addresses, job.startedBy?.name);
+        const planning = { workers, config, client, mirror: mirrors.forJob(client), signal };
+        return warm(needs, job, { ...planning, limit, metrics, timing });
+      },
+      verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
+    },
+    (request, signal, addresses) => recordNeeds(request, { workers, config, client: clientOf(addresses), signal }),
+    (job) => parts.audit.recordJob(job),
+  );
+
+  const { open } = mirrors.for(OPERATOR);
+  const refresher = new Refresher({
+    usedLists,
+    documents,
+    open,
+    follower: new Follower(config.warm.follow, { open, jobs, documents, logger }),
+    freshMs: config.freshness.versions,
+    requestsPerSecond: config.limits.refreshesPerSecond,
+    isSealed,
+    logger,
+    metrics,
+  });
+  const refreshAhead = (): void => {
+    usedLists.start(background);
+    refresher.start(background);
+    parts.outerBlocks.start(background);
+    background.every('reading the descriptions of modules', DESCRIBE_EVERY_MS, () => parts.browse.updateDescriptions());
+  };
+  return { jobs, schedules: new Schedules(files, jobs, isSealed, logger), refreshAhead };
+}
+
+/** Returns the client whose rights a job has. A token that is limited to some addresses limits its jobs too. */
+function clientOf(addresses?: readonly string[], name = 'the client'): Client {
+  return addresses ? createClient('', { name, roles: ['read'], addresses }) : OPERATOR;
+}

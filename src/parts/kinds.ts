@@ -1,0 +1,114 @@
+import { Browse } from '../inventory/browse.ts';
+import { CatalogRows } from '../inventory/catalog-rows.ts';
+import { listDatedInventory } from '../inventory/inventory.ts';
+import { createKinds, type Kinds } from '../kinds/index.ts';
+import { type Kind, listStores, type SharedParts } from '../kinds/kind.ts';
+import { Mirrors } from '../kinds/mirrors.ts';
+import { createModulePages, type ModulePages } from '../kinds/modules/page/module-pages.ts';
+import { discoverCached } from '../mirror/cached-discovery.ts';
+import { FirstSeenRecords } from '../mirror/first-seen.ts';
+import { RegistryHosts } from '../mirror/registry-hosts.ts';
+import { UsedLists } from '../mirror/used-lists.ts';
+import { Views } from '../mirror/view.ts';
+import { hasCooldowns } from '../policy/rules.ts';
+import { storeGitMirrors } from '../upgrade/git-mirrors.ts';
+import { PrivatePackages } from '../upgrade/private-packages.ts';
+import { Packer } from '../upstream/module-packer.ts';
+import type { ActivityParts } from './activity.ts';
+import type { Base } from './base.ts';
+import type { RuleParts } from './rules.ts';
+import type { StorageParts } from './storage.ts';
+
+export interface KindParts {
+  readonly shared: SharedParts;
+  readonly kinds: Kinds;
+  readonly allKinds: readonly Kind[];
+  readonly mirrors: Mirrors;
+  readonly pages: ModulePages;
+  readonly browse: Browse;
+}
+
+/** Creates the kinds of content, and the parts that search and describe what they have stored. */
+export async function startKinds(parts: Base & StorageParts & ActivityParts & RuleParts): Promise<KindParts> {
+  const { config, background, workers, isSealed, rules, policy, inventory, pins } = parts;
+  parts.client.health.start(background, parts.logger);
+  await parts.cliCredentials?.read();
+  const unconfirmed = createSharedParts(parts);
+  const registries = Object.keys(config.upstreams.hosts).map((host) => parts.upstreams.get(host));
+  const privatePackages = new PrivatePackages(unconfirmed, isSealed, registries);
+  const shared: SharedParts = { ...unconfirmed, confirmPackage: (path) => privatePackages.confirm(path) };
+
+  const kinds = createKinds(shared);
+  const allKinds: Kind[] = Object.values(kinds);
+  inventory.kinds.push(...allKinds.flatMap(listStores));
+  await storeGitMirrors(kinds.repository.clones, parts.logger);
+  for (const kind of allKinds) kind.start?.(background);
+  privatePackages.start(background);
+
+  const mirrors = new Mirrors(kinds, shared.views);
+  const pages = createModulePages({
+    ...shared,
+    modules: kinds.module,
+    parse: (file, options) => workers.run('readDeclarations', file, { ...options, background: true }),
+    summarize: (readme) => workers.run('summarize', readme, { background: true }),
+  });
+  const { usage } = parts.counts;
+  const { timing } = shared;
+  const rows = new CatalogRows({ config, rules, policy, mirrors, own: kinds.module.own, usage, isSealed, timing });
+  const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
+  // If this update fails, the next periodic one removes the purged descriptions.
+  parts.catalog.onPurge(() => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
+  return { shared, kinds, allKinds, mirrors, pages, browse };
+}
+
+function createSharedParts(parts: Base & StorageParts & RuleParts): Omit<SharedParts, 'confirmPackage'> {
+  const { config, client, scratch, documents, createCache, catalog, workers, metrics, logger } = parts;
+  const [metadata, unstored] = [createCache(documents), createCache()];
+  for (const cache of [metadata, unstored]) catalog.onPurge(() => cache.forgetAbsent());
+  const discovery = { metadata, unstored, freshMs: config.freshness.discovery };
+  const firstSeen = new FirstSeenRecords(catalog, parts.store);
+  if (hasCooldowns(config)) firstSeen.start(parts.background);
+  return {
+    config,
+    upstreams: parts.upstreams,
+    artifacts: parts.artifacts,
+    catalog,
+    files: parts.files,
+    redis: parts.redis,
+    scratch,
+    requireData: parts.requireData,
+    policy: parts.policy,
+    logger,
+    metrics,
+    timing: parts.environment.timing,
+    freshness: config.freshness,
+    views: new Views(parts.isSealed, metadata, createCache(documents)),
+    ownNamespaces: parts.rules.ownNamespaces,
+    stateStore: parts.store,
+    upstreamClient: client,
+    health: client.health,
+    secrets: client.network.secrets,
+    registryHosts: new RegistryHosts(),
+    discover: async (upstream, needed) => {
+      const services = await discoverCached(client, upstream, discovery, needed);
+      parts.outerBlocks.noteServices(upstream.hostname, services);
+      return services;
+    },
+    permissions: createCache(),
+    createLocalCache: (timing) => createCache(undefined, timing),
+    requireRoom: (bytes) => parts.retention.selectEvicted(bytes),
+    firstSeen,
+    usedLists: new UsedLists(documents),
+    hashZip: (descriptor) => workers.run('hashZip', descriptor),
+    parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],
+    backgroundParsers: workers,
+    packer: new Packer({
+      scratch,
+      findSpareScratch: parts.spareScratch.find,
+      limits: config.modules.limits,
+      repack: (job, options) => workers.run('repack', job, options),
+      logger,
+      metrics,
+    }),
+  };
+}

@@ -1,0 +1,46 @@
+import { listStandIns } from '../kinds/index.ts';
+import { OuterBlocks } from '../mirror/outer-blocks.ts';
+import { ALLOWANCES_FILE, Allowances } from '../policy/allowances.ts';
+import { BLOCKS_FILE, Blocks } from '../policy/blocks.ts';
+import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from '../policy/inherited-blocks.ts';
+import { NAMESPACE_HISTORY_FILE } from '../policy/namespace-history.ts';
+import { Policy } from '../policy/policy.ts';
+import { type Rules, readRules } from '../policy/rules.ts';
+import type { ActivityParts } from './activity.ts';
+import type { Base } from './base.ts';
+
+export interface RuleParts {
+  readonly rules: Rules;
+  readonly allowances: Allowances;
+  readonly policy: Policy;
+  readonly outerBlocks: OuterBlocks;
+}
+
+/** Creates the parts that decide which versions a client may have. */
+export async function createRules(base: Base, { audit }: ActivityParts): Promise<RuleParts> {
+  const { config, store, upstreams, client, isSealed, logger } = base;
+  const blocks = store.follow(BLOCKS_FILE);
+  const inheritedBlocks = store.follow(INHERITED_BLOCKS_FILE);
+  const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
+  // Nothing can be served without these four. Without other state, only the requests that need it are refused.
+  for (const state of [base.sealState, blocks, inheritedBlocks, namespaceHistory])
+    if (!state.isKnown) await state.read();
+  const rules = readRules(config, namespaceHistory);
+  const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
+  const inherited = new InheritedBlocks(inheritedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
+  const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
+  await policy.start(base.background);
+  const outerBlocks = new OuterBlocks({
+    config,
+    upstreams,
+    standIns: listStandIns(config, base.environment.variables),
+    client,
+    inherited,
+    isSealed,
+    onChange: (host, changes) => {
+      logger.info('the blocks of the outer mirror have changed', { host, ...changes });
+      audit.recordInherited(host, changes);
+    },
+  });
+  return { rules, allowances, policy, outerBlocks };
+}

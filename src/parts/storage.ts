@@ -1,0 +1,97 @@
+import { existsSync } from 'node:fs';
+import { access, constants } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ArtifactCache } from '../cache/artifact-cache.ts';
+import { MetadataCache } from '../cache/metadata-cache.ts';
+import { PINS_FILE, Retention, removeOld } from '../inventory/retention.ts';
+import { KIND_CLASSES } from '../kinds/index.ts';
+import { createLogger } from '../logger.ts';
+import { Catalog } from '../storage/catalog.ts';
+import { Documents, inMemory } from '../storage/documents.ts';
+import { DiskFiles } from '../storage/files.ts';
+import { makeDirectory } from '../storage/owner.ts';
+import { ProvenFiles } from '../storage/proven-files.ts';
+import { SpareScratch } from '../storage/spare-scratch.ts';
+import type { State } from '../storage/state.ts';
+import { listStoredFiles, type StoredFiles } from '../storage/stored-files.ts';
+import { readLastUses } from '../upgrade/store/last-use.ts';
+import { upgradeStore } from '../upgrade/store/upgrade.ts';
+import { type Base, upstreamDeadline } from './base.ts';
+
+/** Replaces `Timing.listingMs` with a bucket. A bucket charges for listings, and the scans of the catalog suffice. */
+const BUCKET_LISTING_MS = 600_000;
+const CLEAN_EVERY_MS = 3_600_000;
+
+export interface StorageParts {
+  readonly documents: Documents;
+  /** Creates a cache of upstreams' responses. It keeps them in this replica's memory, unless it gets `documents`. */
+  readonly createCache: (
+    documents?: Pick<Documents, 'get' | 'set'>,
+    timing?: { deadlineMs: number; patienceMs: number },
+  ) => MetadataCache;
+  readonly catalog: Catalog;
+  /** Each kind adds its files when it is created. The kinds need the cache, and the cache's disk limit needs their files. */
+  readonly inventory: { readonly catalog: Catalog; readonly kinds: StoredFiles[] };
+  readonly pins: State<readonly string[]>;
+  readonly retention: Retention;
+  readonly spareScratch: SpareScratch;
+  readonly artifacts: ArtifactCache;
+}
+
+/** Opens the store, upgrades it if an earlier release has written it, and creates the caches. */
+export async function createStorage(base: Base): Promise<StorageParts> {
+  const { config, environment, scratch, local, files, redis, store, background, metrics, logger } = base;
+  const { timing } = environment;
+  await store.prove();
+  await prepareScratch(base);
+  const progress = createLogger({ ...config.log, level: 'info' }, environment.log); // commands show it, too
+  await upgradeStore({ files, local, data: config.data, scratch, redis }, environment.version, progress);
+  await store.start(background);
+
+  const directory = new DiskFiles(join(config.data, 'metadata'), scratch);
+  const metadataFiles = config.s3.bucket ? directory : new ProvenFiles(directory, () => store.prove());
+  const documents = new Documents(metadataFiles, redis, logger, metrics);
+  const { absent: absentMs, keep: keepMs } = config.freshness;
+  const deadlineMs = upstreamDeadline(config);
+  const patienceMs = Math.min(timing.slowMs, deadlineMs);
+  const cacheTiming = { deadlineMs, patienceMs, absentMs, keepMs, incompleteMs: timing.incompleteMs };
+  const createCache: StorageParts['createCache'] = (kept = inMemory(), ownTiming = undefined) =>
+    new MetadataCache(kept, { ...cacheTiming, ...ownTiming }, metrics);
+  background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
+
+  const layouts = KIND_CLASSES.flatMap(({ layout, ownLayout }) => (ownLayout ? [layout, ownLayout] : layout));
+  const listingMs = config.s3.bucket ? BUCKET_LISTING_MS : timing.listingMs;
+  const catalog = new Catalog(files, layouts, listingMs, metrics, await readLastUses(files));
+  await catalog.start(background);
+  const inventory: StorageParts['inventory'] = { catalog, kinds: [] };
+  const pins = store.follow(PINS_FILE);
+  const listStored = () => listStoredFiles(inventory.kinds);
+  const retention = new Retention(catalog, listStored, config.limits.disk, pins, base.isSealed, metrics, logger);
+  metrics.storedLimit.set(config.limits.disk ?? 0);
+
+  const spareScratch = new SpareScratch(base.requireData);
+  const artifacts = new ArtifactCache({
+    files,
+    catalog,
+    scratch,
+    findSpareScratch: spareScratch.find,
+    redis,
+    add: retention.add,
+    maxDownloads: config.limits.downloads,
+    logger,
+    metrics,
+    timing,
+  });
+  return { documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
+}
+
+/** A mirror whose data directory has `state/` also starts on a full disk, and serves what it has. */
+async function prepareScratch({ config, scratch, logger }: Base): Promise<void> {
+  try {
+    await makeDirectory(scratch);
+    await access(scratch, constants.W_OK);
+  } catch (error) {
+    if (!existsSync(join(config.data, 'state'))) throw error;
+    logger.error('the data directory cannot be written, so nothing new is stored', { error });
+  }
+}
