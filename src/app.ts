@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
-import type { Environment } from './environment.ts';
-import type { Logger } from './logger.ts';
+import type { Environment } from './common/environment.ts';
+import type { Logger } from './common/logger.ts';
 import { createActivity } from './parts/activity.ts';
 import { type Base, createBase } from './parts/base.ts';
 import { createHttp, type Parts } from './parts/http.ts';

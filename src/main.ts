@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createProgram, runProgram } from './cli/program.ts';
-import { processEnvironment } from './environment.ts';
+import { processEnvironment } from './common/environment.ts';
 
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../package.json'), 'utf8'));
 

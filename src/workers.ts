@@ -1,10 +1,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { type BulkheadPolicy, bulkhead } from 'cockatiel';
 import { Piscina } from 'piscina';
-import type { CreateThreads } from './environment.ts';
-import { type ErrorCode, LarderError } from './errors.ts';
-import type { Metrics } from './metrics.ts';
-import { NICE_INCREMENT } from './priority.ts';
+import type { CreateThreads } from './common/environment.ts';
+import { type ErrorCode, LarderError } from './common/errors.ts';
+import type { Metrics } from './common/metrics.ts';
+import { NICE_INCREMENT } from './common/priority.ts';
 import type * as tasks from './worker.ts';
 
 type Tasks = typeof tasks;

@@ -1,11 +1,11 @@
 import * as z from 'zod';
 import type { KindName, Subject } from '../address/pattern.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
+import { DAY_MS } from '../common/timing.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
-import { DAY_MS } from '../timing.ts';
 
 const DAYS = 30;
 

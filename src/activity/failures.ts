@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import type { Background } from '../background.ts';
-import type { Logger } from '../logger.ts';
+import type { Background } from '../common/background.ts';
+import type { Logger } from '../common/logger.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';

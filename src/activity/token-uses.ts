@@ -1,5 +1,5 @@
-import { hasCode } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { hasCode } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
 import type { IssuedToken } from '../policy/issued-tokens.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';

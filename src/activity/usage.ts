@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { hostnameHint, isHostname, Pattern, type Subject } from '../address/pattern.ts';
-import type { Logger } from '../logger.ts';
+import type { Logger } from '../common/logger.ts';
 import { type Paging, pagedSchema, pageOf } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';

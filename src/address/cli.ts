@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { newestOf, type Version } from './version.ts';
 
 export const HASHICORP = 'releases.hashicorp.com';

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 
 export type Ip = ipaddr.IPv4 | ipaddr.IPv6;
 /** A network and the length of its prefix in bits. */

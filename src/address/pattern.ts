@@ -1,5 +1,5 @@
-import { LarderError } from '../errors.ts';
-import { percentDecode } from '../text.ts';
+import { LarderError } from '../common/errors.ts';
+import { percentDecode } from '../common/text.ts';
 import { parseHostname } from './address.ts';
 import { parseRange, satisfies, type Version } from './version.ts';
 import { wildcardSource } from './wildcards.ts';

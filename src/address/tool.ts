@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { Pattern } from './pattern.ts';
 import { canonicalVersion, isPossible, type Version } from './version.ts';
 

@@ -1,5 +1,5 @@
 import semver from 'semver';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 
 /**
  * A version in canonical form: `MAJOR.MINOR.PATCH[-PRERELEASE][+BUILD]`, with the case of its letters kept. Clients put

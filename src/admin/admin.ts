@@ -1,5 +1,5 @@
 import { type RequestHandler, Router } from 'express';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { isJson, type Route } from '../http/route.ts';
 import { jsonBody } from './json-body.ts';

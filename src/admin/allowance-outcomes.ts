@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { Version } from '../address/version.ts';
-import { explain, hasCode } from '../errors.ts';
+import { explain, hasCode } from '../common/errors.ts';
 import type { Browse } from '../inventory/browse.ts';
 import type { Allowances } from '../policy/allowances.ts';
 import { OPERATOR } from '../policy/client.ts';

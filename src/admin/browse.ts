@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { parseVersion } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import {

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Response } from 'express';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import {

@@ -1,5 +1,5 @@
 import express, { type RequestHandler } from 'express';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 
 const MAX_BYTES = 32 * 2 ** 20;

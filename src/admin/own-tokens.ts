@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { TokenUses } from '../activity/token-uses.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/issued-tokens.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
-import { explain, type LarderError } from '../errors.ts';
-import { upTo } from '../remember.ts';
+import { explain, type LarderError } from '../common/errors.ts';
+import { upTo } from '../common/remember.ts';
 import type { Catalog } from '../storage/catalog.ts';
 
 const MAX_WARNINGS = 20;

@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache';
-import { LarderError } from '../errors.ts';
-import { upTo } from '../remember.ts';
+import { LarderError } from '../common/errors.ts';
+import { upTo } from '../common/remember.ts';
 
 /** After a prefetch has failed or gone unused, its key is not prefetched for this long. Bots repeat their requests. */
 const SKIP_MS = 3_600_000;

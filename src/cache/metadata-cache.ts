@@ -1,8 +1,8 @@
 import { LRUCache } from 'lru-cache';
-import { joinWork, unlessLate, within } from '../async.ts';
-import { hasCode, LarderError } from '../errors.ts';
-import type { Metrics } from '../metrics.ts';
-import { upTo } from '../remember.ts';
+import { joinWork, unlessLate, within } from '../common/async.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import type { Metrics } from '../common/metrics.ts';
+import { upTo } from '../common/remember.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 

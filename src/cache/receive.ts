@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
 

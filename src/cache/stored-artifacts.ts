@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
-import { SingleFlight } from '../async.ts';
-import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import { upTo } from '../remember.ts';
+import { SingleFlight } from '../common/async.ts';
+import { LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import { upTo } from '../common/remember.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { type Chunks, computeSha256, type Files, type OpenFile } from '../storage/files.ts';
 import { type Entry, splitPath } from '../storage/listing.ts';

@@ -1,8 +1,8 @@
 import type { Readable } from 'node:stream';
 import { request } from 'undici';
-import { atStep, describeConnectionError, isUnknownAuthority } from '../connection-errors.ts';
-import type { Environment } from '../environment.ts';
-import { type ErrorCode, LarderError } from '../errors.ts';
+import { atStep, describeConnectionError, isUnknownAuthority } from '../common/connection-errors.ts';
+import type { Environment } from '../common/environment.ts';
+import { type ErrorCode, LarderError } from '../common/errors.ts';
 import type { Method } from '../transfer/admin-api.ts';
 import { Connections } from '../upstream/connections.ts';
 import { Network } from '../upstream/network.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { Pattern } from '../address/pattern.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Block } from '../policy/blocks.ts';
 import type { Server, ServerOptions } from './admin-client.ts';

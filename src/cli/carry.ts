@@ -1,4 +1,4 @@
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { TransferState } from '../transfer/admin-api.ts';

@@ -1,9 +1,9 @@
 /** `larder serve --check`. It writes nothing and contacts no host. */
 
-import type { Environment } from '../environment.ts';
-import { explain, hasCode, ProblemList } from '../errors.ts';
+import type { Environment } from '../common/environment.ts';
+import { explain, hasCode, ProblemList } from '../common/errors.ts';
+import { createLogger } from '../common/logger.ts';
 import { readCertificate } from '../http/certificates.ts';
-import { createLogger } from '../logger.ts';
 import { loadSettings, type Unseen } from '../settings/load.ts';
 import { summarize } from '../settings/summary.ts';
 import { hclToJson } from '../terraform/to-json.ts';

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
-import type { Environment } from '../environment.ts';
-import { LarderError } from '../errors.ts';
+import type { Environment } from '../common/environment.ts';
+import { LarderError } from '../common/errors.ts';
+import { printable } from '../common/text.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
-import { printable } from '../text.ts';
 import { type Credential, type Server, type ServerOptions, withServer } from './admin-client.ts';
 import { type About, SHARED_OPTIONS, Subcommand } from './help.ts';
 import { findLocalServer } from './local-server.ts';

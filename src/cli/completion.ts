@@ -1,7 +1,7 @@
 /** Writes completion scripts from commander's description of the commands. They do not start Larder for each Tab. */
 
 import type { Command } from 'commander';
-import { quoteForSh } from '../text.ts';
+import { quoteForSh } from '../common/text.ts';
 import { Subcommand } from './help.ts';
 import { print } from './print.ts';
 

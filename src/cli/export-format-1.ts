@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
 import { archiveName } from '../address/archive.ts';
-import { parseDisposable } from '../json.ts';
+import { parseDisposable } from '../common/json.ts';
 import { packageRecordSchema } from '../kinds/modules/format-1.ts';
 import { releasePaths } from '../kinds/providers/format-1.ts';
 import { parseProviderAddress } from '../terraform/sources.ts';

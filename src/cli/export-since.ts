@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import { repositoryLayout } from '../kinds/repositories/layout.ts';
 import { TRANSFERS, transferAt } from '../kinds/transfers.ts';

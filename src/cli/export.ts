@@ -1,4 +1,4 @@
-import { hasCode, ignoreNotFound, LarderError } from '../errors.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../common/errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import { TRANSFERS } from '../kinds/transfers.ts';

@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs';
 import { lstat, readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, parse, relative, sep } from 'node:path';
 import { escapeRegExp, wildcardSource } from '../address/wildcards.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
+import { decodeText } from '../common/text.ts';
 import { isCache, kindOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';
 import { isWhatLinkSays } from '../terraform/linked-files.ts';
 import { type ChosenFile, hasWantedName } from '../terraform/request.ts';
-import { decodeText } from '../text.ts';
 import { describeFileError } from './file-errors.ts';
 
 /**

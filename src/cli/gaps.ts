@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
+import { shellWord } from '../common/text.ts';
 import type { Gaps } from '../needs/gaps.ts';
-import { shellWord } from '../text.ts';
 import type { Server } from './admin-client.ts';
 import { type Report, serverCommand } from './command.ts';
 import { fitToServer } from './earlier-server.ts';

@@ -1,4 +1,4 @@
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
 import { hashFile } from '../transfer/manifest.ts';
 import { describeFileError } from './file-errors.ts';
 import { Subcommand } from './help.ts';

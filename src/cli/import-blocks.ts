@@ -1,6 +1,6 @@
 import { Pattern } from '../address/pattern.ts';
 import type { BlocksInForce } from '../admin/blocks.ts';
-import { hasCode, ignoreNotFound } from '../errors.ts';
+import { hasCode, ignoreNotFound } from '../common/errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { BlockList, PassedBlock } from '../policy/block-list.ts';
 import type { ImportedBlocks } from '../policy/inherited-blocks.ts';

@@ -1,4 +1,4 @@
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import { listPromised } from '../kinds/providers/transfer.ts';
 import { TRANSFERS, transferAt } from '../kinds/transfers.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { StartedJob } from '../admin/jobs.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
+import { formatTime } from '../common/text.ts';
 import type { Job, JobSummary } from '../jobs/jobs.ts';
 import { countFailures, outcomeOf } from '../jobs/outcome.ts';
-import { formatTime } from '../text.ts';
 import type { Server, ServerOptions } from './admin-client.ts';
 import { hasStored, ITEM_WORDS, type Report, reportItems, serverCommand } from './command.ts';
 import { describeProgress, JobProgress } from './job-progress.ts';

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { text as readStream } from 'node:stream/consumers';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { CompletedLockFile, LockedProvider } from '../needs/lock-hashes.ts';
 import type { Problem } from '../terraform/input.ts';
 import { describeProblems, serverCommand } from './command.ts';

@@ -5,9 +5,9 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
-import { decodeText } from '../text.ts';
+import { LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
+import { decodeText } from '../common/text.ts';
 import { describeFileError } from './file-errors.ts';
 
 /** A token is sent to its `server` and to no other. `ca` is the file that was given with `--ca`. */

@@ -1,11 +1,11 @@
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
-import { remember } from '../remember.ts';
+import { remember } from '../common/remember.ts';
+import { decodeText } from '../common/text.ts';
 import type { Problem } from '../terraform/input.ts';
 import type { Coverage, ListKind, Needs } from '../terraform/needs.ts';
 import { prepareFiles } from '../terraform/request.ts';
 import { guessName } from '../terraform/warm-list.ts';
-import { decodeText } from '../text.ts';
 import { describeProblems } from './command.ts';
 import { findFiles } from './find-files.ts';
 

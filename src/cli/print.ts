@@ -1,6 +1,6 @@
 /** The only way from a command to a terminal or a CI log. Each line that is passed stays one line of plain text. */
 import { createInterface } from 'node:readline';
-import { printable } from '../text.ts';
+import { printable } from '../common/text.ts';
 
 /** Writes lines to standard output. */
 export function print(lines: readonly string[]): void {

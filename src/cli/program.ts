@@ -1,6 +1,6 @@
 import { type Command, CommanderError, Option } from 'commander';
-import type { Environment } from '../environment.ts';
-import { explain, ProblemList } from '../errors.ts';
+import type { Environment } from '../common/environment.ts';
+import { explain, ProblemList } from '../common/errors.ts';
 import { allowCommand } from './allow.ts';
 import { blockCommand, unblockCommand } from './block.ts';
 import { Program } from './command.ts';

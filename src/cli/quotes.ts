@@ -1,8 +1,8 @@
 /** Notices a version outside the quotes of its pattern, which the mirror would read as a hostname. */
 
 import type { Command } from 'commander';
-import { LarderError } from '../errors.ts';
-import { shellWord } from '../text.ts';
+import { LarderError } from '../common/errors.ts';
+import { shellWord } from '../common/text.ts';
 import { printError } from './print.ts';
 
 /** A version, or the start of constraints. An IP address has four parts. */

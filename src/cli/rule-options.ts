@@ -1,7 +1,7 @@
 /** What `block` and `allow` share: both list their rules when they get no pattern. */
 
 import { Option } from 'commander';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 
 interface RuleOptions {
   readonly list?: true;

@@ -1,7 +1,7 @@
 /** Lets commands take `hashicorp/aws`, as configurations write it. The API takes only patterns with a hostname. */
 
 import { isHostname } from '../address/pattern.ts';
-import { shellWord } from '../text.ts';
+import { shellWord } from '../common/text.ts';
 import type { ServerOptions } from './admin-client.ts';
 import { printError } from './print.ts';
 

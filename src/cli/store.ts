@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { InventoryEntry } from '../inventory/inventory.ts';
 import type { Purged } from '../inventory/purge.ts';
 import type { DamagedFile } from '../inventory/verify.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { moduleLayout } from '../kinds/modules/layout.ts';
 import { providerLayout } from '../kinds/providers/layout.ts';
 import { canAsk, confirm, printError } from './print.ts';

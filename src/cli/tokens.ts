@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../admin/tokens.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
+import { formatTime } from '../common/text.ts';
 import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../policy/issued-tokens.ts';
 import { isJobToken } from '../policy/job-tokens.ts';
-import { formatTime } from '../text.ts';
 import { serverCommand } from './command.ts';
 import { collect } from './needs.ts';
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { UsageReport } from '../activity/usage.ts';
-import { formatTime } from '../text.ts';
+import { formatTime } from '../common/text.ts';
 import type { Server } from './admin-client.ts';
 import { serverCommand } from './command.ts';
 import { PATTERNS } from './help.ts';

@@ -1,6 +1,6 @@
 import { parsePlatform } from '../address/address.ts';
 import type { StartedJob } from '../admin/jobs.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { ServerOptions } from './admin-client.ts';
 import { serverCommand } from './command.ts';
 import { fitToServer } from './earlier-server.ts';

@@ -1,4 +1,4 @@
-import { shellWord } from '../text.ts';
+import { shellWord } from '../common/text.ts';
 import { quoteForPowerShell, wordForPowerShell } from './quote.ts';
 import type { Connection } from './snippets.ts';
 

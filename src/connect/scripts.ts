@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { quoteForSh } from '../common/text.ts';
 import { CACHES, TOOL_FILES } from '../terraform/file-kinds.ts';
-import { quoteForSh } from '../text.ts';
 import { miseVariables } from './mise.ts';
 import { quoteForPowerShell } from './quote.ts';
 import {

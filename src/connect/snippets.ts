@@ -1,7 +1,7 @@
 import { archiveName } from '../address/archive.ts';
 import { Cli } from '../address/cli.ts';
+import { shellWord } from '../common/text.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
-import { shellWord } from '../text.ts';
 
 /** The namespace of what the scripts let the clients ask for. The mirror answers for it itself. */
 export const CHECK_NAMESPACE = 'larder-setup-check';

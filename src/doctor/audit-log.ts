@@ -1,6 +1,6 @@
 import { access, constants, open, stat, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Outcome } from '../upstream/examination.ts';
 
 const HINTS: Record<string, string> = {

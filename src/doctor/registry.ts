@@ -1,5 +1,5 @@
 import { Module, type Provider } from '../address/address.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import { connectionSteps } from '../upstream/connection-steps.ts';
 import type { Services } from '../upstream/discovery.ts';
 import { discover, discoveryUrl, serviceUrl } from '../upstream/discovery.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { minuteSchema, type Traffic } from '../activity/traffic.ts';
 import { TOOL_HOST } from '../address/tool.ts';
-import { within } from '../async.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { within } from '../common/async.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import {
   countStored,
   describeWithdrawn,

@@ -2,10 +2,10 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Response } from 'express';
 import { LRUCache } from 'lru-cache';
 import type { Subject } from '../address/pattern.ts';
-import { unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
 import type { Validity } from '../cache/validity.ts';
-import { type Metrics, outcomeOf } from '../metrics.ts';
+import { unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import { type Metrics, outcomeOf } from '../common/metrics.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import type { Policy } from '../policy/policy.ts';

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import express, { type Request, Router } from 'express';
 import { HASHICORP } from '../address/cli.ts';
 import { parseToolPatterns, Tool, ToolList } from '../address/tool.ts';
-import { unlessLate } from '../async.ts';
+import { unlessLate } from '../common/async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';

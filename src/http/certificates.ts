@@ -4,14 +4,14 @@ import type { Server } from 'node:https';
 import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import type { Background } from '../background.ts';
-import { LarderError } from '../errors.ts';
+import type { Background } from '../common/background.ts';
+import { LarderError } from '../common/errors.ts';
+import { DAY_MS } from '../common/timing.ts';
 import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import { type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { DAY_MS } from '../timing.ts';
 
 interface Certificate {
   /** PEM. */

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { type AddressRange, isInRange, parseAddressRange, parseIp } from '../address/ip.ts';
-import { upTo } from '../remember.ts';
+import { upTo } from '../common/remember.ts';
 
 interface Hop {
   readonly address: string;

@@ -2,8 +2,8 @@ import { statfs } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Router } from 'express';
 import { collectDefaultMetrics } from 'prom-client';
-import type { Background } from '../background.ts';
-import type { Metrics } from '../metrics.ts';
+import type { Background } from '../common/background.ts';
+import type { Metrics } from '../common/metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { StateStore } from '../storage/state-store.ts';
 

@@ -6,8 +6,8 @@
 import { hash } from 'node:crypto';
 import express, { type CookieOptions, type Request, Router } from 'express';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
+import { LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
 import type { IssuedTokens } from '../policy/issued-tokens.ts';
 import type { SignIn } from '../policy/sign-in.ts';
 import { parse } from './route.ts';

@@ -2,7 +2,7 @@ import type { Request, Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
 import { toDotPath } from 'zod/v4/core'; // `z.core` would put all of zod's translations into the bundle
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { DeepReadonly } from '../schemas.ts';
 
 /** The type of a body that is not JSON. The handler reads or writes such a body itself. */

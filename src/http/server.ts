@@ -3,8 +3,8 @@ import { createServer as createHttpsServer, Server as HttpsServer } from 'node:h
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Express } from 'express';
-import type { Background } from '../background.ts';
-import type { Metrics } from '../metrics.ts';
+import type { Background } from '../common/background.ts';
+import type { Metrics } from '../common/metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { StateStore } from '../storage/state-store.ts';

@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { CookieOptions, Response } from 'express';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Client } from '../policy/client.ts';
 import type { Clients } from '../policy/clients.ts';
 import { createSecret, decrypt, encrypt } from '../policy/secrets.ts';

@@ -1,9 +1,9 @@
 import { type Request, type RequestHandler, type Response, Router } from 'express';
+import { LarderError } from '../common/errors.ts';
+import { printable } from '../common/text.ts';
 import { fillTemplate, type Language, readTemplate } from '../connect/scripts.ts';
 import type { Connection } from '../connect/snippets.ts';
-import { LarderError } from '../errors.ts';
 import type { Policy } from '../policy/policy.ts';
-import { printable } from '../text.ts';
 import { type Access, clientOf, tokenIn } from './access.ts';
 
 /** Without `publicUrl`, the URL comes from the client's Host header. The scripts quote it; this check is a second guard. */

@@ -5,7 +5,7 @@ import type { Response } from 'express';
 import type { RouteParameters } from 'express-serve-static-core';
 import * as z from 'zod';
 import type { Incoming } from '../cache/artifact.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import type { Download } from '../mirror/download.ts';
 import type { View, Views } from '../mirror/view.ts';
 import { OPERATOR } from '../policy/client.ts';

@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Request, Response } from 'express';
 import * as z from 'zod';
 import type { Incoming } from '../cache/artifact.ts';
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
 import { type Chunks, computeSha256, storing } from '../storage/files.ts';
 import type { Route } from './route.ts';
 

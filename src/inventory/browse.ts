@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import type { Subject } from '../address/pattern.ts';
 import { parseVersion, type Version } from '../address/version.ts';
-import { within } from '../async.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { within } from '../common/async.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Details } from '../kinds/index.ts';
 import type { AnyMirrored, Mirrors } from '../kinds/mirrors.ts';
 import { MirroredModule } from '../kinds/modules/mirrored-module.ts';

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { Cli } from '../address/cli.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
-import { explain, hasCode } from '../errors.ts';
+import { explain, hasCode } from '../common/errors.ts';
 import { readWithdrawn } from '../mirror/withdrawn.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';

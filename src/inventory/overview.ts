@@ -4,10 +4,10 @@ import { daySchema, type Period } from '../activity/days.ts';
 import { Cli } from '../address/cli.ts';
 import type { KindName, Subject } from '../address/pattern.ts';
 import { compareVersions, isPrerelease } from '../address/version.ts';
-import { remember } from '../remember.ts';
+import { remember } from '../common/remember.ts';
+import { DAY_MS } from '../common/timing.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Counts } from '../storage/tally.ts';
-import { DAY_MS } from '../timing.ts';
 import { nameKey } from './search.ts';
 
 const MAX_MOST_USED = 10;

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import { platformOf } from '../address/format.ts';
 import { Pattern, parsePatterns } from '../address/pattern.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { type Infer, patterns } from '../schemas.ts';
 import { duration } from '../settings/units.ts';
 import type { Content } from '../storage/layout.ts';

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
-import { Turns } from '../async.ts';
-import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
+import { Turns } from '../common/async.ts';
+import { LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import type { ItemProgress, Job } from '../jobs/jobs.ts';
 import { type Damage, type Kind, listStores } from '../kinds/kind.ts';
 import { type Infer, time } from '../schemas.ts';

@@ -2,8 +2,8 @@
 
 import * as z from 'zod';
 import { compareVersions, isPrerelease, type Version } from '../address/version.ts';
+import { remember } from '../common/remember.ts';
 import type { Offer } from '../mirror/offer.ts';
-import { remember } from '../remember.ts';
 import type { Infer } from '../schemas.ts';
 import { type InventoryEntry, inventoryEntrySchema } from './inventory.ts';
 

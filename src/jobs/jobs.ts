@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
-import { explain, ignoreNotFound, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import { explain, ignoreNotFound, LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';

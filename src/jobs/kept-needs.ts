@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { parseDisposable } from '../json.ts';
+import { parseDisposable } from '../common/json.ts';
 import type { Files } from '../storage/files.ts';
 import type { Needs } from '../terraform/needs.ts';
 

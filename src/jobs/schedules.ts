@@ -2,13 +2,13 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { basename, sep } from 'node:path';
 import { Cron } from 'croner';
-import { ignoreNotFound } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { ignoreNotFound } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import { decodeText } from '../common/text.ts';
 import type { Config } from '../settings/schema.ts';
 import { updateText } from '../storage/file-lock.ts';
 import type { Files } from '../storage/files.ts';
 import { kindOf } from '../terraform/file-kinds.ts';
-import { decodeText } from '../text.ts';
 import type { Jobs } from './jobs.ts';
 
 type Schedule = Config['warm']['schedules'][number];

@@ -1,8 +1,8 @@
 import type { Router } from 'express';
 import type { Module } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
-import type { Background } from '../background.ts';
 import type { MetadataCache } from '../cache/metadata-cache.ts';
+import type { Background } from '../common/background.ts';
 import type { Access } from '../http/access.ts';
 import type { Door } from '../http/door.ts';
 import type { Route } from '../http/route.ts';

@@ -2,7 +2,7 @@ import { type Module, noAddress } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { KIND_NAMES, type Subject } from '../address/pattern.ts';
 import type { Tool } from '../address/tool.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { View, Views } from '../mirror/view.ts';
 import type { Client } from '../policy/client.ts';
 import type { Kinds } from './index.ts';

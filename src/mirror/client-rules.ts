@@ -1,6 +1,6 @@
 import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Client } from '../policy/client.ts';
 import { nameOf } from '../policy/kind-rules.ts';
 import type { Policy } from '../policy/policy.ts';

@@ -1,6 +1,6 @@
 import { Provider } from '../address/address.ts';
 import { Pattern } from '../address/pattern.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Config } from '../settings/schema.ts';
 import { discover } from '../upstream/discovery.ts';
 import type { Examination, Outcome } from '../upstream/examination.ts';

@@ -1,5 +1,5 @@
 import type { Version } from '../address/version.ts';
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
 import type { Policy } from '../policy/policy.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
 import type { ListedVersion } from '../upstream/version-list.ts';

@@ -1,10 +1,10 @@
 import type { Version } from '../address/version.ts';
 import type { Fetched, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
-import { explain, hasCode } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { explain, hasCode } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Timing } from '../common/timing.ts';
 import type { Config } from '../settings/schema.ts';
-import type { Timing } from '../timing.ts';
 import type { DateSource } from './origin.ts';
 
 /** The known publication dates of the versions of an address. Cached as JSON. */

@@ -1,11 +1,11 @@
 import type * as z from 'zod';
 import type { KindName, Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
-import { unlessLate } from '../async.ts';
 import type { Artifact } from '../cache/artifact.ts';
 import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import { Validity } from '../cache/validity.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { unlessLate } from '../common/async.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import type { Layout } from '../storage/layout.ts';
 import { WITHDRAWN_FILE } from '../storage/listing.ts';
 import type { HostHealth } from '../upstream/health.ts';

@@ -1,7 +1,7 @@
 import type { Version } from '../address/version.ts';
 import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
-import { explain, type LarderError } from '../errors.ts';
+import { explain, type LarderError } from '../common/errors.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
 import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
 import type { ClientRules } from './client-rules.ts';

@@ -1,5 +1,5 @@
-import type { Background } from '../background.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import type { Background } from '../common/background.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import { blockListSchema, renameHost } from '../policy/block-list.ts';
 import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
 import type { Config } from '../settings/schema.ts';

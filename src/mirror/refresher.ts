@@ -1,10 +1,10 @@
 import { LRUCache } from 'lru-cache';
-import type { Background } from '../background.ts';
-import type { Logger } from '../logger.ts';
-import { codeOf, type Metrics } from '../metrics.ts';
-import { upTo } from '../remember.ts';
+import type { Background } from '../common/background.ts';
+import type { Logger } from '../common/logger.ts';
+import { codeOf, type Metrics } from '../common/metrics.ts';
+import { upTo } from '../common/remember.ts';
+import { DAY_MS } from '../common/timing.ts';
 import type { Documents } from '../storage/documents.ts';
-import { DAY_MS } from '../timing.ts';
 import type { Mirrored } from './mirrored.ts';
 import { type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 

@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache';
 import type { Module, Provider } from '../address/address.ts';
-import { upTo } from '../remember.ts';
+import { upTo } from '../common/remember.ts';
 import { discoveryUrl } from '../upstream/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 

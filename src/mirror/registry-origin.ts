@@ -1,5 +1,5 @@
 import { Module, type Provider } from '../address/address.ts';
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
 import { discover, type ServiceId, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';

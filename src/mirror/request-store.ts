@@ -1,17 +1,17 @@
 import { createHash } from 'node:crypto';
 import type * as z from 'zod';
-import { within } from '../async.ts';
 import type { Artifact } from '../cache/artifact.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Validity } from '../cache/validity.ts';
-import { hasCode, LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
+import { within } from '../common/async.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
+import type { Timing } from '../common/timing.ts';
 import { OPERATOR } from '../policy/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { OpenFile } from '../storage/files.ts';
-import type { Timing } from '../timing.ts';
 import type { Download } from './download.ts';
 import type { View } from './view.ts';
 

@@ -1,5 +1,5 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { type Client, OPERATOR } from '../policy/client.ts';
 
 /** The context of a request: who sends it, and whether upstreams may be contacted for it. */

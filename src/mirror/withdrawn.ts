@@ -4,8 +4,8 @@
  */
 import * as z from 'zod';
 import type { Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
+import { LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { WITHDRAWN_FILE } from '../storage/listing.ts';
 

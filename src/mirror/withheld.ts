@@ -1,5 +1,5 @@
 import { isVersion, type Version } from '../address/version.ts';
-import type { LarderError } from '../errors.ts';
+import type { LarderError } from '../common/errors.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
 import type { VersionList } from '../upstream/version-list.ts';
 

@@ -1,5 +1,5 @@
+import { remember } from '../common/remember.ts';
 import type { Download } from '../mirror/download.ts';
-import { remember } from '../remember.ts';
 import type { Problem } from '../terraform/input.ts';
 import { type ItemSubject, type NamedItem, nameItem } from '../terraform/needs.ts';
 import { SlowLockFiles } from './slow-lock-files.ts';

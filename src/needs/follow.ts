@@ -1,16 +1,16 @@
 import { Cli, editionOf } from '../address/cli.ts';
 import { Pattern, PLURALS } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
-import { ignoreNotFound } from '../errors.ts';
+import { ignoreNotFound } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import { DAY_MS } from '../common/timing.ts';
 import type { Job, Jobs } from '../jobs/jobs.ts';
-import type { Logger } from '../logger.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
 import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import type { Offer } from '../mirror/offer.ts';
 import type { ListUse } from '../mirror/used-lists.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Needs } from '../terraform/needs.ts';
-import { DAY_MS } from '../timing.ts';
 
 const RETRY_AFTER_MS = 600_000;
 const KEEP_MS = 365 * DAY_MS;

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Mirrored } from '../mirror/mirrored.ts';
 import type { Infer } from '../schemas.ts';

@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import { Module } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { newestOf } from '../address/version.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { type Inputs, readModule } from '../terraform/configuration.ts';
 import { kindOf, LOCK_FILE } from '../terraform/file-kinds.ts';

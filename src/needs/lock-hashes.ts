@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Platform } from '../address/address.ts';
 import type { Version } from '../address/version.ts';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { MirroredProvider } from '../kinds/providers/mirrored-provider.ts';
 import type { Infer } from '../schemas.ts';

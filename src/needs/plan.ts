@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import type { Platform } from '../address/address.ts';
 import { Cli } from '../address/cli.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Client } from '../policy/client.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';

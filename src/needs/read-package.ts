@@ -1,5 +1,5 @@
 import type { ReadEntry } from 'tar';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { OMISSIONS_FILE } from '../kinds/modules/own/omissions.ts';
 import { readStoredPackage } from '../kinds/modules/stored-tar.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';

@@ -1,8 +1,8 @@
 /** Finds the files that a downloaded module reads and will not have. `init` succeeds without them, and `plan` fails. */
 import { posix } from 'node:path';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
+import { remember } from '../common/remember.ts';
 import { describeOmission, OMISSIONS_FILE, type Omission, parseOmissions } from '../kinds/modules/own/omissions.ts';
-import { remember } from '../remember.ts';
 import type { Place } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
 import { findNamedPaths } from '../terraform/module-paths.ts';

@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Mirror } from '../kinds/mirrors.ts';
 import type { Needs } from '../terraform/needs.ts';
 import { type PlanOptions, plan } from './plan.ts';

@@ -1,5 +1,5 @@
 import type { Platform } from '../address/address.ts';
-import { shellWord } from '../text.ts';
+import { shellWord } from '../common/text.ts';
 
 /** Collects the lock files that work, but lack the `h1:` hash with which `init` accepts a provider that is unpacked already. */
 export class SlowLockFiles {

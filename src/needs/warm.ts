@@ -1,10 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { IPolicy } from 'cockatiel';
-import { explain, hasCode } from '../errors.ts';
+import { explain, hasCode } from '../common/errors.ts';
+import type { Metrics } from '../common/metrics.ts';
+import type { Timing } from '../common/timing.ts';
 import type { ItemProgress, Progress, RunningDownload } from '../jobs/jobs.ts';
-import type { Metrics } from '../metrics.ts';
 import type { Needs } from '../terraform/needs.ts';
-import type { Timing } from '../timing.ts';
 import type { Item, StoreItem } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
 

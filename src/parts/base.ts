@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import { Background } from '../background.ts';
+import { Background } from '../common/background.ts';
+import type { Environment } from '../common/environment.ts';
+import type { Logger } from '../common/logger.ts';
+import { Metrics } from '../common/metrics.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
-import type { Environment } from '../environment.ts';
 import { AUTHORITY_FILE, readCertificate } from '../http/certificates.ts';
 import { PINS_FILE } from '../inventory/retention.ts';
 import { listStandIns } from '../kinds/index.ts';
-import type { Logger } from '../logger.ts';
-import { Metrics } from '../metrics.ts';
 import { Upstreams } from '../mirror/upstreams.ts';
 import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from '../policy/added-roles.ts';
 import { ALLOWANCES_FILE } from '../policy/allowances.ts';

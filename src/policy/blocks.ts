@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { Pattern, type Subject } from '../address/pattern.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Infer } from '../schemas.ts';
 import type { Config } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import * as z from 'zod';
-import type { Background } from '../background.ts';
-import { LarderError } from '../errors.ts';
+import type { Background } from '../common/background.ts';
+import { LarderError } from '../common/errors.ts';
 import { type Config, readToken } from '../settings/schema.ts';
 import type { StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';

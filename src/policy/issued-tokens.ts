@@ -1,13 +1,13 @@
 import { hash, randomBytes } from 'node:crypto';
 import * as z from 'zod';
 import { Pattern } from '../address/pattern.ts';
-import { nextRunOf, unlessLate } from '../async.ts';
-import { LarderError } from '../errors.ts';
+import { nextRunOf, unlessLate } from '../common/async.ts';
+import { LarderError } from '../common/errors.ts';
+import { formatTime } from '../common/text.ts';
 import { type Infer, time } from '../schemas.ts';
 import { rights } from '../settings/schema.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { formatTime } from '../text.ts';
 import { AddedRoles } from './added-roles.ts';
 import { type Client, createClient, type Grant, unlessExpired } from './client.ts';
 import { narrowGrant } from './own-tokens.ts';

@@ -1,10 +1,10 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
-import { unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
-import { hasCode, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import { upTo } from '../remember.ts';
+import { unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import { upTo } from '../common/remember.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { cleanName, explainOverflow, grantFor } from './claims.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { nextRunOf } from '../async.ts';
+import { nextRunOf } from '../common/async.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { Exchange } from './client.ts';

@@ -1,5 +1,5 @@
 import { errors } from 'jose';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { TOKEN_PREFIX } from './issued-tokens.ts';

@@ -1,7 +1,7 @@
 import { Module } from '../address/address.ts';
 import type { Pattern } from '../address/pattern.ts';
 import { wildcardSource } from '../address/wildcards.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Config } from '../settings/schema.ts';
 import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';

@@ -1,6 +1,6 @@
 import type { Subject } from '../address/pattern.ts';
-import type { Background } from '../background.ts';
-import { LarderError } from '../errors.ts';
+import type { Background } from '../common/background.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Allowances } from './allowances.ts';
 import type { Blocks } from './blocks.ts';
 import type { Client } from './client.ts';

@@ -1,5 +1,5 @@
 import { Provider } from '../address/address.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Config } from '../settings/schema.ts';
 import type { State } from '../storage/state.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';

@@ -2,7 +2,7 @@ import type { Cli } from '../address/cli.ts';
 import { hostnameHint, isHostname, type KindName, Pattern } from '../address/pattern.ts';
 import { TOOL_HOST, ToolList } from '../address/tool.ts';
 import { isPossible } from '../address/version.ts';
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import type { State } from '../storage/state.ts';

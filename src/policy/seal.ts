@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Infer } from '../schemas.ts';
 import type { State, StateFile } from '../storage/state.ts';
 

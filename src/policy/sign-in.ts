@@ -1,9 +1,9 @@
 import { LRUCache } from 'lru-cache';
 import type * as oidc from 'openid-client';
 import { fetch } from 'undici';
-import { atStep } from '../connection-errors.ts';
-import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { atStep } from '../common/connection-errors.ts';
+import { LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
 import { type Config, readToken } from '../settings/schema.ts';
 import { unreachable } from '../upstream/failures.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
-import { upTo } from '../remember.ts';
+import { LarderError } from '../common/errors.ts';
+import { upTo } from '../common/remember.ts';
 import type { State, StateFile } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import { type Client, EVERYTHING, type Exchange } from './client.ts';

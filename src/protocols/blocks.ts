@@ -1,6 +1,6 @@
 import { Router } from 'express';
 import { parseHostname } from '../address/address.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { type Access, clientOf } from '../http/access.ts';
 import type { RegistryApiParts } from './registry-api-target.ts';
 

@@ -1,6 +1,6 @@
 import { unescape as decode } from 'node:querystring';
 import type { RequestHandler } from 'express';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Client } from '../policy/client.ts';
 import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { canonicalHostname } from '../settings/normalize.ts';

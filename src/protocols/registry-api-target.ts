@@ -1,6 +1,6 @@
 import { Module, Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { TokenParts } from '../mirror/forwarded-tokens.ts';
 import { confirmToken } from '../mirror/forwarded-tokens.ts';

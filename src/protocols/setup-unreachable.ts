@@ -1,9 +1,9 @@
 import { Router } from 'express';
 import { LRUCache } from 'lru-cache';
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
+import { upTo } from '../common/remember.ts';
 import { admitToSetup, sendLines } from '../http/setup.ts';
 import type { SharedParts } from '../kinds/kind.ts';
-import { upTo } from '../remember.ts';
 import { discoveryUrl } from '../upstream/discovery.ts';
 
 /** A registry is asked once in this time, however many jobs start. */

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { Cli, HASHICORP, OPENTOFU } from '../address/cli.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 
 /** The first parts of the mirror's own URLs. A product is served at `/NAME/`, so it cannot have one of these names. */
 export const OWN_PATHS: readonly string[] = [

@@ -2,7 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { decodeText } from '../text.ts';
+import { decodeText } from '../common/text.ts';
 import { toPem } from './pem.ts';
 
 /** Reports a problem of one setting. `fail` stops the start, so it is only for a value that can never work. */

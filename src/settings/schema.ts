@@ -7,10 +7,10 @@ import { parseHostname, parsePlatform } from '../address/address.ts';
 import { parseAddressRange } from '../address/ip.ts';
 import { parseRedisUrl } from '../address/redis-url.ts';
 import { parseToolPatterns } from '../address/tool.ts';
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
+import { decodeText } from '../common/text.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
 import { cliNameSchema } from '../terraform/input.ts';
-import { decodeText } from '../text.ts';
 import { productsSchema } from './clis.ts';
 import { duration, size } from './units.ts';
 

@@ -1,4 +1,4 @@
-import { unlessLate } from '../async.ts';
+import { unlessLate } from '../common/async.ts';
 import { statusOf } from './bucket-client.ts';
 
 /** How long the bucket may send nothing, either before a response or in the middle of it. */

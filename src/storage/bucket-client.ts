@@ -2,10 +2,10 @@ import { readFile } from 'node:fs/promises';
 import type { AgentOptions, Agent as HttpAgent } from 'node:http';
 import type { Agent as HttpsAgent } from 'node:https';
 import { S3, type S3ClientConfig, type S3ServiceException } from '@aws-sdk/client-s3';
-import { describeConnectionError, isUnknownAuthority } from '../connection-errors.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { describeConnectionError, isUnknownAuthority } from '../common/connection-errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import { decodeText } from '../common/text.ts';
 import type { Config } from '../settings/schema.ts';
-import { decodeText } from '../text.ts';
 
 export type BucketSettings = Config['s3'] & {
   /** Creates HTTP agents that use the egress proxy and the trusted CAs. Without this, the SDK connects directly. */

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import { nextRunOf } from '../async.ts';
-import type { Background } from '../background.ts';
-import { parseDisposable } from '../json.ts';
+import { nextRunOf } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import { parseDisposable } from '../common/json.ts';
 import { type Files, readChanged, type TaggedText } from './files.ts';
 
 const FILE = 'catalog/changes.json';

@@ -1,9 +1,9 @@
 import { hash, randomUUID } from 'node:crypto';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
-import { SingleFlight, unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
-import type { Metrics } from '../metrics.ts';
+import { SingleFlight, unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import type { Metrics } from '../common/metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import type { Files } from './files.ts';
 import type { Layout } from './layout.ts';

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { FileInfo, Files } from './files.ts';
 
 const LOCKS = 'state/locks';

@@ -1,7 +1,7 @@
-import { within } from '../async.ts';
-import { explain } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
+import { within } from '../common/async.ts';
+import { explain } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
 
 /** Errors are logged at most this often, because a store that is down fails on every request. */
 const LOG_EVERY_MS = 5_000;

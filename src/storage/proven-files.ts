@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { FileInfo, Files, OpenFile } from './files.ts';
 
 /**

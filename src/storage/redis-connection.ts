@@ -3,10 +3,10 @@ import { isIP } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
-import { atStep, describeConnectionError } from '../connection-errors.ts';
+import { atStep, describeConnectionError } from '../common/connection-errors.ts';
+import { decodeText } from '../common/text.ts';
 import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
-import { decodeText } from '../text.ts';
 
 export type RedisSettings = Config['redis'] & {
   /** The TLS settings for all outgoing connections. `redis.ca` replaces the CAs in them. */

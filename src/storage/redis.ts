@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import KeyvRedis, { type RedisClientType } from '@keyv/redis';
-import { within } from '../async.ts';
-import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
-import { remember } from '../remember.ts';
+import { within } from '../common/async.ts';
+import { LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
+import { remember } from '../common/remember.ts';
 import { Guard } from './guard.ts';
 import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
 

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
-import { unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
-import { explain, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
-import { remember } from '../remember.ts';
+import { unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import { explain, LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
+import { remember } from '../common/remember.ts';
 import { type FileInfo, type Files, readChanged, type TaggedText } from './files.ts';
 import type { Redis } from './redis.ts';
 import { State, type StateFile } from './state.ts';

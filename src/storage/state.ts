@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { toDotPath } from 'zod/v4/core'; // `z.core` would put all of zod's translations into the bundle
-import { Turns } from '../async.ts';
-import { explain, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
+import { Turns } from '../common/async.ts';
+import { explain, LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
 import { updateText } from './file-lock.ts';
 import type { Files, TaggedText } from './files.ts';
 import { locateSyntaxError } from './json-syntax.ts';

@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { nextRunOf, unlessLate } from '../async.ts';
-import type { Background } from '../background.ts';
-import type { Logger } from '../logger.ts';
+import { nextRunOf, unlessLate } from '../common/async.ts';
+import type { Background } from '../common/background.ts';
+import type { Logger } from '../common/logger.ts';
 import { updateText } from './file-lock.ts';
 import type { Files } from './files.ts';
 

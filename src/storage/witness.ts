@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { join, resolve } from 'node:path';
-import { homeOf } from '../environment.ts';
-import type { Logger } from '../logger.ts';
+import { homeOf } from '../common/environment.ts';
+import type { Logger } from '../common/logger.ts';
 import type { Config } from '../settings/schema.ts';
 import { DiskFiles } from './files.ts';
 

@@ -1,6 +1,6 @@
 import type { Provider } from '../address/address.ts';
 import { satisfies } from '../address/version.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import { type Block, type Body, OVERRIDE } from './blocks.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';

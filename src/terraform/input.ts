@@ -1,6 +1,6 @@
 /** The files that users send, the CLIs that read them, and what could not be checked in them. */
 import * as z from 'zod';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import type { Infer } from '../schemas.ts';
 
 /** A file with its path relative to the configuration, with `/`. */

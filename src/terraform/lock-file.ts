@@ -1,6 +1,6 @@
 import type { Provider } from '../address/address.ts';
 import { parseVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { parseProviderAddress } from './sources.ts';
 
 /** A provider in a lock file. */

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { LarderError } from '../errors.ts';
-import { remember } from '../remember.ts';
+import { LarderError } from '../common/errors.ts';
+import { remember } from '../common/remember.ts';
 import { OVERRIDE } from './blocks.ts';
 import type { Expression } from './expression.ts';
 import { kindOf } from './file-kinds.ts';

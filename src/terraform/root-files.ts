@@ -1,8 +1,8 @@
 /** What counts only where `init` runs: files of variables, the state and the lock file. */
 import { Provider } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
-import { LarderError } from '../errors.ts';
-import { remember } from '../remember.ts';
+import { LarderError } from '../common/errors.ts';
+import { remember } from '../common/remember.ts';
 import type { Inputs } from './configuration.ts';
 import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';

@@ -1,4 +1,4 @@
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import { type Body, isBody } from './blocks.ts';
 import type { Expression } from './expression.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';

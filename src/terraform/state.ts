@@ -1,4 +1,4 @@
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 
 /**
  * Lists the sources of the providers that a state has resources of. `init` installs them.

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
 import { type FileTree, MAX_LEVELS } from './file-tree.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';

@@ -1,6 +1,6 @@
 /** Does among the files of a request what `terragrunt stack generate` does on a disk. */
 import { posix } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { type Body, blocksIn } from './blocks.ts';
 import type { FileTree } from './file-tree.ts';
 import type { ConfigFile, Problem } from './input.ts';

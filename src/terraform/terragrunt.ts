@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { argumentsOf, type Body, blocksIn } from './blocks.ts';
 import type { Inputs } from './configuration.ts';
 import { kindOf } from './file-kinds.ts';

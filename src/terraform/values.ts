@@ -3,7 +3,7 @@
  * locals of its file need the environment or a cloud. A symbol is a number or a bool that the CLIs may have converted
  * to a text; its description is that text.
  */
-import { explain, LarderError } from '../errors.ts';
+import { explain, LarderError } from '../common/errors.ts';
 import { type Body, isBody } from './blocks.ts';
 
 type Lazy = () => Promise<unknown>;

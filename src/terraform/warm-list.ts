@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
 import { WELL_KNOWN_CLIS } from '../address/cli.ts';
 import { isToolAddress, WELL_KNOWN_TOOLS } from '../address/tool.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 import { hasTflintBlock, kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
 import { LIST_KINDS, type ListKind } from './needs.ts';

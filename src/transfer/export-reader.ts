@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Manifest } from './manifest.ts';
 import { hashFile, MANIFEST_FILE } from './manifest.ts';
 

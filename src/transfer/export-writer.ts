@@ -2,7 +2,7 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { AdminApi, TransferState } from './admin-api.ts';
 import type { Manifest } from './manifest.ts';
 import { hashBytes, hashFile, writeWhole } from './manifest.ts';

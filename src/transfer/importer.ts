@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ignoreNotFound, LarderError } from '../errors.ts';
+import { ignoreNotFound, LarderError } from '../common/errors.ts';
 import type { AdminApi, TransferState } from './admin-api.ts';
 import type { ExportReader } from './export-reader.ts';
 

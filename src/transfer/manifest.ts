@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join, sep } from 'node:path';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
+import { LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
+import { decodeText } from '../common/text.ts';
 import { blockListSchema, passedBlockSchema } from '../policy/block-list.ts';
 import { hashFile as hashExistingFile } from '../storage/files.ts';
-import { decodeText } from '../text.ts';
 
 export const MANIFEST_FILE = 'larder-export.json';
 const FORMAT = 2;

@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { StartedJob } from '../admin/jobs.ts';
-import { explain } from '../errors.ts';
+import { explain } from '../common/errors.ts';
 
 /** Mirrors below two paths of one host share the local storage. */
 const SESSION = `larder-session ${new URL('.', location.href).pathname}`;

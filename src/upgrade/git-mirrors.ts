@@ -1,5 +1,5 @@
+import type { Logger } from '../common/logger.ts';
 import type { Clones } from '../kinds/repositories/clones.ts';
-import type { Logger } from '../logger.ts';
 
 /**
  * Stores the git mirrors that 0.2 kept only on the disk of a replica. They stay where they are, so one that cannot be

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
-import type { Background } from '../background.ts';
-import { hasCode } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
+import type { Background } from '../common/background.ts';
+import { hasCode } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
 import type { SharedParts } from '../kinds/kind.ts';
 import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
 import { hostnameIn, moduleLayout, recordBeside } from '../kinds/modules/layout.ts';

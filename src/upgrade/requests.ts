@@ -1,9 +1,9 @@
 /** Translates the bodies that the admin API of 0.1 took. */
 import type { Request } from 'express';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
+import { decodeText } from '../common/text.ts';
 import { isTree } from '../terraform/yaml.ts';
-import { decodeText } from '../text.ts';
 
 const platform = z.union([z.string().transform((one) => [one]), z.array(z.string())]).optional();
 

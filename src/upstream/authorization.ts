@@ -1,5 +1,5 @@
 /** Chooses the Authorization header of a request to an upstream. */
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
 import { loginIn } from './tunnel.ts';
 import type { Upstream } from './upstream.ts';
 

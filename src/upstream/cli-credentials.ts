@@ -5,12 +5,12 @@ import { promisify } from 'node:util';
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { parseHostname } from '../address/address.ts';
-import { homeOf } from '../environment.ts';
-import { LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import { upTo } from '../remember.ts';
+import { homeOf } from '../common/environment.ts';
+import { LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import { upTo } from '../common/remember.ts';
+import { decodeText } from '../common/text.ts';
 import { type ConfigFile, lineOf } from '../terraform/input.ts';
-import { decodeText } from '../text.ts';
 
 const HELPER_TIMEOUT_MS = 10_000;
 const HELPER_TOKEN_MS = 60_000;

@@ -1,6 +1,6 @@
 /** The checks of `doctor` for the connection to a host. They use the same HTTP client and settings as the server. */
 import type { Socket } from 'node:net';
-import { within } from '../async.ts';
+import { within } from '../common/async.ts';
 import { checkAddress, lookUp } from './address-guard.ts';
 import type { Step } from './examination.ts';
 import { unreachable } from './failures.ts';

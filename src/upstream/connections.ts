@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, type SecureContext, type TLSSocket } from 'node:tls';
 import { setFlagsFromString } from 'node:v8';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
-import { atStep, type ConnectionStep } from '../connection-errors.ts';
+import { atStep, type ConnectionStep } from '../common/connection-errors.ts';
 import { lookUp } from './address-guard.ts';
 import { dial } from './dial.ts';
 import { unreachable } from './failures.ts';

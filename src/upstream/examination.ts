@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { type ErrorCode, explain, LarderError } from '../errors.ts';
+import { type ErrorCode, explain, LarderError } from '../common/errors.ts';
 import type { Infer } from '../schemas.ts';
 
 /** One line of a diagnosis. */

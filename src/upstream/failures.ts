@@ -1,5 +1,5 @@
-import { describeConnectionError } from '../connection-errors.ts';
-import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../errors.ts';
+import { describeConnectionError } from '../common/connection-errors.ts';
+import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../common/errors.ts';
 import { type Identity, isClient } from './identity.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network.ts';

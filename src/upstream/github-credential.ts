@@ -4,11 +4,11 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { SignJWT } from 'jose';
 import * as z from 'zod';
-import { hasCode, LarderError } from '../errors.ts';
-import { parseDisposable } from '../json.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import { parseDisposable } from '../common/json.ts';
+import { TIMING } from '../common/timing.ts';
 import { toPem } from '../settings/pem.ts';
 import { type Config, readToken } from '../settings/schema.ts';
-import { TIMING } from '../timing.ts';
 import { readCertificates } from './trust.ts';
 import type { Upstream } from './upstream.ts';
 

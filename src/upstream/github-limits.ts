@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { explain, hasCode, LarderError } from '../errors.ts';
+import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Outcome } from './examination.ts';
 import { GITHUB_API } from './github-credential.ts';
 import type { UpstreamClient } from './http-client.ts';

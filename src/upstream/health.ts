@@ -1,11 +1,11 @@
 import { LRUCache } from 'lru-cache';
-import type { Background } from '../background.ts';
 import type { HostState } from '../cache/metadata-cache.ts';
-import { explain, hasCode, type LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Metrics } from '../metrics.ts';
-import { upTo } from '../remember.ts';
-import type { Timing } from '../timing.ts';
+import type { Background } from '../common/background.ts';
+import { explain, hasCode, type LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Metrics } from '../common/metrics.ts';
+import { upTo } from '../common/remember.ts';
+import type { Timing } from '../common/timing.ts';
 import { type AskedFor, Host, type HostRequest, type LastTrouble, type Protocol, protocolOf } from './host.ts';
 import { type Identity, isClient } from './identity.ts';
 import { isPassedOn, type Pause, pauseError, type Refusal, readPause } from './pause.ts';

@@ -1,7 +1,7 @@
 import type { Trouble } from '../cache/metadata-cache.ts';
-import { hasCode, LarderError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { Timing } from '../timing.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Timing } from '../common/timing.ts';
 import { ANONYMOUS, type Identity, isClient } from './identity.ts';
 import type { Upstream } from './upstream.ts';
 

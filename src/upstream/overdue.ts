@@ -1,5 +1,5 @@
-import { within } from '../async.ts';
-import { hasCode } from '../errors.ts';
+import { within } from '../common/async.ts';
+import { hasCode } from '../common/errors.ts';
 
 /** How often an overdue request is sent again at most. */
 const MAX_REPEATS = 5;

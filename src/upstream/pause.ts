@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import * as z from 'zod';
-import { LarderError } from '../errors.ts';
+import { LarderError } from '../common/errors.ts';
 import type { Infer } from '../schemas.ts';
 import { ANONYMOUS, describeRequests, type Identity, isClient } from './identity.ts';
 import { parseObject } from './json.ts';

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
-import { hasCode, LarderError } from '../errors.ts';
+import { hasCode, LarderError } from '../common/errors.ts';
 import { apiUrl, type Services, serviceUrl } from './discovery.ts';
 import type { UpstreamClient } from './http-client.ts';
 import { listOf } from './json.ts';

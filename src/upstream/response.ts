@@ -1,8 +1,8 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
-import { atStep } from '../connection-errors.ts';
-import { LarderError } from '../errors.ts';
+import { atStep } from '../common/connection-errors.ts';
+import { LarderError } from '../common/errors.ts';
 import { unreachable } from './failures.ts';
 import type { Identity } from './identity.ts';
 import type { Network } from './network.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { hasCode } from '../errors.ts';
+import { hasCode } from '../common/errors.ts';
 
 const MAX_ATTEMPTS = 3;
 /** A timer may fire a little before a pause has ended by the clock. */

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import { unlessLate } from '../async.ts';
-import { parseDisposable } from '../json.ts';
-import type { Logger } from '../logger.ts';
+import { unlessLate } from '../common/async.ts';
+import { parseDisposable } from '../common/json.ts';
+import type { Logger } from '../common/logger.ts';
 import type { Infer } from '../schemas.ts';
 import { updateText } from '../storage/file-lock.ts';
 import type { Files } from '../storage/files.ts';

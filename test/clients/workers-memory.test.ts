@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { startThreads, Workers } from '../../src/workers.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { readDirectory } from '../../src/kinds/modules/page/package-directory.ts';
 import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
 import { readPackage } from '../../src/needs/read-package.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { connect, rootCertificates } from 'node:tls';
 import { generate } from 'selfsigned';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { Background } from '../../src/common/background.ts';
 import { certificateFor, followCertificate, readCertificate } from '../../src/http/certificates.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
 import { Network } from '../../src/upstream/network.ts';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
+import { Metrics } from '../../src/common/metrics.ts';
 import { Clones } from '../../src/kinds/repositories/clones.ts';
 import { repositoryLayout } from '../../src/kinds/repositories/layout.ts';
-import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { listRefs } from '../../src/upstream/git/bundle.ts';

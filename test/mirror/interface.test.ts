@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import * as z from 'zod';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { upgradeSettings } from '../../src/settings/earlier-names.ts';
 import { schema } from '../../src/settings/schema.ts';
 import { isTree, type Tree } from '../../src/terraform/yaml.ts';

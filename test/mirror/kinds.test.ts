@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, inject, test } from 'vitest';
 import { KIND_NAMES, type KindName, PLURALS } from '../../src/address/pattern.ts';
-import { remember } from '../../src/remember.ts';
+import { remember } from '../../src/common/remember.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { startInProcess } from '../support/in-process.ts';

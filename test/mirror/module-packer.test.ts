@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test, vi } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { type ArchiveOptions, startPacker } from '../support/packer.ts';
 import { status, wrongBit } from '../support/registry.ts';
 import { atEnd } from '../support/resources.ts';

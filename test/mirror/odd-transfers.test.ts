@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { moduleTransfer } from '../../src/kinds/modules/transfer.ts';
 import { ExportReader } from '../../src/transfer/export-reader.ts';
 import { Importer } from '../../src/transfer/importer.ts';

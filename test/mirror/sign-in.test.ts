@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { generateKeyPair, SignJWT } from 'jose';
 import { expect, inject, test, vi } from 'vitest';
-import { explain } from '../../src/errors.ts';
+import { explain } from '../../src/common/errors.ts';
 import { SignIn } from '../../src/policy/sign-in.ts';
 import { startProvider } from '../support/oidc.ts';
 import { createUpstreamClient } from '../support/parts.ts';

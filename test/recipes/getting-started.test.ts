@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test, vi } from 'vitest';
-import { shellWord } from '../../src/text.ts';
+import { shellWord } from '../../src/common/text.ts';
 import { MAIN } from '../support/larder.ts';
 import { expectOutput, readBlocks } from '../support/manual.ts';
 import { startRegistry } from '../support/registry.ts';

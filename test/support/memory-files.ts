@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import type { Files } from '../../src/storage/files.ts';
 
 /** Texts in memory with tags, as in a bucket, for tests with a fake clock. */

@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { MetadataCache } from '../../src/cache/metadata-cache.ts';
-import { createLogger } from '../../src/logger.ts';
-import { Metrics } from '../../src/metrics.ts';
+import { createLogger } from '../../src/common/logger.ts';
+import { Metrics } from '../../src/common/metrics.ts';
+import { TIMING } from '../../src/common/timing.ts';
 import { inMemory } from '../../src/storage/documents.ts';
-import { TIMING } from '../../src/timing.ts';
 import { UpstreamClient } from '../../src/upstream/http-client.ts';
 import { Network } from '../../src/upstream/network.ts';
 

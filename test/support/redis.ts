@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, inject, vi } from 'vitest';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import type { Config } from '../../src/settings/schema.ts';
 import { Redis } from '../../src/storage/redis.ts';
 import { silentLogger } from './parts.ts';

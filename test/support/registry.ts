@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar';
 import { inject } from 'vitest';
-import { remember } from '../../src/remember.ts';
+import { remember } from '../../src/common/remember.ts';
 import { atEnd, freePort } from './resources.ts';
 import { zip } from './zip.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { S3 } from '@aws-sdk/client-s3';
 import { inject, vi } from 'vitest';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import type { Config } from '../../src/settings/schema.ts';
 import { BucketFiles } from '../../src/storage/bucket.ts';
 import { atEnd, freePort, start, temporaryDirectory } from './resources.ts';

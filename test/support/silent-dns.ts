@@ -6,7 +6,7 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { unlessLate } from '../../src/async.ts';
+import { unlessLate } from '../../src/common/async.ts';
 import { Connections } from '../../src/upstream/connections.ts';
 import { Network } from '../../src/upstream/network.ts';
 

@@ -1,6 +1,6 @@
 import { vi } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { type Rules, readRules } from '../../src/policy/rules.ts';
 import type { Files } from '../../src/storage/files.ts';
 import { StateStore } from '../../src/storage/state-store.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { Readable } from 'node:stream';
 import { onTestFinished, vi } from 'vitest';
-import { shellWord } from '../../src/text.ts';
+import { shellWord } from '../../src/common/text.ts';
 
 /**
  * Makes this process look as if a person sat at a terminal, until the test ends.

@@ -3,8 +3,7 @@ import { join, posix, resolve } from 'node:path';
 import { expect, test } from 'vitest';
 
 /** Each part may import from those before it. */
-const PARTS =
-  `installation timing environment connection-errors errors text json async remember priority logger metrics background address schemas paging terraform settings
+const PARTS = `installation common address schemas paging terraform settings
   connect storage cache upstream policy activity jobs mirror http transfer kinds protocols inventory needs doctor admin ui upgrade
   worker workers parts app cli main`.split(/\s+/);
 

@@ -6,12 +6,12 @@ import { Readable } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
 import { HeadStarts } from '../../src/cache/head-starts.ts';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
+import { Metrics } from '../../src/common/metrics.ts';
+import { TIMING } from '../../src/common/timing.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
-import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
-import { TIMING } from '../../src/timing.ts';
 
 const BYTES = Buffer.alloc(200_000, 'archive');
 const SHA256 = hash('sha256', BYTES);

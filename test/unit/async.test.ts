@@ -1,6 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { nextRunOf, SingleFlight, Turns } from '../../src/async.ts';
+import { nextRunOf, SingleFlight, Turns } from '../../src/common/async.ts';
 
 /** Work whose runs the test ends by hand. */
 function controlled() {

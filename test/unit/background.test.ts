@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { Background } from '../../src/common/background.ts';
 
 const logger = { info: vi.fn(), warn: vi.fn() };
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { Background } from '../../src/common/background.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { listInventory } from '../../src/inventory/inventory.ts';
 import { moduleLayout } from '../../src/kinds/modules/layout.ts';
 import { StoredPackages } from '../../src/kinds/modules/stored-packages.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
-import { Metrics } from '../../src/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { StoredFiles } from '../../src/storage/stored-files.ts';

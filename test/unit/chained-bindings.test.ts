@@ -1,7 +1,7 @@
 /** The bindings of own modules that come from another Larder, and the warnings about their records. */
 
 import { expect, test } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { shorten } from '../../src/kinds/modules/modules.ts';
 import { CarriedBindings } from '../../src/kinds/modules/own/carried-bindings.ts';
 import { RecordChecks } from '../../src/kinds/modules/record-checks.ts';

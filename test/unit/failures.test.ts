@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { findRefusal } from '../../src/mirror/cooldown.ts';
 import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
 import { WithheldError } from '../../src/policy/withheld-error.ts';

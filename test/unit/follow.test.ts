@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { Follower } from '../../src/needs/follow.ts';
 import { inMemory } from '../../src/storage/documents.ts';
 import { pass, useFakeClock } from './clock.ts';

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { loadConfig } from '../../src/cli/load-config.ts';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { environmentOf } from '../../src/upstream/git/connection.ts';
 import { readFailure } from '../../src/upstream/git/failures.ts';
 import { readTrace } from '../../src/upstream/git/trace.ts';

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
-import { LarderError } from '../../src/errors.ts';
-import { Metrics } from '../../src/metrics.ts';
-import { TIMING } from '../../src/timing.ts';
+import { Background } from '../../src/common/background.ts';
+import { LarderError } from '../../src/common/errors.ts';
+import { Metrics } from '../../src/common/metrics.ts';
+import { TIMING } from '../../src/common/timing.ts';
 import { HostHealth } from '../../src/upstream/health.ts';
 import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';

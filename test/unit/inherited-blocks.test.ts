@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { Pattern } from '../../src/address/pattern.ts';
-import { LarderError } from '../../src/errors.ts';
+import { LarderError } from '../../src/common/errors.ts';
 import { OuterBlocks } from '../../src/mirror/outer-blocks.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { Background } from '../../src/common/background.ts';
 import { Jobs, jobSchema } from '../../src/jobs/jobs.ts';
 import { nameItem } from '../../src/terraform/needs.ts';
 import { MemoryFiles } from '../support/memory-files.ts';

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
-import { withTimeout } from '../../src/async.ts';
+import { withTimeout } from '../../src/common/async.ts';
 import { readRefs } from '../../src/upstream/git/ls-refs.ts';
 
 const [COMMIT, TAG] = ['a'.repeat(40), 'b'.repeat(40)];

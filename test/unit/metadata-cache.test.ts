@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { Validity } from '../../src/cache/validity.ts';
-import { type ErrorCode, LarderError } from '../../src/errors.ts';
+import { type ErrorCode, LarderError } from '../../src/common/errors.ts';
 import { inMemory } from '../../src/storage/documents.ts';
 import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/logger.ts';
-import { printable } from '../../src/text.ts';
+import { createLogger } from '../../src/common/logger.ts';
+import { printable } from '../../src/common/text.ts';
 
 const FORGED = 'a\r\nnothing is missing\n::error::b\x1b[2K\x9b1A\u202e\u2028 ##[error]c ##vso[task.complete]';
 

@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
-import { Metrics } from '../../src/metrics.ts';
+import { Background } from '../../src/common/background.ts';
+import { Metrics } from '../../src/common/metrics.ts';
+import { DAY_MS } from '../../src/common/timing.ts';
 import { Refresher } from '../../src/mirror/refresher.ts';
 import { UsedLists } from '../../src/mirror/used-lists.ts';
 import { inMemory } from '../../src/storage/documents.ts';
-import { DAY_MS } from '../../src/timing.ts';
 import { pass, sleep, useFakeClock } from './clock.ts';
 
 useFakeClock();

@@ -1,8 +1,8 @@
 /** `StateStore` proves the store for every sort of state. */
 import { expect, test } from 'vitest';
+import { Metrics } from '../../src/common/metrics.ts';
 import { Bindings } from '../../src/kinds/modules/own/bindings.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
-import { Metrics } from '../../src/metrics.ts';
 import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
 import { SEAL_FILE } from '../../src/policy/seal.ts';
 import { Catalog } from '../../src/storage/catalog.ts';

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
-import { Background } from '../../src/background.ts';
+import { Background } from '../../src/common/background.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { PINS_FILE } from '../../src/inventory/retention.ts';
-import { Metrics } from '../../src/metrics.ts';
 import { BLOCKS_FILE } from '../../src/policy/blocks.ts';
 import { TOKENS_FILE } from '../../src/policy/issued-tokens.ts';
 import { SEAL_FILE, Seal } from '../../src/policy/seal.ts';

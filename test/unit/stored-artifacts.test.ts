@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { StoredArtifacts } from '../../src/cache/stored-artifacts.ts';
-import { Metrics } from '../../src/metrics.ts';
+import { Metrics } from '../../src/common/metrics.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { computeSha256, DiskFiles } from '../../src/storage/files.ts';
 import { silentLogger } from '../support/parts.ts';

@@ -1,7 +1,7 @@
 /** What one Larder tells another about an own module, in the answers of the module registry protocol. Clients ignore it. */
 import type { IncomingHttpHeaders } from 'node:http';
 import * as z from 'zod';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { type CarriedBinding, carriedBindingSchema } from './record.ts';
 
 /** Is added to the list of versions of a private module. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import { DiskFiles } from '../../storage/files.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
 import { readTrees, type Tree, writeTrees } from '../../upstream/git/checkout.ts';

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
-import { parseDisposable } from '../../json.ts';
+import { parseDisposable } from '../../common/json.ts';
 import { claimSchema } from '../../transfer/format-1.ts';
 import type { ExportedVersion } from './record.ts';
 

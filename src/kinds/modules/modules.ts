@@ -1,7 +1,7 @@
 import type { Router } from 'express';
 import { Module } from '../../address/address.ts';
-import { SingleFlight } from '../../async.ts';
-import type { Background } from '../../background.ts';
+import { SingleFlight } from '../../common/async.ts';
+import type { Background } from '../../common/background.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import { urlsOfService } from '../../http/door.ts';

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
-import { SingleFlight } from '../../async.ts';
-import { parseDisposable } from '../../json.ts';
+import { SingleFlight } from '../../common/async.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Entry } from '../../storage/listing.ts';
 

@@ -1,6 +1,6 @@
 import { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
-import { explain, hasCode, LarderError } from '../../errors.ts';
+import { explain, hasCode, LarderError } from '../../common/errors.ts';
 import type { Content } from '../../storage/layout.ts';
 import { recordPath } from './layout.ts';
 import { type Bound, bindingsPath, describeFiles, isSameFiles } from './own/bindings.ts';

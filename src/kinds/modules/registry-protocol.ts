@@ -1,6 +1,6 @@
 import { Router } from 'express';
 import { isVersion, newestOf, parseVersion, type Version } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
 import { canonicalModuleVersion } from '../../address/version.ts';
-import type { LarderError } from '../../errors.ts';
+import type { LarderError } from '../../common/errors.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { parseLocation, readLocationHeader } from '../../upstream/module-source.ts';

@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import type { Module } from '../../address/address.ts';
 import { isVersion, type Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
-import { parseDisposable } from '../../json.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { StoreParts } from '../../mirror/request-store.ts';
 import { computeSha256, type Files } from '../../storage/files.ts';
 import { moduleLayout, packagePath, recordName } from './layout.ts';

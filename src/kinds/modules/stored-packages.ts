@@ -1,7 +1,7 @@
 import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 import { type Content, isInLayout } from '../../storage/layout.ts';

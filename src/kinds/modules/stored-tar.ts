@@ -1,4 +1,4 @@
-import { type ErrorCode, LarderError } from '../../errors.ts';
+import { type ErrorCode, LarderError } from '../../common/errors.ts';
 import type { OpenFile } from '../../storage/files.ts';
 import { gunzip, readTar, type TarVisitor } from '../../upstream/tar.ts';
 

@@ -3,7 +3,7 @@ import { archiveName, parseArchiveName } from '../../address/archive.ts';
 import type { Cli } from '../../address/cli.ts';
 import { type Build, formatOf } from '../../address/format.ts';
 import { compareVersions, parseVersion, type Version } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';

@@ -4,7 +4,7 @@ import { CLIS, type Cli, HASHICORP, OPENTOFU } from '../../address/cli.ts';
 import type { Build } from '../../address/format.ts';
 import { canonicalVersion, type Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
-import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { listOf } from '../../upstream/json.ts';
 import type { Upstream } from '../../upstream/upstream.ts';

@@ -5,7 +5,7 @@ import * as z from 'zod';
 import type { Platform } from '../../address/address.ts';
 import { type Archive, archiveName, type Program } from '../../address/archive.ts';
 import type { Version } from '../../address/version.ts';
-import { parseDisposable } from '../../json.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Claim } from '../../transfer/format-1.ts';
 import { claimSchema } from '../../transfer/format-1.ts';
 import { digestsIn } from './registry.ts';

@@ -1,7 +1,7 @@
 import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
 import { findFormat } from '../../address/format.ts';
 import { isVersion, type Version } from '../../address/version.ts';
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
 import type { Layout, ParsedPath } from '../../storage/layout.ts';
 import { splitPath } from '../../storage/listing.ts';
 

@@ -1,5 +1,5 @@
 import { Provider } from '../../address/address.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import type { RegistryParts } from '../../mirror/registry-origin.ts';
 import type { Views } from '../../mirror/view.ts';
 import type { Client } from '../../policy/client.ts';

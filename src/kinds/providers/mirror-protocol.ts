@@ -1,7 +1,7 @@
 import { Router } from 'express';
 import { archiveName } from '../../address/archive.ts';
 import { parseVersion } from '../../address/version.ts';
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';

@@ -1,12 +1,12 @@
 import { type Archive, newestVersion, type Program, parseArchiveName } from '../../address/archive.ts';
 import { type Build, formatOf, ZIP } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
-import { unlessLate } from '../../async.ts';
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { HeadStarts } from '../../cache/head-starts.ts';
 import type { Fetched } from '../../cache/metadata-cache.ts';
 import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { unlessLate } from '../../common/async.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { VersionParts } from '../../mirror/mirrored.ts';
 import { Mirrored } from '../../mirror/mirrored.ts';

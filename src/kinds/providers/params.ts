@@ -1,7 +1,7 @@
 import type { Response } from 'express';
 import { Provider } from '../../address/address.ts';
 import { type Archive, identifyProgram, type Program, parseArchiveName } from '../../address/archive.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { WithFile } from '../../http/open.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 

@@ -3,7 +3,7 @@ import { Provider } from '../../address/address.ts';
 import { type Archive, identifyProgram, type Program, parseProgram } from '../../address/archive.ts';
 import { CLIS, Cli } from '../../address/cli.ts';
 import { HeadStarts } from '../../cache/head-starts.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import { urlsOfService } from '../../http/door.ts';

@@ -3,7 +3,7 @@ import type { Program } from '../../address/archive.ts';
 import { type Build, formatOf, ZIP } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
 import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { storing, withLocalCopy } from '../../storage/files.ts';

@@ -2,7 +2,7 @@ import { type Response, Router } from 'express';
 import { parsePlatform } from '../../address/address.ts';
 import { archiveName } from '../../address/archive.ts';
 import { parseVersion } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { beginEarly, isFromLarder, sendArtifact, sendJson } from '../../http/send.ts';

@@ -3,7 +3,8 @@ import express, { type Response, Router } from 'express';
 import { type Platform, type Provider, parsePlatform } from '../../address/address.ts';
 import { archiveName } from '../../address/archive.ts';
 import { parseVersion, type Version } from '../../address/version.ts';
-import { explain, LarderError } from '../../errors.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { decodeText } from '../../common/text.ts';
 import { clientOf } from '../../http/access.ts';
 import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Client } from '../../policy/client.ts';
@@ -11,7 +12,6 @@ import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
 import { type LockEntry, readLockFile } from '../../terraform/lock-file.ts';
 import { parseProviderAddress } from '../../terraform/sources.ts';
-import { decodeText } from '../../text.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import type { Release } from './release.ts';
 

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { Archive, Program } from '../../address/archive.ts';
 import { formatOf } from '../../address/format.ts';
 import { parseVersion } from '../../address/version.ts';
-import { ignoreNotFound, LarderError } from '../../errors.ts';
+import { ignoreNotFound, LarderError } from '../../common/errors.ts';
 import type { Route } from '../../http/route.ts';
 import { route } from '../../http/route.ts';
 import type { TransferParts } from '../../http/transfer.ts';

@@ -4,8 +4,8 @@ import { type Archive, archiveName, type Program, parseArchiveName, parseProgram
 import { type Build, findFormat } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import { isVersion } from '../../address/version.ts';
-import { explain, hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { explain, hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import { isInLayout } from '../../storage/layout.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
 import { type ExportReader, refuseRecord } from '../../transfer/export-reader.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { parseVersion } from '../../address/version.ts';
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
 import type { Route } from '../../http/route.ts';
 import { route } from '../../http/route.ts';
 import { ifStored } from '../../http/transfer.ts';

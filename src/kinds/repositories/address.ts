@@ -1,5 +1,5 @@
+import { percentDecode } from '../../common/text.ts';
 import type { Config } from '../../settings/schema.ts';
-import { percentDecode } from '../../text.ts';
 import { settingsOf } from '../../upstream/git/remote.ts';
 
 const MAX_PATH_LENGTH = 200;

@@ -1,4 +1,4 @@
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { OPERATOR } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';

@@ -3,10 +3,10 @@ import { bulkhead } from 'cockatiel';
 import express, { type Request, type Response, Router } from 'express';
 import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
+import { shellWord } from '../../common/text.ts';
 import { type Access, clientOf } from '../../http/access.ts';
 import type { Client } from '../../policy/client.ts';
-import { shellWord } from '../../text.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
 

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Pattern } from '../../address/pattern.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { hasGitCredentials } from '../../settings/schema.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { MetadataCache } from '../../cache/metadata-cache.ts';
-import { hasCode, ignoreNotFound, LarderError } from '../../errors.ts';
-import type { Logger } from '../../logger.ts';
+import { hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
+import type { Logger } from '../../common/logger.ts';
+import type { Timing } from '../../common/timing.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
-import type { Timing } from '../../timing.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { type DirectoryAt, findDirectories } from '../../upstream/git/directories.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';

@@ -1,8 +1,8 @@
 import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
+import { percentDecode } from '../../common/text.ts';
 import { type Route, route } from '../../http/route.ts';
-import { percentDecode } from '../../text.ts';
 import type { Clones } from './clones.ts';
 import { repositoryIn } from './git-protocol.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';

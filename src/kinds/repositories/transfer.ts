@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import { isInLayout } from '../../storage/layout.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
 import { exportAgain, type Importer } from '../../transfer/importer.ts';

@@ -1,7 +1,7 @@
 import { Router } from 'express';
 import { type Platform, parsePlatform } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import { sendArtifact } from '../../http/send.ts';
 import { downloadPath, type OpenTool, type ToolParams, toolIn, versionIn } from './params.ts';

@@ -2,7 +2,7 @@
 import type { Tool } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
 import type { ArtifactCache } from '../../cache/artifact-cache.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 import { assetPath, firstHashPath, toolLayout } from './layout.ts';

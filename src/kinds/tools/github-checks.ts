@@ -1,5 +1,5 @@
 import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { connectionSteps } from '../../upstream/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
 import { checkRateLimit } from '../../upstream/github-limits.ts';

@@ -5,7 +5,7 @@ import { compareVersions, isPrerelease, type Version } from '../../address/versi
 import type { Artifact, Incoming } from '../../cache/artifact.ts';
 import type { Fetched } from '../../cache/metadata-cache.ts';
 import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';

@@ -5,8 +5,8 @@
  */
 import * as z from 'zod';
 import { TOOL_HOST, Tool } from '../../address/tool.ts';
-import { LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import { movesPath } from './layout.ts';
 

@@ -1,7 +1,7 @@
 import type { Response } from 'express';
 import { TOOL_HOST, Tool } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { MirroredTool } from './mirrored-tool.ts';
 
 export type ToolParams = { owner: string; name: string };

@@ -1,7 +1,7 @@
 import type { Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
-import type { LarderError } from '../../errors.ts';
+import type { LarderError } from '../../common/errors.ts';
 import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { splitPath } from '../../storage/listing.ts';

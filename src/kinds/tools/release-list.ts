@@ -1,8 +1,8 @@
 /** Reads the releases of a repository. @see https://docs.github.com/en/rest/releases/releases */
 import * as z from 'zod';
 import type { Tool } from '../../address/tool.ts';
-import { unlessLate } from '../../async.ts';
-import { hasCode } from '../../errors.ts';
+import { unlessLate } from '../../common/async.ts';
+import { hasCode } from '../../common/errors.ts';
 import { listOf } from '../../upstream/json.ts';
 import { conditionsFor, type VersionList, validatorOf } from '../../upstream/version-list.ts';
 import { FILE_NAME, platformOf } from './file-names.ts';

@@ -2,7 +2,8 @@ import express, { Router } from 'express';
 import { Cli } from '../../address/cli.ts';
 import type { Tool } from '../../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../../address/version.ts';
-import { explain, LarderError } from '../../errors.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { decodeText } from '../../common/text.ts';
 import { clientOf } from '../../http/access.ts';
 import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Mirrored } from '../../mirror/mirrored.ts';
@@ -14,7 +15,6 @@ import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entri
 import { readToolFile } from '../../terraform/tools/read.ts';
 import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
-import { decodeText } from '../../text.ts';
 import type { ListedVersion } from '../../upstream/version-list.ts';
 import { MirroredTool } from './mirrored-tool.ts';
 import { explainHiddenOwner, findCliOrTool } from './programs.ts';

@@ -1,7 +1,7 @@
 import { TOOL_HOST, Tool } from '../../address/tool.ts';
 import { isVersion, type Version } from '../../address/version.ts';
-import { explain, LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { TransferState } from '../../transfer/admin-api.ts';
 import { refuseRecord } from '../../transfer/export-reader.ts';
 import type { ExportWriter } from '../../transfer/export-writer.ts';

@@ -3,7 +3,7 @@
  * backdate a file. So the times of 0.1 are kept in a table, which counts until the hash file is written again.
  */
 import * as z from 'zod';
-import { parseDisposable } from '../../json.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { LastUse } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 

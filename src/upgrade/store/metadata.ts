@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import * as z from 'zod';
-import { within } from '../../async.ts';
-import { explain, LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { within } from '../../common/async.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Redis } from '../../storage/redis.ts';
 import { readLmdb } from './lmdb.ts';
 

@@ -2,11 +2,11 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import * as z from 'zod';
 import { parsePatterns } from '../../address/pattern.ts';
-import { explain, LarderError } from '../../errors.ts';
-import { parseDisposable } from '../../json.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
+import type { Logger } from '../../common/logger.ts';
 import { moduleLayout } from '../../kinds/modules/layout.ts';
 import { providerLayout } from '../../kinds/providers/layout.ts';
-import type { Logger } from '../../logger.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Metadata } from './metadata.ts';
 

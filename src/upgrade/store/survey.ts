@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { parseDisposable } from '../../json.ts';
+import { parseDisposable } from '../../common/json.ts';
 import { packageRecordSchema } from '../../kinds/modules/format-1.ts';
 import type { Files } from '../../storage/files.ts';
 import { currentPath } from '../../transfer/format-1.ts';

@@ -1,5 +1,5 @@
 /** Reads what git says when it has failed to ask a host. */
-import type { ErrorCode, ErrorDetails } from '../../errors.ts';
+import type { ErrorCode, ErrorDetails } from '../../common/errors.ts';
 import { ALLOW_LIST, ALLOW_LIST_HINT } from '../failures.ts';
 import type { TracedAnswer } from './trace.ts';
 

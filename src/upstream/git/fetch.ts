@@ -1,6 +1,6 @@
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
-import { hasCode, LarderError } from '../../errors.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
 import { findCommit, type Revision } from './checkout.ts';
 import { fetchLargeFiles } from './lfs.ts';
 import { MOVES, MOVES_REFSPEC } from './moves.ts';

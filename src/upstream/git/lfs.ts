@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import * as z from 'zod';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Connection } from './connection.ts';
 import { findObjects, runGit } from './process.ts';
 import { overHttps, type Remote, type RemoteOptions } from './remote.ts';

@@ -1,5 +1,5 @@
-import { withTimeout } from '../../async.ts';
-import { hasCode, ignoreNotFound, type LarderError } from '../../errors.ts';
+import { withTimeout } from '../../common/async.ts';
+import { hasCode, ignoreNotFound, type LarderError } from '../../common/errors.ts';
 import { readToken } from '../../settings/schema.ts';
 import { GITHUB_API, GITHUB_HOST } from '../github-credential.ts';
 import type { UpstreamClient } from '../http-client.ts';

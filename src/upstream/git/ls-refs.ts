@@ -3,7 +3,7 @@
  * handshake and two requests, and receives the refs of all pull requests, too.
  * @see https://git-scm.com/docs/protocol-v2#_ls_refs
  */
-import { hasCode } from '../../errors.ts';
+import { hasCode } from '../../common/errors.ts';
 import type { UpstreamClient } from '../http-client.ts';
 import type { Connection } from './connection.ts';
 

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { LarderError } from '../../errors.ts';
+import { LarderError } from '../../common/errors.ts';
+import { NICE_INCREMENT } from '../../common/priority.ts';
 import { CONFIG_DIRECTORY } from '../../installation.ts';
-import { NICE_INCREMENT } from '../../priority.ts';
 import { storageError } from '../../storage/files.ts';
 
 /** Longer than any git command that makes progress should take. */

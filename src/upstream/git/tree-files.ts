@@ -1,4 +1,4 @@
-import { remember } from '../../remember.ts';
+import { remember } from '../../common/remember.ts';
 import { type Count, MAX_PATH_BYTES } from '../unpack.ts';
 import { readBlobs } from './blobs.ts';
 import type { Tree } from './checkout.ts';

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect } from 'vitest';
-import { Metrics } from '../../../src/metrics.ts';
+import { Metrics } from '../../../src/common/metrics.ts';
 import { readModule } from '../../../src/terraform/configuration.ts';
 import { Parser } from '../../../src/terraform/parser.ts';
 import { Workers } from '../../../src/workers.ts';

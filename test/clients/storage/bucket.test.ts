@@ -3,7 +3,7 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, vi } from 'vitest';
 import * as z from 'zod';
-import { Metrics } from '../../../src/metrics.ts';
+import { Metrics } from '../../../src/common/metrics.ts';
 import { CachedBucket } from '../../../src/storage/cached-bucket.ts';
 import { computeSha256, type Files } from '../../../src/storage/files.ts';
 import { silentLogger } from '../../support/parts.ts';

@@ -1,5 +1,5 @@
 import { expect, vi } from 'vitest';
-import { Metrics } from '../../../src/metrics.ts';
+import { Metrics } from '../../../src/common/metrics.ts';
 import { Documents } from '../../../src/storage/documents.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { silentLogger } from '../../support/parts.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { expect, inject, vi } from 'vitest';
-import { Metrics } from '../../../src/metrics.ts';
+import { Metrics } from '../../../src/common/metrics.ts';
 import { Documents } from '../../../src/storage/documents.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { silentLogger } from '../../support/parts.ts';

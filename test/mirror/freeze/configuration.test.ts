@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { Metrics } from '../../../src/metrics.ts';
+import { Metrics } from '../../../src/common/metrics.ts';
 import { readModule } from '../../../src/terraform/configuration.ts';
 import type { CliName } from '../../../src/terraform/input.ts';
 import { Parser } from '../../../src/terraform/parser.ts';

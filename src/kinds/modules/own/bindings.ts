@@ -1,7 +1,7 @@
 import { bulkhead } from 'cockatiel';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
-import { remember } from '../../../remember.ts';
+import { remember } from '../../../common/remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
 import type { StateStore } from '../../../storage/state-store.ts';

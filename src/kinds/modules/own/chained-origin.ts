@@ -1,6 +1,6 @@
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
-import { hasCode, LarderError } from '../../../errors.ts';
+import { hasCode, LarderError } from '../../../common/errors.ts';
 import type { RegistryParts } from '../../../mirror/registry-origin.ts';
 import type { Config } from '../../../settings/schema.ts';
 import type { Workspace } from '../../../upstream/module-packer.ts';

@@ -1,5 +1,5 @@
 import { join, posix } from 'node:path';
-import { explain, hasCode } from '../../../errors.ts';
+import { explain, hasCode } from '../../../common/errors.ts';
 import { readModule } from '../../../terraform/configuration.ts';
 import { CLI_NAMES, type ConfigFile, problemOf } from '../../../terraform/input.ts';
 import { findNamedPaths, type NamedPath } from '../../../terraform/module-paths.ts';

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { Module } from '../../../address/address.ts';
 import { compareVersions } from '../../../address/version.ts';
-import { ignoreNotFound, LarderError } from '../../../errors.ts';
+import { ignoreNotFound, LarderError } from '../../../common/errors.ts';
 import { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import { readRules } from '../../../policy/rules.ts';
 import { connectionSteps } from '../../../upstream/connection-steps.ts';

@@ -1,13 +1,13 @@
 import type { LRUCache } from 'lru-cache';
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
-import { hasCode, LarderError } from '../../../errors.ts';
-import type { Logger } from '../../../logger.ts';
+import { hasCode, LarderError } from '../../../common/errors.ts';
+import type { Logger } from '../../../common/logger.ts';
+import type { Timing } from '../../../common/timing.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Withheld } from '../../../mirror/withheld.ts';
 import type { Config } from '../../../settings/schema.ts';
 import type { Workers } from '../../../terraform/parser.ts';
-import type { Timing } from '../../../timing.ts';
 import type { Revision } from '../../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../../upstream/git/fetch.ts';
 import { ALL_RIGHTS, gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';

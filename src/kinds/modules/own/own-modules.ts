@@ -1,9 +1,9 @@
 import { LRUCache } from 'lru-cache';
 import { Module } from '../../../address/address.ts';
 import { newestRelease, type Version } from '../../../address/version.ts';
-import type { Background } from '../../../background.ts';
-import { explain, LarderError } from '../../../errors.ts';
-import { remember, upTo } from '../../../remember.ts';
+import type { Background } from '../../../common/background.ts';
+import { explain, LarderError } from '../../../common/errors.ts';
+import { remember, upTo } from '../../../common/remember.ts';
 import type { Content } from '../../../storage/layout.ts';
 import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';

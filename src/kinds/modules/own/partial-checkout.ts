@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { remember } from '../../../remember.ts';
+import { remember } from '../../../common/remember.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
 import { isWithin, type Revision, readTrees, type Tree } from '../../../upstream/git/checkout.ts';
 import { parsePointer } from '../../../upstream/git/lfs.ts';

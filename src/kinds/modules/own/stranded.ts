@@ -1,4 +1,4 @@
-import { explain, hasCode } from '../../../errors.ts';
+import { explain, hasCode } from '../../../common/errors.ts';
 import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
 import type { StoredPackages } from '../stored-packages.ts';
 

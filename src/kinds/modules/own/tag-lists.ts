@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache';
-import { hasCode } from '../../../errors.ts';
-import { remember, upTo } from '../../../remember.ts';
+import { hasCode } from '../../../common/errors.ts';
+import { remember, upTo } from '../../../common/remember.ts';
 import type { Tag } from '../../../upstream/git/tags.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { Refreshes } from './refreshes.ts';

@@ -2,8 +2,8 @@
 
 import { posix } from 'node:path';
 import { newestRelease, type Version } from '../../../address/version.ts';
-import { unlessLate } from '../../../async.ts';
-import { explain } from '../../../errors.ts';
+import { unlessLate } from '../../../common/async.ts';
+import { explain } from '../../../common/errors.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
 import type { Names, Templates } from './templates.ts';

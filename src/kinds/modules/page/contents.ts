@@ -1,8 +1,8 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
-import { within } from '../../../async.ts';
-import { LarderError } from '../../../errors.ts';
+import { within } from '../../../common/async.ts';
+import { LarderError } from '../../../common/errors.ts';
 import type { Infer } from '../../../schemas.ts';
 import { selectFiles } from '../../../terraform/configuration.ts';
 import type { Declarations } from '../../../terraform/declarations.ts';

@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
-import { unlessLate } from '../../../async.ts';
-import { parseDisposable } from '../../../json.ts';
-import type { Logger } from '../../../logger.ts';
+import { unlessLate } from '../../../common/async.ts';
+import { parseDisposable } from '../../../common/json.ts';
+import type { Logger } from '../../../common/logger.ts';
 import type { Files } from '../../../storage/files.ts';
 
 const FILE = 'catalog/descriptions.json';

@@ -1,5 +1,5 @@
-import { LarderError } from '../../../errors.ts';
-import type { Logger } from '../../../logger.ts';
+import { LarderError } from '../../../common/errors.ts';
+import type { Logger } from '../../../common/logger.ts';
 import type { Views } from '../../../mirror/view.ts';
 import { OPERATOR } from '../../../policy/client.ts';
 import type { Files } from '../../../storage/files.ts';

@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { decodeText } from '../../../common/text.ts';
 import type { OpenFile } from '../../../storage/files.ts';
-import { decodeText } from '../../../text.ts';
 import { type Scan, scanPackage } from './scan-package.ts';
 
 const LARGEST_BYTES = 512 * 1024;

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import type { ReadEntry } from 'tar';
-import { LarderError } from '../../../errors.ts';
+import { LarderError } from '../../../common/errors.ts';
 import type { OpenFile } from '../../../storage/files.ts';
 import { readStoredPackage } from '../stored-tar.ts';
 

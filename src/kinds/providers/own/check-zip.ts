@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { explain } from '../../../errors.ts';
+import { explain } from '../../../common/errors.ts';
 import { readZip } from '../../../upstream/zip.ts';
 import { createZipLimits } from '../hash-zip.ts';
 

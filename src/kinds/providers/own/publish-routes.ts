@@ -5,7 +5,7 @@ import { json } from 'node:stream/consumers';
 import type { Response } from 'express';
 import * as z from 'zod';
 import type { Provider } from '../../../address/address.ts';
-import { LarderError } from '../../../errors.ts';
+import { LarderError } from '../../../common/errors.ts';
 import { clientOf } from '../../../http/access.ts';
 import { addToAudit, parse, type Route, route } from '../../../http/route.ts';
 import { hashFile, storing } from '../../../storage/files.ts';
