@@ -5,13 +5,13 @@ import { LarderError } from '../common/errors.ts';
 import { printable } from '../common/text.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
-import { type Credential, type Server, type ServerOptions, withServer } from './admin-client.ts';
-import { type About, SHARED_OPTIONS, Subcommand } from './help.ts';
-import { findLocalServer } from './local-server.ts';
-import { findLogin } from './logins.ts';
-import { print, printError, showProgress } from './print.ts';
-import { checkQuotes } from './quotes.ts';
-import { announceTarget, describeTarget, hasStore, type Target } from './target.ts';
+import { checkQuotes } from './arguments/quotes.ts';
+import { type Credential, type Server, type ServerOptions, withServer } from './client/admin-client.ts';
+import { findLocalServer } from './client/local-server.ts';
+import { findLogin } from './client/logins.ts';
+import { announceTarget, describeTarget, hasStore, type Target } from './client/target.ts';
+import { type About, SHARED_OPTIONS, Subcommand } from './output/help.ts';
+import { print, printError, showProgress } from './output/print.ts';
 
 /** These commands may take long or ask a question, so they name their target first. Others name it with their result. */
 const SLOW_COMMANDS = ['warm', 'jobs', 'gaps', 'verify', 'purge', 'export', 'import', 'lock', 'doctor'];

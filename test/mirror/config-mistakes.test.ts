@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { runCommand } from '../support/in-process.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 

@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { expect, inject, test } from 'vitest';
-import { Server as Mirror } from '../../src/cli/admin-client.ts';
+import { Server as Mirror } from '../../src/cli/client/admin-client.ts';
 import { describeConnectionError } from '../../src/common/connection-errors.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';

@@ -3,7 +3,7 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Subcommand } from '../../src/cli/help.ts';
+import { Subcommand } from '../../src/cli/output/help.ts';
 import { writeFiles } from '../support/freeze.ts';
 import { program, runCommand, startInProcess } from '../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { describe, expect, inject, test } from 'vitest';
-import { describeProgress } from '../../src/cli/job-progress.ts';
+import { describeProgress } from '../../src/cli/output/job-progress.ts';
 import { needsIn, writeFiles } from '../support/freeze.ts';
 import { runCommand, startInProcess } from '../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';

@@ -4,7 +4,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { createMessage, generateKey, sign } from 'openpgp';
 import { describe, expect, inject, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { readPublication } from '../../src/kinds/providers/own/read-publication.ts';
 import { startInProcess } from '../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../support/larder.ts';

@@ -1,7 +1,7 @@
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { createKinds } from '../../src/kinds/index.ts';
 import { Tickets } from '../../src/policy/tickets.ts';
 import { listProtocols } from '../../src/protocols/protocols.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Pattern, parsePatterns } from '../../src/address/pattern.ts';
 import { isPossible } from '../../src/address/version.ts';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';
 import { temporaryDirectory } from '../support/resources.ts';

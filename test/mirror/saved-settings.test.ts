@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import selfsigned from 'selfsigned';
 import { expect, inject, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { readCertificate } from '../../src/http/certificates.ts';
 import { readToken } from '../../src/settings/schema.ts';
 import { runCommand } from '../support/in-process.ts';

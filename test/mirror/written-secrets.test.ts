@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { toPem } from '../../src/settings/pem.ts';
 import { runCommand, startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';

@@ -2,7 +2,7 @@
 
 import type { Command, Option } from 'commander';
 import { sharedOptions } from '../../src/cli/command.ts';
-import { PATTERNS, SHARED_OPTIONS, Subcommand } from '../../src/cli/help.ts';
+import { PATTERNS, SHARED_OPTIONS, Subcommand } from '../../src/cli/output/help.ts';
 
 export function writeCommandsPage(program: Command): string {
   const help = program.createHelp();

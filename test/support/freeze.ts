@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { create } from 'tar';
 import { inject } from 'vitest';
-import { type NeedOptions, readNeeds } from '../../src/cli/needs.ts';
+import { type NeedOptions, readNeeds } from '../../src/cli/arguments/needs.ts';
 import type { Job } from '../../src/jobs/jobs.ts';
 import type { Gaps } from '../../src/needs/gaps.ts';
 import { DEFAULT_HOSTS } from '../../src/terraform/sources.ts';

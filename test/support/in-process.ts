@@ -9,7 +9,7 @@ import { Writable } from 'node:stream';
 import { vi } from 'vitest';
 import type { App } from '../../src/app.ts';
 import { createProgram, runProgram } from '../../src/cli/program.ts';
-import { prepareServer } from '../../src/cli/run-server.ts';
+import { prepareServer } from '../../src/cli/server/run-server.ts';
 import { Turns } from '../../src/common/async.ts';
 import type { CreateThreads, Environment } from '../../src/common/environment.ts';
 import { remember } from '../../src/common/remember.ts';

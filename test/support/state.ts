@@ -1,5 +1,5 @@
 import { vi } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { type Rules, readRules } from '../../src/policy/rules.ts';
 import type { Files } from '../../src/storage/files.ts';

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { readRules } from '../../src/policy/rules.ts';
 import { MemoryFiles } from '../support/memory-files.ts';

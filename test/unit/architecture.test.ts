@@ -58,8 +58,13 @@ test('only parts/ needs upgrade/', () => {
   );
 });
 
-test('only cli/print.ts writes to a terminal, so that all text of strangers is escaped', () => {
-  const own = ['cli/print.ts', 'cli/lock.ts', 'cli/run-server.ts', 'cli/earlier-flags.ts']; // a lock file; fixed texts
+test('only cli/output/print.ts writes to a terminal, so that all text of strangers is escaped', () => {
+  const own = [
+    'cli/output/print.ts',
+    'cli/commands/lock.ts',
+    'cli/server/run-server.ts',
+    'cli/arguments/earlier-flags.ts',
+  ]; // a lock file; fixed texts
   const writes = (name: string) => name.endsWith('.ts') && /\bconsole[.[]|\bprocess\.std\w+\.write/.test(read(name));
   expect(files.filter((name) => !own.includes(name) && writes(name))).toEqual([]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fitToServer, parseItemName } from '../../src/cli/earlier-server.ts';
+import { fitToServer, parseItemName } from '../../src/cli/client/earlier-server.ts';
 
 const files = ['main.tf', '.terraform-version', '.tool-versions', '.tflint.hcl'].map((path) => ({ path, text: '' }));
 const serverOf = (version) => ({ json: async () => ({ info: { version } }) });

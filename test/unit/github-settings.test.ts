@@ -2,7 +2,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { LarderError } from '../../src/common/errors.ts';
 import { environmentOf } from '../../src/upstream/git/connection.ts';
 import { readFailure } from '../../src/upstream/git/failures.ts';

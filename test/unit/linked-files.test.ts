@@ -1,7 +1,7 @@
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findFiles } from '../../src/cli/find-files.ts';
+import { findFiles } from '../../src/cli/arguments/find-files.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
 /** Returns what the commands read in a directory with one link, whose target is outside it. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from '../../src/cli/logins.ts';
+import { canonicalServer, findLogin, loginsFile, removeLogin, saveLogin } from '../../src/cli/client/logins.ts';
 
 const ONE = { server: 'https://one.example.test/mirror', token: 'of-one' };
 const TWO = { server: 'https://two.example.test', token: 'of-two' };

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { grantFor } from '../../src/policy/claims.ts';
 import { readWarmList } from '../../src/terraform/warm-list.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';

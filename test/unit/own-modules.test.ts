@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Module } from '../../src/address/address.ts';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { LarderError } from '../../src/common/errors.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { Bindings, bind, describeConflicts } from '../../src/kinds/modules/own/bindings.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { Module } from '../../src/address/address.ts';
 import { Pattern } from '../../src/address/pattern.ts';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
 import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/inherited-blocks.ts';

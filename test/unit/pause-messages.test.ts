@@ -1,6 +1,6 @@
 /** What `doctor` and `warm` print during a pause and after it. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { JobProgress } from '../../src/cli/job-progress.ts';
+import { JobProgress } from '../../src/cli/output/job-progress.ts';
 import type { Job } from '../../src/jobs/jobs.ts';
 import { examine } from '../../src/upstream/examination.ts';
 import { ANONYMOUS } from '../../src/upstream/identity.ts';

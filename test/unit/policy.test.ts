@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { ALLOWANCES_FILE, Allowances } from '../../src/policy/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
 import { createClient, OPERATOR } from '../../src/policy/client.ts';

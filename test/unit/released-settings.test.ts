@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 
 const FILE_SETTING = /\b(ca|cert|key|file|\w+File|sshKey|knownHosts|cliConfig): (?!null)([\w./-]+)/g;

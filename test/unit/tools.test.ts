@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { hostnameHint, Pattern, parsePatterns } from '../../src/address/pattern.ts';
 import { Tool, ToolList } from '../../src/address/tool.ts';
-import { loadConfig } from '../../src/cli/load-config.ts';
+import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { Checksums, selectDocuments } from '../../src/kinds/tools/checksums.ts';
 import { isChecksumFile, platformOf, selectPrograms } from '../../src/kinds/tools/file-names.ts';
 import { toolLayout } from '../../src/kinds/tools/layout.ts';

@@ -1,0 +1,17 @@
+import { shellWord } from '../../common/text.ts';
+import type { Proposal } from '../../policy/other-registries.ts';
+import type { Server } from '../client/admin-client.ts';
+
+/** Asks which patterns leave other registries out. A server of 0.3 knows of none. */
+export async function readProposals(server: Server, path: string, patterns: readonly string[]): Promise<Proposal[]> {
+  const query = new URLSearchParams(patterns.map((pattern): [string, string] => ['pattern', pattern]));
+  return (await server.json<{ proposals?: Proposal[] }>(`${path}?${query}`)).proposals ?? [];
+}
+
+/** Returns a note for each proposal. */
+export function describeProposals(proposals: readonly Proposal[]): string[] {
+  return proposals.map(({ pattern, otherRegistries, proposed }) => {
+    const others = new Intl.ListFormat('en').format(otherRegistries);
+    return `${pattern} does not cover the same release at ${others}; for all registries, name ${shellWord(proposed)}`;
+  });
+}

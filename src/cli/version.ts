@@ -1,9 +1,0 @@
-import type { Command } from 'commander';
-import type { Program } from './command.ts';
-import { Subcommand } from './help.ts';
-import { print } from './print.ts';
-
-export const versionCommand = new Subcommand('version', {
-  summary: 'Print the version of this program.',
-  examples: ['larder version'],
-}).action((_options, command: Command) => print([(command.parent as Program).environment.version]));
