@@ -4,22 +4,22 @@ import type { User } from '../admin/browse.ts';
 import './application.css';
 import type { Connection } from '../connect/snippets.ts';
 import { readSession, useData } from './api.ts';
-import { Blocks } from './blocks.tsx';
-import { Browse } from './browse.tsx';
-import { Loading } from './components.tsx';
-import { Connect } from './connect.tsx';
-import { Cooldown } from './cooldown.tsx';
-import { Failures } from './failures.tsx';
-import { Gaps } from './gaps.tsx';
-import { Jobs } from './jobs.tsx';
+import { Loading } from './components/components.tsx';
+import { SearchBar } from './components/search-bar.tsx';
 import { finishLogin, signIn, signOut } from './login.ts';
-import { Manual } from './manual.tsx';
-import { Overview } from './overview.tsx';
 import type { PageProps } from './page.ts';
-import { Seal } from './seal.tsx';
-import { SearchBar } from './search-bar.tsx';
-import { SignIn } from './sign-in.tsx';
-import { Tokens } from './tokens.tsx';
+import { Blocks } from './pages/blocks.tsx';
+import { Browse } from './pages/browse.tsx';
+import { Connect } from './pages/connect/connect.tsx';
+import { Cooldown } from './pages/cooldown.tsx';
+import { Failures } from './pages/failures.tsx';
+import { Gaps } from './pages/gaps.tsx';
+import { Jobs } from './pages/jobs.tsx';
+import { Manual } from './pages/manual/manual.tsx';
+import { Overview } from './pages/overview/overview.tsx';
+import { Seal } from './pages/seal.tsx';
+import { SignIn } from './pages/sign-in.tsx';
+import { Tokens } from './pages/tokens.tsx';
 
 interface Page {
   /** In lower case it is the page's path. */

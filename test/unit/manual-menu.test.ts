@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { followLink, readMenu } from '../../src/ui/manual-menu.ts';
+import { followLink, readMenu } from '../../src/ui/pages/manual/manual-menu.ts';
 import { ROOT } from '../support/manual.ts';
 
 test('each table of the section is a group, and a page appears once', () => {
