@@ -4,7 +4,7 @@ import { type Dependencies, diagnose } from '../doctor/doctor.ts';
 import type { Arrival } from '../doctor/public-url.ts';
 import { type Route, route } from '../http/route.ts';
 import type { Infer } from '../schemas.ts';
-import { checkSchema } from '../upstream/examination.ts';
+import { checkSchema } from '../upstream/doctor/examination.ts';
 
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
 

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
 import type { Infer } from '../schemas.ts';
-import type { HostHealth } from '../upstream/health.ts';
+import type { HostHealth } from '../upstream/health/health.ts';
 
 const resumedSchema = z.object({ ended: z.array(z.object({ host: z.string(), message: z.string() })) });
 export type Resumed = Infer<typeof resumedSchema>;

@@ -1,7 +1,7 @@
 import { access, constants, open, stat, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { LarderError } from '../common/errors.ts';
-import type { Outcome } from '../upstream/examination.ts';
+import type { Outcome } from '../upstream/doctor/examination.ts';
 
 const HINTS: Record<string, string> = {
   ENOENT: 'create its directory',

@@ -14,11 +14,11 @@ import { LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
-import type { Connections } from '../upstream/connections.ts';
-import type { Examination, Outcome } from '../upstream/examination.ts';
+import type { Examination, Outcome } from '../upstream/doctor/examination.ts';
 import { quote, unreachable } from '../upstream/failures.ts';
-import type { Network } from '../upstream/network.ts';
-import { hostOf } from '../upstream/proxy.ts';
+import type { Connections } from '../upstream/network/connections.ts';
+import type { Network } from '../upstream/network/network.ts';
+import { hostOf } from '../upstream/network/proxy.ts';
 
 const REQUEST_MS = 10_000;
 const MAX_ANSWER_CHARACTERS = 64 * 1024;

@@ -1,10 +1,10 @@
 import { Module, type Provider } from '../address/address.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
-import { connectionSteps } from '../upstream/connection-steps.ts';
-import type { Services } from '../upstream/discovery.ts';
-import { discover, discoveryUrl, serviceUrl } from '../upstream/discovery.ts';
-import type { Examination, Outcome, Step } from '../upstream/examination.ts';
+import { connectionSteps } from '../upstream/doctor/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../upstream/doctor/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
+import type { Services } from '../upstream/registry/discovery.ts';
+import { discover, discoveryUrl, serviceUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /** Checks a registry. @param addresses private providers and modules, which show whether it accepts the credentials */

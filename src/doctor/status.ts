@@ -14,7 +14,7 @@ import type { Blocks } from '../policy/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
 import { describeRedis } from '../settings/summary.ts';
-import type { AskedFor, LastTrouble } from '../upstream/host.ts';
+import type { AskedFor, LastTrouble } from '../upstream/health/host.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 

@@ -10,7 +10,7 @@ import type { Connection } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
-import type { Services } from '../upstream/discovery.ts';
+import type { Services } from '../upstream/registry/discovery.ts';
 import type { Access } from './access.ts';
 import { setup } from './setup.ts';
 

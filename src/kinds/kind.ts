@@ -20,10 +20,10 @@ import type { Redis } from '../storage/redis.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
 import type { Workers } from '../terraform/parser.ts';
-import type { Examination } from '../upstream/examination.ts';
+import type { Packer } from '../upstream/archives/module-packer.ts';
+import type { Examination } from '../upstream/doctor/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
-import type { Packer } from '../upstream/module-packer.ts';
-import type { SecretPaths } from '../upstream/secret-paths.ts';
+import type { SecretPaths } from '../upstream/network/secret-paths.ts';
 import type { ModuleDetails } from './modules/details.ts';
 
 /** What the server offers to every kind. A kind passes on only what each of its classes names. */

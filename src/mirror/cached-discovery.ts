@@ -1,6 +1,6 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
-import { discover, discoveryKey, discoveryUrl, type ServiceId, type Services } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
+import { discover, discoveryKey, discoveryUrl, type ServiceId, type Services } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 interface DiscoveryCaches {

@@ -2,10 +2,10 @@ import { Provider } from '../address/address.ts';
 import { Pattern } from '../address/pattern.ts';
 import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Config } from '../settings/schema.ts';
-import { discover } from '../upstream/discovery.ts';
-import type { Examination, Outcome } from '../upstream/examination.ts';
+import type { Examination, Outcome } from '../upstream/doctor/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
-import { datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';
+import { discover } from '../upstream/registry/discovery.ts';
+import { datesHint, fetchDates, hasDates } from '../upstream/registry/publication-dates.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /**

@@ -8,7 +8,7 @@ import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import type { ListedVersion } from '../upstream/version-list.ts';
+import type { ListedVersion } from '../upstream/registry/version-list.ts';
 
 /** When the mirror first saw each version, in milliseconds since the epoch. 0 for the versions of the first list. */
 export type FirstSeen = Record<Version, number>;

@@ -1,5 +1,5 @@
 import { compareVersions, isPrerelease, type Version } from '../address/version.ts';
-import type { ListedVersion, VersionList } from '../upstream/version-list.ts';
+import type { ListedVersion, VersionList } from '../upstream/registry/version-list.ts';
 
 export interface News {
   readonly stored: readonly ListedVersion[];

@@ -1,6 +1,6 @@
-import type { Dates } from '../upstream/publication-dates.ts';
+import type { Dates } from '../upstream/registry/publication-dates.ts';
+import type { VersionList } from '../upstream/registry/version-list.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { VersionList } from '../upstream/version-list.ts';
 
 /**
  * The source of one address, such as its registry. Each kind adds the methods for its files. An origin only sends

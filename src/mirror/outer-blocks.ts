@@ -3,8 +3,8 @@ import { hasCode, LarderError } from '../common/errors.ts';
 import { blockListSchema, renameHost } from '../policy/block-list.ts';
 import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
 import type { Config } from '../settings/schema.ts';
-import type { Services } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
+import type { Services } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Upstreams } from './upstreams.ts';
 

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import type { Module, Provider } from '../address/address.ts';
 import { upTo } from '../common/remember.ts';
-import { discoveryUrl } from '../upstream/discovery.ts';
+import { discoveryUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 export type Service = 'providers' | 'modules';

@@ -1,10 +1,10 @@
 import { Module, type Provider } from '../address/address.ts';
 import { hasCode } from '../common/errors.ts';
-import { discover, type ServiceId, type Services, serviceUrl } from '../upstream/discovery.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
-import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/publication-dates.ts';
+import { discover, type ServiceId, type Services, serviceUrl } from '../upstream/registry/discovery.ts';
+import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/registry/publication-dates.ts';
+import type { VersionList } from '../upstream/registry/version-list.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { VersionList } from '../upstream/version-list.ts';
 import type { DateSource, Origin } from './origin.ts';
 import type { RegistryHosts, Service } from './registry-hosts.ts';
 

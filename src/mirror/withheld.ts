@@ -1,7 +1,7 @@
 import { isVersion, type Version } from '../address/version.ts';
 import type { LarderError } from '../common/errors.ts';
 import { WithheldError } from '../policy/withheld-error.ts';
-import type { VersionList } from '../upstream/version-list.ts';
+import type { VersionList } from '../upstream/registry/version-list.ts';
 
 /** A version that the policy refuses to a client. */
 export interface Withheld {

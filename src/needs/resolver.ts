@@ -18,7 +18,7 @@ import { type ItemSubject, nameItem } from '../terraform/needs.ts';
 import type { Parser } from '../terraform/parser.ts';
 import { newestModule } from '../terraform/sources.ts';
 import { explainBypass } from '../upstream/git/spelling.ts';
-import { parseLocation } from '../upstream/module-source.ts';
+import { parseLocation } from '../upstream/registry/module-source.ts';
 import { type Item, type StoreItem, unavailable } from './findings.ts';
 import { findConflict } from './lock-hashes.ts';
 import { readCheckout, readPackage } from './read-package.ts';

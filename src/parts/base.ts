@@ -27,12 +27,12 @@ import { ProvenFiles } from '../storage/proven-files.ts';
 import type { StateFile } from '../storage/state.ts';
 import { StateStore } from '../storage/state-store.ts';
 import { witnessOf } from '../storage/witness.ts';
-import { CliCredentials } from '../upstream/cli-credentials.ts';
+import { CliCredentials } from '../upstream/credentials/cli-credentials.ts';
+import { SharedPauses } from '../upstream/health/shared-pauses.ts';
 import { UpstreamClient } from '../upstream/http-client.ts';
-import { createLibraryAgents } from '../upstream/library-agents.ts';
-import { Network } from '../upstream/network.ts';
-import { findSecretPaths } from '../upstream/secret-paths.ts';
-import { SharedPauses } from '../upstream/shared-pauses.ts';
+import { createLibraryAgents } from '../upstream/network/library-agents.ts';
+import { Network } from '../upstream/network/network.ts';
+import { findSecretPaths } from '../upstream/network/secret-paths.ts';
 import { Workers } from '../workers.ts';
 
 /** How much of `limits.metadataDeadline` an upstream gets. */

@@ -13,7 +13,7 @@ import { Views } from '../mirror/view.ts';
 import { hasCooldowns } from '../policy/rules.ts';
 import { storeGitMirrors } from '../upgrade/git-mirrors.ts';
 import { PrivatePackages } from '../upgrade/private-packages.ts';
-import { Packer } from '../upstream/module-packer.ts';
+import { Packer } from '../upstream/archives/module-packer.ts';
 import type { ActivityParts } from './activity.ts';
 import type { Base } from './base.ts';
 import type { RuleParts } from './rules.ts';

@@ -7,9 +7,9 @@ import type { Request, Response } from 'express';
 import { atStep } from '../common/connection-errors.ts';
 import { LarderError } from '../common/errors.ts';
 import { unreachable } from '../upstream/failures.ts';
+import { PASSED_ON_PAUSE } from '../upstream/health/pause.ts';
 import type { PreparedRequest } from '../upstream/http-client.ts';
-import { PASSED_ON_PAUSE } from '../upstream/pause.ts';
-import { hostOf, portOf } from '../upstream/proxy.ts';
+import { hostOf, portOf } from '../upstream/network/proxy.ts';
 
 // The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
 Object.assign(util, { _extend: Object.assign });

@@ -9,7 +9,7 @@ import type { Upstreams } from '../mirror/upstreams.ts';
 import type { Client } from '../policy/client.ts';
 import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import type { Policy } from '../policy/policy.ts';
-import { apiUrl } from '../upstream/discovery.ts';
+import { apiUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { refuseOwnNames } from './own-names.ts';
 

@@ -4,7 +4,7 @@ import { hasCode } from '../common/errors.ts';
 import { upTo } from '../common/remember.ts';
 import { admitToSetup, sendLines } from '../http/setup.ts';
 import type { SharedParts } from '../kinds/kind.ts';
-import { discoveryUrl } from '../upstream/discovery.ts';
+import { discoveryUrl } from '../upstream/registry/discovery.ts';
 
 /** A registry is asked once in this time, however many jobs start. */
 const REMEMBER_MS = 60_000;

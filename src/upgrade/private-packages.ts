@@ -8,9 +8,9 @@ import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
 import { hostnameIn, moduleLayout, recordBeside } from '../kinds/modules/layout.ts';
 import { hasGitCredentials } from '../settings/schema.ts';
 import { parseStored } from '../storage/state.ts';
+import { GITHUB_HOST } from '../upstream/credentials/github-credential.ts';
 import { Remote, type RemoteOptions, type Rights } from '../upstream/git/remote.ts';
-import { GITHUB_HOST } from '../upstream/github-credential.ts';
-import type { ModuleSource } from '../upstream/module-source.ts';
+import type { ModuleSource } from '../upstream/registry/module-source.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 const STATE = 'state/private-packages.json';

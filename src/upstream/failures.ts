@@ -1,10 +1,10 @@
 import { describeConnectionError } from '../common/connection-errors.ts';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../common/errors.ts';
-import { type Identity, isClient } from './identity.ts';
+import { type Identity, isClient } from './health/identity.ts';
+import { isPassedOn, type Pause, pauseError, type Refusal } from './health/pause.ts';
 import { parseObject } from './json.ts';
-import type { Network } from './network.ts';
-import { isPassedOn, type Pause, pauseError, type Refusal } from './pause.ts';
-import { LOOP_HINT } from './via.ts';
+import type { Network } from './network/network.ts';
+import { LOOP_HINT } from './network/via.ts';
 
 /** The answer of a mirror to a request that has already passed it. */
 const LOOP_DETECTED = 508;

@@ -1,5 +1,5 @@
 import { readToken } from '../settings/schema.ts';
-import { readCertificates } from './trust.ts';
+import { readCertificates } from './network/trust.ts';
 import type { Upstream } from './upstream.ts';
 
 /** Describes a host that is no registry, such as an OIDC issuer. An operator has named it, so it may be private. */

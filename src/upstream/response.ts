@@ -4,9 +4,9 @@ import type { Dispatcher } from 'undici';
 import { atStep } from '../common/connection-errors.ts';
 import { LarderError } from '../common/errors.ts';
 import { unreachable } from './failures.ts';
-import type { Identity } from './identity.ts';
-import type { Network } from './network.ts';
-import type { Pause } from './pause.ts';
+import type { Identity } from './health/identity.ts';
+import type { Pause } from './health/pause.ts';
+import type { Network } from './network/network.ts';
 
 /** Of an answer of an API. The list of a module's versions may describe every submodule of each. */
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect } from 'vitest';
-import { verifySignature } from '../../src/upstream/signature.ts';
+import { verifySignature } from '../../src/upstream/registry/signature.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 
 const test = testWith('gpg');

@@ -10,9 +10,9 @@ import { readDirectory } from '../../src/kinds/modules/page/package-directory.ts
 import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
 import { readPackage } from '../../src/needs/read-package.ts';
 import { Parser } from '../../src/terraform/parser.ts';
+import { repack } from '../../src/upstream/archives/repack.ts';
+import { createCounter } from '../../src/upstream/archives/unpack.ts';
 import { listTreeFiles } from '../../src/upstream/git/tree-files.ts';
-import { repack } from '../../src/upstream/repack.ts';
-import { createCounter } from '../../src/upstream/unpack.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 import { tar, tarEntry } from '../support/tar.ts';
 import { zip } from '../support/zip.ts';

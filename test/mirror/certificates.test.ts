@@ -9,7 +9,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { Background } from '../../src/common/background.ts';
 import { certificateFor, followCertificate, readCertificate } from '../../src/http/certificates.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';
 import { openStore } from '../support/state.ts';

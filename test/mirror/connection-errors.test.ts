@@ -10,9 +10,9 @@ import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';
 import { bucketError, createBucketClient } from '../../src/storage/bucket-client.ts';
 import { Redis } from '../../src/storage/redis.ts';
-import { createLibraryAgents } from '../../src/upstream/library-agents.ts';
 import { namedHost } from '../../src/upstream/named-host.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { createLibraryAgents } from '../../src/upstream/network/library-agents.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 import { createUpstreamClient, silentLogger } from '../support/parts.ts';
 import { atEnd, freePort } from '../support/resources.ts';
 

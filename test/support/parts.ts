@@ -7,7 +7,7 @@ import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';
 import { inMemory } from '../../src/storage/documents.ts';
 import { UpstreamClient } from '../../src/upstream/http-client.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 
 /** Has the worker threads' code, the web UI and the set-up scripts. The set-up of each run builds it. */
 export const PROGRAM_DIRECTORY = join(import.meta.dirname, '../../dist');

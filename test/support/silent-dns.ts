@@ -7,8 +7,8 @@ import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { unlessLate } from '../../src/common/async.ts';
-import { Connections } from '../../src/upstream/connections.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { Connections } from '../../src/upstream/network/connections.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 
 const HEADER_BYTES = 12;
 const dns = createSocket('udp4').on('message', (query, { port, address }) => {

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { register } from 'prom-client';
 import { expect, test, vi } from 'vitest';
-import { checkAddress } from '../../src/upstream/address-guard.ts';
+import { checkAddress } from '../../src/upstream/network/address-guard.ts';
 
 // The function only reads the text of a URL. Nothing connects.
 test.for(['10.0.0.1', '172.16.0.1', '100.64.0.1', '169.254.0.1', '[::ffff:192.168.0.1]', '[fd00::1]', '[::7f00:1]'])(
@@ -16,7 +16,7 @@ async function withDns(answers: Record<string, string[]>) {
   const lookup = async (name: string) =>
     answers[name]?.map((address) => ({ address, family: isIP(address) })) ?? Promise.reject(new Error('ENOTFOUND'));
   vi.doMock('node:dns/promises', () => ({ lookup }));
-  const { lookUp } = await import('../../src/upstream/address-guard.ts');
+  const { lookUp } = await import('../../src/upstream/network/address-guard.ts');
   return (name: string) => lookUp(new URL(`https://${name}`), false);
 }
 

@@ -5,8 +5,8 @@ import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
 import { WithheldError } from '../../src/policy/withheld-error.ts';
 import { problemOf, syntaxErrorAt } from '../../src/terraform/input.ts';
 import { errorOf, unreachable } from '../../src/upstream/failures.ts';
-import { ANONYMOUS } from '../../src/upstream/identity.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { ANONYMOUS } from '../../src/upstream/health/identity.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 
 const network = new Network({});
 const url = new URL('https://timeout.example.test/v1/providers/acme/widget/versions');

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { LarderError } from '../../src/common/errors.ts';
+import { GitHubCredential } from '../../src/upstream/credentials/github-credential.ts';
 import { environmentOf } from '../../src/upstream/git/connection.ts';
 import { readFailure } from '../../src/upstream/git/failures.ts';
 import { readTrace } from '../../src/upstream/git/trace.ts';
-import { GitHubCredential } from '../../src/upstream/github-credential.ts';
-import { Network } from '../../src/upstream/network.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 import { temporaryDirectory } from '../support/resources.ts';
 import { useFakeClock } from './clock.ts';
 

@@ -3,7 +3,7 @@ import { Background } from '../../src/common/background.ts';
 import { LarderError } from '../../src/common/errors.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';
-import { HostHealth } from '../../src/upstream/health.ts';
+import { HostHealth } from '../../src/upstream/health/health.ts';
 import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseLocation } from '../../src/upstream/module-source.ts';
+import { parseLocation } from '../../src/upstream/registry/module-source.ts';
 
 const base = new URL('https://registry.example.test/v1/modules/acme/net/aws/1.0.0/download');
 const archive = (url: string, more = {}) => ({ archive: url, stripTop: false, ...more });

@@ -2,9 +2,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { JobProgress } from '../../src/cli/output/job-progress.ts';
 import type { Job } from '../../src/jobs/jobs.ts';
-import { examine } from '../../src/upstream/examination.ts';
-import { ANONYMOUS } from '../../src/upstream/identity.ts';
-import { pauseError } from '../../src/upstream/pause.ts';
+import { examine } from '../../src/upstream/doctor/examination.ts';
+import { ANONYMOUS } from '../../src/upstream/health/identity.ts';
+import { pauseError } from '../../src/upstream/health/pause.ts';
 
 test('doctor names the command that ends a pause, and does not blame the firewall', async () => {
   const error = pauseError('registry.example.test', { until: Date.now() + 60_000, identity: ANONYMOUS, status: 429 });

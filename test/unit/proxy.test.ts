@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { proxyFor } from '../../src/upstream/proxy.ts';
+import { proxyFor } from '../../src/upstream/network/proxy.ts';
 
 test.for<[env: NodeJS.ProcessEnv, url: string, proxy: string | undefined]>([
   [{ HTTPS_PROXY: 'proxy.example:3128' }, 'https://a.example', 'http://proxy.example:3128/'],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { listStandIns } from '../../src/kinds/index.ts';
-import { findSecretPaths } from '../../src/upstream/secret-paths.ts';
+import { findSecretPaths } from '../../src/upstream/network/secret-paths.ts';
 
 function learn(url: string) {
   const upstreams = { hosts: { 'registry.terraform.io': { url } } };

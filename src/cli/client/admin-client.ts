@@ -4,9 +4,9 @@ import { atStep, describeConnectionError, isUnknownAuthority } from '../../commo
 import type { Environment } from '../../common/environment.ts';
 import { type ErrorCode, LarderError } from '../../common/errors.ts';
 import type { Method } from '../../transfer/admin-api.ts';
-import { Connections } from '../../upstream/connections.ts';
-import { Network } from '../../upstream/network.ts';
-import { readAuthorities } from '../../upstream/trust.ts';
+import { Connections } from '../../upstream/network/connections.ts';
+import { Network } from '../../upstream/network/network.ts';
+import { readAuthorities } from '../../upstream/network/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
 import type { Target, WithoutStore } from './target.ts';
 

@@ -15,7 +15,7 @@ import { diagnose } from '../../doctor/doctor.ts';
 import { createBase } from '../../parts/base.ts';
 import type { Config } from '../../settings/schema.ts';
 import { actForOwnerOf, createForOwner } from '../../storage/owner.ts';
-import type { Check } from '../../upstream/examination.ts';
+import type { Check } from '../../upstream/doctor/examination.ts';
 import { printError } from '../output/print.ts';
 import { loadConfig } from '../server/load-config.ts';
 import {

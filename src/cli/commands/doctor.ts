@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Diagnosis } from '../../admin/doctor.ts';
-import type { Check } from '../../upstream/examination.ts';
+import type { Check } from '../../upstream/doctor/examination.ts';
 import { type Report, serverCommand } from '../command.ts';
 
 export const doctorCommand: Command = serverCommand(

@@ -6,7 +6,7 @@ import type { SettingsCheck } from '../../settings/load.ts';
 import { loadSettings } from '../../settings/load.ts';
 import type { Report } from '../../settings/normalize.ts';
 import type { Config } from '../../settings/schema.ts';
-import { GITHUB_HOST, hasGitHubCredential } from '../../upstream/github-credential.ts';
+import { GITHUB_HOST, hasGitHubCredential } from '../../upstream/credentials/github-credential.ts';
 
 /**
  * Reads the configuration file and the environment, with all checks.

@@ -4,20 +4,20 @@ import { join, posix } from 'node:path';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import { DiskFiles } from '../../storage/files.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
+import type { Workspace } from '../../upstream/archives/module-packer.ts';
+import type { Layout } from '../../upstream/archives/repack.ts';
+import { createCounter, findFormat } from '../../upstream/archives/unpack.ts';
 import { readTrees, type Tree, writeTrees } from '../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../upstream/git/fetch.ts';
 import { type RemoteOptions, type Rights, settingsOf } from '../../upstream/git/remote.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
-import type { Workspace } from '../../upstream/module-packer.ts';
+import type { SecretPaths } from '../../upstream/network/secret-paths.ts';
 import {
   type ModulePackage,
   type ModuleSource,
   parseLocation,
   readLocationHeader,
-} from '../../upstream/module-source.ts';
-import type { Layout } from '../../upstream/repack.ts';
-import type { SecretPaths } from '../../upstream/secret-paths.ts';
-import { createCounter, findFormat } from '../../upstream/unpack.ts';
+} from '../../upstream/registry/module-source.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
 const ARCHIVE_NAME = /\.(?:zip|tar|gz|tgz|xz|txz|bz2|tbz2)$/;

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { ModuleLocation } from '../../upstream/module-source.ts';
+import type { ModuleLocation } from '../../upstream/registry/module-source.ts';
 
 export const SHA256 = /^[0-9a-f]{64}$/;
 const COMMIT = /^[0-9a-f]{40,64}$/;

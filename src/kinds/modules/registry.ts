@@ -4,9 +4,9 @@ import { canonicalModuleVersion } from '../../address/version.ts';
 import type { LarderError } from '../../common/errors.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
-import { parseLocation, readLocationHeader } from '../../upstream/module-source.ts';
+import { parseLocation, readLocationHeader } from '../../upstream/registry/module-source.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/registry/version-list.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
-import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
 
 import { readBindingHeader, saysPrivate } from './chain.ts';
 import type { BoundLocation } from './record.ts';

@@ -1,6 +1,6 @@
 import { type ErrorCode, LarderError } from '../../common/errors.ts';
 import type { OpenFile } from '../../storage/files.ts';
-import { gunzip, readTar, type TarVisitor } from '../../upstream/tar.ts';
+import { gunzip, readTar, type TarVisitor } from '../../upstream/archives/tar.ts';
 
 /**
  * Goes through the entries of a stored package.

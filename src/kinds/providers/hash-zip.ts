@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { pipeline } from 'node:stream/promises';
-import { readZip } from '../../upstream/zip.ts';
+import { readZip } from '../../upstream/archives/zip.ts';
 
 /** The largest providers unpack to about 1 GB, in a few files. */
 const MAX_BYTES = 4e9;

@@ -5,7 +5,7 @@ import type { Views } from '../../mirror/view.ts';
 import type { Client } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
-import { serviceUrl } from '../../upstream/discovery.ts';
+import { serviceUrl } from '../../upstream/registry/discovery.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 
 export interface SuggestionParts extends RegistryParts {

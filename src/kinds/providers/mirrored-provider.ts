@@ -15,7 +15,7 @@ import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
 import type { OwnNamespaces } from '../../policy/own-namespaces.ts';
-import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
+import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';
 import { providerLayout, recordName, recordPath } from './layout.ts';

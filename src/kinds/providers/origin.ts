@@ -4,8 +4,8 @@ import type { Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin } from '../../mirror/registry-origin.ts';
+import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
-import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
 import { type ArchiveRequest, ProviderRegistry, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 

@@ -16,8 +16,8 @@ import { type Client, OPERATOR } from '../../policy/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';
-import { connectionSteps } from '../../upstream/connection-steps.ts';
-import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
+import { connectionSteps } from '../../upstream/doctor/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../upstream/doctor/examination.ts';
 import {
   type Damage,
   type DoctorParts,

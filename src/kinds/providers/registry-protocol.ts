@@ -7,7 +7,7 @@ import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { beginEarly, isFromLarder, sendArtifact, sendJson } from '../../http/send.ts';
 import { describeWithheld } from '../../mirror/withheld.ts';
-import { toBinarySignature } from '../../upstream/signature.ts';
+import { toBinarySignature } from '../../upstream/registry/signature.ts';
 import { PRIVATE_MARK } from '../modules/chain.ts';
 import type { OpenProvider, ProviderParams } from './params.ts';
 import { archiveIn, programIn } from './params.ts';

@@ -8,9 +8,9 @@ import { decodeText } from '../../common/text.ts';
 import type { RegistryHosts } from '../../mirror/registry-hosts.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
-import { verifySignature } from '../../upstream/signature.ts';
+import { verifySignature } from '../../upstream/registry/signature.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/registry/version-list.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
-import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/version-list.ts';
 import { saysPrivate } from '../modules/chain.ts';
 import type { Checksums, Release } from './release.ts';
 

@@ -5,11 +5,11 @@ import { Pattern } from '../../address/pattern.ts';
 import { LarderError } from '../../common/errors.ts';
 import { hasGitCredentials } from '../../settings/schema.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
-import { connectionSteps } from '../../upstream/connection-steps.ts';
-import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
+import { GITHUB_API, GITHUB_HOST } from '../../upstream/credentials/github-credential.ts';
+import { connectionSteps } from '../../upstream/doctor/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../upstream/doctor/examination.ts';
+import { checkRateLimit } from '../../upstream/doctor/github-limits.ts';
 import { gitUpstream, Remote, settingsOf } from '../../upstream/git/remote.ts';
-import { GITHUB_API, GITHUB_HOST } from '../../upstream/github-credential.ts';
-import { checkRateLimit } from '../../upstream/github-limits.ts';
 import type { DoctorParts } from '../kind.ts';
 
 export const GIT_MS = 30_000;

@@ -7,6 +7,8 @@ import type { Timing } from '../../common/timing.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
 import type { Config } from '../../settings/schema.ts';
+import type { Packer, Workspace } from '../../upstream/archives/module-packer.ts';
+import { createCounter } from '../../upstream/archives/unpack.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { type DirectoryAt, findDirectories } from '../../upstream/git/directories.ts';
 import { fetchAll } from '../../upstream/git/fetch.ts';
@@ -17,8 +19,6 @@ import { SILENT_GIT_MS, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
-import type { Packer, Workspace } from '../../upstream/module-packer.ts';
-import { createCounter } from '../../upstream/unpack.ts';
 import { addressOf, isRepositoryPath, repositoryUrl } from './address.ts';
 import { type FetchParts, type FetchWork, fetchIntoClone } from './fetch-into-clone.ts';
 

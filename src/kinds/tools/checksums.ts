@@ -6,7 +6,7 @@ import { wildcardSource } from '../../address/wildcards.ts';
 import { explain, LarderError } from '../../common/errors.ts';
 import { upTo } from '../../common/remember.ts';
 import { decodeText } from '../../common/text.ts';
-import { type Signer, verifySignature } from '../../upstream/signature.ts';
+import { type Signer, verifySignature } from '../../upstream/registry/signature.ts';
 import { isChecksumFile } from './file-names.ts';
 import type { Release, ReleaseFile } from './release.ts';
 

@@ -1,8 +1,8 @@
 import { isToolAddress, TOOL_HOST, Tool, ToolList } from '../../address/tool.ts';
 import { LarderError } from '../../common/errors.ts';
-import { connectionSteps } from '../../upstream/connection-steps.ts';
-import type { Examination, Outcome, Step } from '../../upstream/examination.ts';
-import { checkRateLimit } from '../../upstream/github-limits.ts';
+import { connectionSteps } from '../../upstream/doctor/connection-steps.ts';
+import type { Examination, Outcome, Step } from '../../upstream/doctor/examination.ts';
+import { checkRateLimit } from '../../upstream/doctor/github-limits.ts';
 import type { DoctorParts } from '../kind.ts';
 import { Checksums, type Proof } from './checksums.ts';
 import { GitHub } from './github.ts';

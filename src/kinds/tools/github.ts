@@ -1,8 +1,8 @@
 import { TOOL_HOST, ToolList } from '../../address/tool.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
-import { GITHUB_API } from '../../upstream/github-credential.ts';
+import { GITHUB_API } from '../../upstream/credentials/github-credential.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
-import { readCertificates } from '../../upstream/trust.ts';
+import { readCertificates } from '../../upstream/network/trust.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
 export const API_HOST = 'api.github.com';

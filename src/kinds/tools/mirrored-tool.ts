@@ -13,7 +13,7 @@ import type { Offer } from '../../mirror/offer.ts';
 import type { DateSource } from '../../mirror/origin.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { noteWithdrawn, readWithdrawn } from '../../mirror/withdrawn.ts';
-import type { ListedVersion, VersionList } from '../../upstream/version-list.ts';
+import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import { contentOf, type Proof } from './checksums.ts';
 import type { ToolDetails } from './details.ts';
 import { platformOf, selectPrograms } from './file-names.ts';

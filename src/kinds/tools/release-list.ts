@@ -4,7 +4,7 @@ import type { Tool } from '../../address/tool.ts';
 import { unlessLate } from '../../common/async.ts';
 import { hasCode } from '../../common/errors.ts';
 import { listOf } from '../../upstream/json.ts';
-import { conditionsFor, type VersionList, validatorOf } from '../../upstream/version-list.ts';
+import { conditionsFor, type VersionList, validatorOf } from '../../upstream/registry/version-list.ts';
 import { FILE_NAME, platformOf } from './file-names.ts';
 import type { GitHub } from './github.ts';
 import { movesOf } from './moves.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import { FILE_NAME } from './file-names.ts';
 import { movesSchema } from './moves.ts';
 

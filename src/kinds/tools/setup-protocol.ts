@@ -15,7 +15,7 @@ import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entri
 import { readToolFile } from '../../terraform/tools/read.ts';
 import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
-import type { ListedVersion } from '../../upstream/version-list.ts';
+import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import { MirroredTool } from './mirrored-tool.ts';
 import { explainHiddenOwner, findCliOrTool } from './programs.ts';
 

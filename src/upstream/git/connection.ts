@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { CONFIG_DIRECTORY } from '../../installation.ts';
 import type { Config } from '../../settings/schema.ts';
-import type { Network } from '../network.ts';
-import { portOf } from '../proxy.ts';
+import type { Network } from '../network/network.ts';
+import { portOf } from '../network/proxy.ts';
 import type { Upstream } from '../upstream.ts';
 
 export type GitHost = Partial<Config['git'][string]>;

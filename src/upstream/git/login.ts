@@ -1,9 +1,9 @@
 import { withTimeout } from '../../common/async.ts';
 import { hasCode, ignoreNotFound, type LarderError } from '../../common/errors.ts';
 import { readToken } from '../../settings/schema.ts';
-import { GITHUB_API, GITHUB_HOST } from '../github-credential.ts';
+import { GITHUB_API, GITHUB_HOST } from '../credentials/github-credential.ts';
 import type { UpstreamClient } from '../http-client.ts';
-import { basicLogin } from '../tunnel.ts';
+import { basicLogin } from '../network/tunnel.ts';
 import type { Connection } from './connection.ts';
 
 /** GitHub wants this user with the token of an App, and ignores the user of any other token. */

@@ -1,5 +1,5 @@
 import { remember } from '../../common/remember.ts';
-import { type Count, MAX_PATH_BYTES } from '../unpack.ts';
+import { type Count, MAX_PATH_BYTES } from '../archives/unpack.ts';
 import { readBlobs } from './blobs.ts';
 import type { Tree } from './checkout.ts';
 

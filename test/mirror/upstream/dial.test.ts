@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { expect, test } from 'vitest';
-import { dial } from '../../../src/upstream/dial.ts';
+import { dial } from '../../../src/upstream/network/dial.ts';
 import { atEnd, freePort } from '../../support/resources.ts';
 
 const LISTEN_AND_SLEEP = `

@@ -5,10 +5,10 @@ import { CLI_NAMES, type ConfigFile, problemOf } from '../../../terraform/input.
 import { findNamedPaths, type NamedPath } from '../../../terraform/module-paths.ts';
 import { Parser, type Workers } from '../../../terraform/parser.ts';
 import { isLocal } from '../../../terraform/sources.ts';
+import type { Workspace } from '../../../upstream/archives/module-packer.ts';
+import type { Layout } from '../../../upstream/archives/repack.ts';
+import { listWay } from '../../../upstream/archives/unpack.ts';
 import { isWithin, writeTrees } from '../../../upstream/git/checkout.ts';
-import type { Workspace } from '../../../upstream/module-packer.ts';
-import type { Layout } from '../../../upstream/repack.ts';
-import { listWay } from '../../../upstream/unpack.ts';
 import { type Omission, type Reason, writeOmissions } from './omissions.ts';
 import { type Commit, joinPath, PartialCheckout } from './partial-checkout.ts';
 

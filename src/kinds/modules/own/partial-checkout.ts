@@ -1,6 +1,8 @@
 import { posix } from 'node:path';
 import { remember } from '../../../common/remember.ts';
 import { kindOf } from '../../../terraform/file-kinds.ts';
+import type { Workspace } from '../../../upstream/archives/module-packer.ts';
+import { type Count, createCounter, listWay } from '../../../upstream/archives/unpack.ts';
 import { isWithin, type Revision, readTrees, type Tree } from '../../../upstream/git/checkout.ts';
 import { parsePointer } from '../../../upstream/git/lfs.ts';
 import {
@@ -11,8 +13,6 @@ import {
   readTreeFiles,
   type TreeFile,
 } from '../../../upstream/git/tree-files.ts';
-import type { Workspace } from '../../../upstream/module-packer.ts';
-import { type Count, createCounter, listWay } from '../../../upstream/unpack.ts';
 
 const SUBMODULE = '160000';
 /** Of the configuration files in one directory. */

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { explain } from '../../../common/errors.ts';
-import { readZip } from '../../../upstream/zip.ts';
+import { readZip } from '../../../upstream/archives/zip.ts';
 import { createZipLimits } from '../hash-zip.ts';
 
 /**

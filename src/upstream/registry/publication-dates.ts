@@ -1,12 +1,12 @@
 /** When versions were published. The registry protocols do not say, but the two public registries have other APIs that do. */
 import * as z from 'zod';
-import { Module, type Provider } from '../address/address.ts';
-import { canonicalModuleVersion, type Version } from '../address/version.ts';
-import { hasCode, LarderError } from '../common/errors.ts';
+import { Module, type Provider } from '../../address/address.ts';
+import { canonicalModuleVersion, type Version } from '../../address/version.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
+import type { UpstreamClient } from '../http-client.ts';
+import { listOf } from '../json.ts';
+import type { Upstream } from '../upstream.ts';
 import { apiUrl, type Services, serviceUrl } from './discovery.ts';
-import type { UpstreamClient } from './http-client.ts';
-import { listOf } from './json.ts';
-import type { Upstream } from './upstream.ts';
 
 /** In milliseconds since the epoch. */
 export type Dates = Record<Version, number>;

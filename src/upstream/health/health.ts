@@ -1,16 +1,16 @@
 import { LRUCache } from 'lru-cache';
-import type { HostState } from '../cache/metadata-cache.ts';
-import type { Background } from '../common/background.ts';
-import { explain, hasCode, type LarderError } from '../common/errors.ts';
-import type { Logger } from '../common/logger.ts';
-import type { Metrics } from '../common/metrics.ts';
-import { upTo } from '../common/remember.ts';
-import type { Timing } from '../common/timing.ts';
+import type { HostState } from '../../cache/metadata-cache.ts';
+import type { Background } from '../../common/background.ts';
+import { explain, hasCode, type LarderError } from '../../common/errors.ts';
+import type { Logger } from '../../common/logger.ts';
+import type { Metrics } from '../../common/metrics.ts';
+import { upTo } from '../../common/remember.ts';
+import type { Timing } from '../../common/timing.ts';
+import type { Upstream } from '../upstream.ts';
 import { type AskedFor, Host, type HostRequest, type LastTrouble, type Protocol, protocolOf } from './host.ts';
 import { type Identity, isClient } from './identity.ts';
 import { isPassedOn, type Pause, pauseError, type Refusal, readPause } from './pause.ts';
 import { type PauseRecord, SharedPauses } from './shared-pauses.ts';
-import type { Upstream } from './upstream.ts';
 
 const CHECK_EVERY_MS = 250;
 /** A host that nobody has needed for this long is no longer probed. */

@@ -1,7 +1,7 @@
 /** On an IPv6-only network, DNS64 answers for an IPv4 host with an IPv6 address that has the IPv4 address in it. */
 import ipaddr from 'ipaddr.js';
-import { type AddressRange, type Ip, isInRange, parseAddressRange, parseIp } from '../address/ip.ts';
-import { unlessLate } from '../common/async.ts';
+import { type AddressRange, type Ip, isInRange, parseAddressRange, parseIp } from '../../address/ip.ts';
+import { unlessLate } from '../../common/async.ts';
 import { lookUpName } from './lookup.ts';
 
 const WELL_KNOWN_PREFIX = parseAddressRange('64:ff9b::/96');

@@ -1,5 +1,5 @@
 import type { Key, Subkey } from 'openpgp';
-import { LarderError } from '../common/errors.ts';
+import { LarderError } from '../../common/errors.ts';
 
 /** Of a signature, and of the keys together. Both come from a publisher, and are read in the main thread. */
 const MAX_BYTES = 2 ** 20;

@@ -3,9 +3,9 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { LRUCache } from 'lru-cache';
-import { LarderError } from '../common/errors.ts';
-import { toPem } from '../settings/pem.ts';
-import type { Certificates } from './upstream.ts';
+import { LarderError } from '../../common/errors.ts';
+import { toPem } from '../../settings/pem.ts';
+import type { Certificates } from '../upstream.ts';
 
 /** Where Debian, Red Hat, SUSE and Alpine keep the authorities of the machine. */
 const SYSTEM_BUNDLES = [

@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import { type ErrorCode, explain, LarderError } from '../common/errors.ts';
-import type { Infer } from '../schemas.ts';
+import { type ErrorCode, explain, LarderError } from '../../common/errors.ts';
+import type { Infer } from '../../schemas.ts';
 
 /** One line of a diagnosis. */
 export const checkSchema = z.object({

@@ -1,11 +1,11 @@
 /** The checks of `doctor` for the connection to a host. They use the same HTTP client and settings as the server. */
 import type { Socket } from 'node:net';
-import { within } from '../common/async.ts';
-import { checkAddress, lookUp } from './address-guard.ts';
+import { within } from '../../common/async.ts';
+import { unreachable } from '../failures.ts';
+import type { UpstreamClient } from '../http-client.ts';
+import { checkAddress, lookUp } from '../network/address-guard.ts';
+import type { Upstream } from '../upstream.ts';
 import type { Step } from './examination.ts';
-import { unreachable } from './failures.ts';
-import type { UpstreamClient } from './http-client.ts';
-import type { Upstream } from './upstream.ts';
 
 const LOOKUP_MS = 10_000;
 

@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { explain, hasCode, LarderError } from '../common/errors.ts';
+import { explain, hasCode, LarderError } from '../../common/errors.ts';
+import { GITHUB_API } from '../credentials/github-credential.ts';
+import type { UpstreamClient } from '../http-client.ts';
+import type { Upstream } from '../upstream.ts';
 import type { Outcome } from './examination.ts';
-import { GITHUB_API } from './github-credential.ts';
-import type { UpstreamClient } from './http-client.ts';
-import type { Upstream } from './upstream.ts';
 
 const rateLimitSchema = z.object({
   resources: z.object({ core: z.object({ limit: z.number(), remaining: z.number(), reset: z.number() }) }),

@@ -1,7 +1,7 @@
 /** Chooses the Authorization header of a request to an upstream. */
-import { hasCode } from '../common/errors.ts';
-import { loginIn } from './tunnel.ts';
-import type { Upstream } from './upstream.ts';
+import { hasCode } from '../../common/errors.ts';
+import { loginIn } from '../network/tunnel.ts';
+import type { Upstream } from '../upstream.ts';
 
 /**
  * Returns the Authorization header for a URL. Configured credentials go over HTTPS only.

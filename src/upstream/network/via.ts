@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import { LarderError } from '../common/errors.ts';
+import { LarderError } from '../../common/errors.ts';
 
 /** What to do when the name of a registry leads to the mirror itself. */
 export const LOOP_HINT =

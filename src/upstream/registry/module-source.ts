@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { posix } from 'node:path';
-import { LarderError } from '../common/errors.ts';
+import { LarderError } from '../../common/errors.ts';
 
 /** Where the files of a module are. Holds no credentials except what the query of an archive's URL may hold. */
 export type ModuleSource =

@@ -15,7 +15,7 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
 import type { ReadEntry } from 'tar';
-import type { Config } from '../settings/schema.ts';
+import type { Config } from '../../settings/schema.ts';
 import { gunzip, readTar } from './tar.ts';
 import { readZip } from './zip.ts';
 

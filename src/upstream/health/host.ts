@@ -1,9 +1,9 @@
-import type { Trouble } from '../cache/metadata-cache.ts';
-import { hasCode, LarderError } from '../common/errors.ts';
-import type { Logger } from '../common/logger.ts';
-import type { Timing } from '../common/timing.ts';
+import type { Trouble } from '../../cache/metadata-cache.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
+import type { Logger } from '../../common/logger.ts';
+import type { Timing } from '../../common/timing.ts';
+import type { Upstream } from '../upstream.ts';
 import { ANONYMOUS, type Identity, isClient } from './identity.ts';
-import type { Upstream } from './upstream.ts';
 
 /** The longest time between two probes after a `Retry-After`, so that Larder notices a recovery within 10 s. */
 const LONGEST_PROBE_GAP_MS = 8_000;

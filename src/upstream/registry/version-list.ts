@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import type { Platform } from '../address/address.ts';
-import type { Version } from '../address/version.ts';
-import { hasCode } from '../common/errors.ts';
+import type { Platform } from '../../address/address.ts';
+import type { Version } from '../../address/version.ts';
+import { hasCode } from '../../common/errors.ts';
 
 /** The versions of a provider or a module, as its registry lists them. */
 export interface VersionList {

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import { unlessLate } from '../common/async.ts';
-import { parseDisposable } from '../common/json.ts';
-import type { Logger } from '../common/logger.ts';
-import type { Infer } from '../schemas.ts';
-import { updateText } from '../storage/file-lock.ts';
-import type { Files } from '../storage/files.ts';
-import type { Redis } from '../storage/redis.ts';
+import { unlessLate } from '../../common/async.ts';
+import { parseDisposable } from '../../common/json.ts';
+import type { Logger } from '../../common/logger.ts';
+import type { Infer } from '../../schemas.ts';
+import { updateText } from '../../storage/file-lock.ts';
+import type { Files } from '../../storage/files.ts';
+import type { Redis } from '../../storage/redis.ts';
 import { type Identity, isClient } from './identity.ts';
 import { LONGEST_PAUSE_MS, pauseSchema } from './pause.ts';
 

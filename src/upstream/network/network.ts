@@ -1,8 +1,8 @@
 import type { SecureContext, SecureContextOptions } from 'node:tls';
+import type { Certificates } from '../upstream.ts';
 import { proxyFor } from './proxy.ts';
 import { SecretPaths } from './secret-paths.ts';
 import { addSystemDirectory, createTrust, readCommonAuthorities, splitCertificates, tlsOptions } from './trust.ts';
-import type { Certificates } from './upstream.ts';
 import { Via } from './via.ts';
 
 /**

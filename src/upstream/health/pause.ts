@@ -1,9 +1,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import * as z from 'zod';
-import { LarderError } from '../common/errors.ts';
-import type { Infer } from '../schemas.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Infer } from '../../schemas.ts';
+import { parseObject } from '../json.ts';
 import { ANONYMOUS, describeRequests, type Identity, isClient } from './identity.ts';
-import { parseObject } from './json.ts';
 
 /** A longer pause is cut to this. GitHub counts requests by the hour. */
 export const LONGEST_PAUSE_MS = 3_600_000;

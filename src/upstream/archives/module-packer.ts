@@ -1,9 +1,9 @@
 import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { hasCode, LarderError } from '../common/errors.ts';
-import type { Logger } from '../common/logger.ts';
-import type { Metrics } from '../common/metrics.ts';
-import { storageError } from '../storage/files.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
+import type { Logger } from '../../common/logger.ts';
+import type { Metrics } from '../../common/metrics.ts';
+import { storageError } from '../../storage/files.ts';
 import type { Layout, RepackJob, RepackResult } from './repack.ts';
 import type { Limits } from './unpack.ts';
 

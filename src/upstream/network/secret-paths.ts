@@ -3,7 +3,7 @@
  * be known, so all parts but a few usual words are hidden, also where a host repeats them in links and errors.
  */
 import { unescape as percentDecode } from 'node:querystring';
-import type { Config } from '../settings/schema.ts';
+import type { Config } from '../../settings/schema.ts';
 
 const HIDDEN = '...';
 const USUAL_WORDS = new Set([

@@ -5,14 +5,14 @@ import { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, type SecureContext, type TLSSocket } from 'node:tls';
 import { setFlagsFromString } from 'node:v8';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
-import { atStep, type ConnectionStep } from '../common/connection-errors.ts';
+import { atStep, type ConnectionStep } from '../../common/connection-errors.ts';
+import { unreachable } from '../failures.ts';
+import type { Certificates } from '../upstream.ts';
 import { lookUp } from './address-guard.ts';
 import { dial } from './dial.ts';
-import { unreachable } from './failures.ts';
 import type { Network } from './network.ts';
 import { hostOf, portOf } from './proxy.ts';
 import { openTunnel } from './tunnel.ts';
-import type { Certificates } from './upstream.ts';
 
 /** Node.js stops at 16 KiB, which the cookies and policies of a gateway can exceed. The CLIs read megabytes. */
 const MAX_HEADER_BYTES = 1024 * 1024;

@@ -1,6 +1,6 @@
 /** Hosts count requests by who sends them, so a rate limit applies to one identity and not to the whole host. */
 import { hash } from 'node:crypto';
-import type { Upstream } from './upstream.ts';
+import type { Upstream } from '../upstream.ts';
 
 /**
  * `ANONYMOUS`, the name of one of the mirror's credentials, or a fingerprint of a client's forwarded token. It holds no
