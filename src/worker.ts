@@ -9,11 +9,12 @@ const fsForGo = { constants: fs.constants, writeSync: (): never => process.exit(
 Object.defineProperty(globalThis, 'fs', { get: () => fsForGo, set: () => {} });
 
 export { hashZip } from './kinds/providers/hash-zip.ts';
-export const parseFile = async (file: ConfigFile) => (await import('./terraform/parse.ts')).parseFile(file);
-export const parseTemplate = async (text: string) => (await import('./terraform/expression.ts')).parseTemplate(text);
+export const parseFile = async (file: ConfigFile) => (await import('./terraform/syntax/parse.ts')).parseFile(file);
+export const parseTemplate = async (text: string) =>
+  (await import('./terraform/evaluate/expression.ts')).parseTemplate(text);
 export const repack = async (job: RepackJob) => (await import('./upstream/archives/repack.ts')).repack(job);
-export const hclToJson = async (file: ConfigFile) => (await import('./terraform/to-json.ts')).hclToJson(file);
+export const hclToJson = async (file: ConfigFile) => (await import('./terraform/syntax/to-json.ts')).hclToJson(file);
 export const readWarmList = async (file: ConfigFile) => (await import('./terraform/warm-list.ts')).readWarmList(file);
 export const readDeclarations = async (file: ConfigFile) =>
-  (await import('./terraform/declarations.ts')).readDeclarations(file);
+  (await import('./terraform/modules/declarations.ts')).readDeclarations(file);
 export const summarize = async (readme: string) => (await import('./kinds/modules/page/summary.ts')).summarize(readme);

@@ -23,7 +23,7 @@ import type { Policy } from '../policy/policy.ts';
 import type { Seal } from '../policy/seal.ts';
 import type { Tickets } from '../policy/tickets.ts';
 import type { State } from '../storage/state.ts';
-import type { Workers } from '../terraform/parser.ts';
+import type { Workers } from '../terraform/syntax/parser.ts';
 import { allowanceRoutes } from './allowances.ts';
 import { blockRoutes } from './blocks.ts';
 import { browseRoutes } from './browse.ts';

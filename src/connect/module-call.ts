@@ -1,6 +1,6 @@
 import type { DeepReadonly } from '../schemas.ts';
-import { type Argument, formatBody, formatString, isIdentifier } from '../terraform/format.ts';
-import type { ModuleInterface } from '../terraform/module-interface.ts';
+import type { ModuleInterface } from '../terraform/modules/module-interface.ts';
+import { type Argument, formatBody, formatString, isIdentifier } from '../terraform/syntax/format.ts';
 
 interface ModuleCall extends Partial<DeepReadonly<Pick<ModuleInterface, 'inputs' | 'providers'>>> {
   /** The address as clients write it. */

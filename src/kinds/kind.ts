@@ -19,7 +19,7 @@ import type { Layout } from '../storage/layout.ts';
 import type { Redis } from '../storage/redis.ts';
 import type { StateStore } from '../storage/state-store.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
-import type { Workers } from '../terraform/parser.ts';
+import type { Workers } from '../terraform/syntax/parser.ts';
 import type { Packer } from '../upstream/archives/module-packer.ts';
 import type { Examination } from '../upstream/doctor/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';

@@ -5,17 +5,22 @@ import { newestOf } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../common/errors.ts';
 import type { OwnNamespaces } from '../policy/own-namespaces.ts';
 import { type Inputs, readModule } from '../terraform/configuration.ts';
+import { cannotEvaluate } from '../terraform/evaluate/values.ts';
 import { kindOf, LOCK_FILE } from '../terraform/file-kinds.ts';
 import type { FileTree, Place } from '../terraform/file-tree.ts';
 import type { CliName, ConfigFile } from '../terraform/input.ts';
-import type { Parser } from '../terraform/parser.ts';
 import { RequiredProviders, rootInputs } from '../terraform/root-files.ts';
 import { filesOf } from '../terraform/roots.ts';
 import { isLocal, parseModuleSource, parseProviderAddress } from '../terraform/sources.ts';
-import { keptFromRegistry, parseRegistrySource, type Unit, workingDirectory } from '../terraform/terragrunt.ts';
-import { notAmongFiles } from '../terraform/terragrunt-file.ts';
-import type { Copied } from '../terraform/terragrunt-stack.ts';
-import { cannotEvaluate } from '../terraform/values.ts';
+import type { Parser } from '../terraform/syntax/parser.ts';
+import {
+  keptFromRegistry,
+  parseRegistrySource,
+  type Unit,
+  workingDirectory,
+} from '../terraform/terragrunt/terragrunt.ts';
+import { notAmongFiles } from '../terraform/terragrunt/terragrunt-file.ts';
+import type { Copied } from '../terraform/terragrunt/terragrunt-stack.ts';
 import { type Findings, unavailable } from './findings.ts';
 import type { ReadPaths } from './read-paths.ts';
 import { type RecordedInit, type Recording, WITHOUT_FILES } from './recorded.ts';

@@ -5,8 +5,8 @@ import { readStoredPackage } from '../kinds/modules/stored-tar.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { OpenFile } from '../storage/files.ts';
 import type { ConfigFile } from '../terraform/input.ts';
-import type { Parser } from '../terraform/parser.ts';
 import { isWanted } from '../terraform/request.ts';
+import type { Parser } from '../terraform/syntax/parser.ts';
 import { readTreeFiles } from '../upstream/git/tree-files.ts';
 
 const MAX_BYTES = 64 * 2 ** 20;

@@ -5,7 +5,7 @@ import { remember } from '../common/remember.ts';
 import { describeOmission, OMISSIONS_FILE, type Omission, parseOmissions } from '../kinds/modules/own/omissions.ts';
 import type { Place } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
-import { findNamedPaths } from '../terraform/module-paths.ts';
+import { findNamedPaths } from '../terraform/modules/module-paths.ts';
 import { filesOf } from '../terraform/roots.ts';
 import type { Findings } from './findings.ts';
 

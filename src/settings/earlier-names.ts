@@ -1,5 +1,5 @@
 import { isPublicRegistry } from '../terraform/sources.ts';
-import { isTree, type Tree } from '../terraform/yaml.ts';
+import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
 
 type Report = (path: readonly string[], message: string) => void;
 

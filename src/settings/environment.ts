@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { decodeText } from '../common/text.ts';
-import type { Tree } from '../terraform/yaml.ts';
+import type { Tree } from '../terraform/syntax/yaml.ts';
 import { type Reporter, readSecret } from './named-files.ts';
 import { canonicalHostname } from './normalize.ts';
 import { findPlaceholder } from './placeholders.ts';

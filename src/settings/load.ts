@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { type LarderError, ProblemList } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
-import { isTree, type Tree, YamlFile } from '../terraform/yaml.ts';
+import { isTree, type Tree, YamlFile } from '../terraform/syntax/yaml.ts';
 import { upgradeSettings } from './earlier-names.ts';
 import { addRegistryTokens, readAdminToken, readShortcuts, SHORTCUTS } from './environment.ts';
 import { explainIssue, reportIssue } from './messages.ts';

@@ -1,7 +1,7 @@
 /** Puts the schema's findings into words that name the fix. No message quotes the value, which may be a secret. */
 
 import type * as z from 'zod';
-import { isTree } from '../terraform/yaml.ts';
+import { isTree } from '../terraform/syntax/yaml.ts';
 import type { Report } from './normalize.ts';
 import { listNames } from './shapes.ts';
 import { explainUnknown, findSimilar } from './unknown-settings.ts';

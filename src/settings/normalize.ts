@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseHostname } from '../address/address.ts';
-import { isTree, type Tree } from '../terraform/yaml.ts';
+import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
 import { checkFile, isKeyOf, type Reporter, readSecret } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
 import { ANY_KEY, allows, listNames, shapesAt } from './shapes.ts';

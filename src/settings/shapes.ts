@@ -1,7 +1,7 @@
 /** The schema as plain data (JSON Schema), which tells what a setting allows before its value is validated. */
 
 import * as z from 'zod';
-import { isTree } from '../terraform/yaml.ts';
+import { isTree } from '../terraform/syntax/yaml.ts';
 import { schema } from './schema.ts';
 
 export type Shape = z.core.JSONSchema.BaseSchema;

@@ -1,16 +1,16 @@
 import type { Provider } from '../address/address.ts';
 import { satisfies } from '../address/version.ts';
 import { explain } from '../common/errors.ts';
-import { type Block, type Body, OVERRIDE } from './blocks.ts';
+import { Scope } from './evaluate/scope.ts';
+import { cannotEvaluate, force, knownText, lazy, objectOf, withoutReasons } from './evaluate/values.ts';
+import { applyType } from './evaluate/variable-type.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
 import type { CliName, ConfigFile, Problem } from './input.ts';
 import { problemOf } from './input.ts';
-import type { Parser } from './parser.ts';
-import { Scope } from './scope.ts';
 import { parseProviderSource } from './sources.ts';
-import { cannotEvaluate, force, knownText, lazy, objectOf, withoutReasons } from './values.ts';
-import { applyType } from './variable-type.ts';
+import { type Block, type Body, OVERRIDE } from './syntax/blocks.ts';
+import type { Parser } from './syntax/parser.ts';
 
 /** What one directory of a configuration needs by itself. */
 interface Requirements {

@@ -4,19 +4,19 @@ import type { Program } from '../address/archive.ts';
 import { LarderError } from '../common/errors.ts';
 import { remember } from '../common/remember.ts';
 import type { Inputs } from './configuration.ts';
+import { Scope } from './evaluate/scope.ts';
+import { cannotEvaluate, force } from './evaluate/values.ts';
 import { isLoadedAutomatically, LOCK_FILE } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
 import type { CliName, ConfigFile, Problem } from './input.ts';
 import { problemOf } from './input.ts';
 import { type LockEntry, readLockFile } from './lock-file.ts';
-import type { Parser } from './parser.ts';
 import { NOT_SENT, OTHER_VARIABLES } from './request.ts';
 import { filesOf } from './roots.ts';
-import { Scope } from './scope.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from './sources.ts';
 import { providersInState } from './state.ts';
-import type { Unit } from './terragrunt.ts';
-import { cannotEvaluate, force } from './values.ts';
+import type { Parser } from './syntax/parser.ts';
+import type { Unit } from './terragrunt/terragrunt.ts';
 
 /** Lock files are parsed in the main thread, so their size is limited. */
 const MAX_LOCK_LENGTH = 2 ** 20;

@@ -3,10 +3,10 @@ import { type FileKind, hasTerragruntNeeds, isLoadedAutomatically, kindOf, LOCK_
 import type { Directory, FileTree } from './file-tree.ts';
 import type { CliName, ConfigFile, Problem } from './input.ts';
 import { CLI_NAMES } from './input.ts';
-import type { Parser } from './parser.ts';
 import { DEFAULT_HOSTS, isLocal } from './sources.ts';
-import { readUnit, type Unit } from './terragrunt.ts';
-import { lacksStack, type Stacks } from './terragrunt-stack.ts';
+import type { Parser } from './syntax/parser.ts';
+import { readUnit, type Unit } from './terragrunt/terragrunt.ts';
+import { lacksStack, type Stacks } from './terragrunt/terragrunt-stack.ts';
 import { isWarmList } from './warm-list.ts';
 
 const NO_STACK =

@@ -1,7 +1,7 @@
 /** Reduces a file with the name of a warm list to its entries. Any YAML, JSON or text file has such a name. Runs in browsers, too. */
 import type { ConfigFile } from './input.ts';
+import { isTree, YamlFile } from './syntax/yaml.ts';
 import { guessKind, isStructured, itemSchema, MAX_LENGTH, normalizeEntry, SECTIONS } from './warm-list.ts';
-import { isTree, YamlFile } from './yaml.ts';
 
 /** How the entry of a line begins. `PASSWORD=a/b` has the right number of slashes too. */
 const ADDRESS = /^[\p{L}\d_.:/-]+(?:\s|$)/u;

@@ -6,7 +6,7 @@ import { explain } from '../common/errors.ts';
 import { hasTflintBlock, kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
 import { LIST_KINDS, type ListKind } from './needs.ts';
-import { isTree, YamlFile } from './yaml.ts';
+import { isTree, YamlFile } from './syntax/yaml.ts';
 
 export interface WarmList {
   readonly entries: ListEntry[];

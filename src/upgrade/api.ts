@@ -3,7 +3,7 @@ import { type Input, parse, type Route, route } from '../http/route.ts';
 import type { Job, Jobs } from '../jobs/jobs.ts';
 import type { Gaps } from '../needs/gaps.ts';
 import type { CompletedLockFile } from '../needs/lock-hashes.ts';
-import { isTree } from '../terraform/yaml.ts';
+import { isTree } from '../terraform/syntax/yaml.ts';
 import {
   describeGaps,
   describeJob,

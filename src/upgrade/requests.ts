@@ -3,7 +3,7 @@ import type { Request } from 'express';
 import * as z from 'zod';
 import { LarderError } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
-import { isTree } from '../terraform/yaml.ts';
+import { isTree } from '../terraform/syntax/yaml.ts';
 
 const platform = z.union([z.string().transform((one) => [one]), z.array(z.string())]).optional();
 

@@ -9,7 +9,7 @@ import { LarderError } from '../../src/common/errors.ts';
 import { readDirectory } from '../../src/kinds/modules/page/package-directory.ts';
 import { hashZip } from '../../src/kinds/providers/hash-zip.ts';
 import { readPackage } from '../../src/needs/read-package.ts';
-import { Parser } from '../../src/terraform/parser.ts';
+import { Parser } from '../../src/terraform/syntax/parser.ts';
 import { repack } from '../../src/upstream/archives/repack.ts';
 import { createCounter } from '../../src/upstream/archives/unpack.ts';
 import { listTreeFiles } from '../../src/upstream/git/tree-files.ts';

@@ -15,7 +15,7 @@ import { RegistryHosts } from '../../src/mirror/registry-hosts.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
 import { readModule } from '../../src/terraform/configuration.ts';
 import { readLockFile } from '../../src/terraform/lock-file.ts';
-import { Parser } from '../../src/terraform/parser.ts';
+import { Parser } from '../../src/terraform/syntax/parser.ts';
 import { repack } from '../../src/upstream/archives/repack.ts';
 import { discover, serviceUrl } from '../../src/upstream/registry/discovery.ts';
 import { parseLocation } from '../../src/upstream/registry/module-source.ts';

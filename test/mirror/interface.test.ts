@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { Metrics } from '../../src/common/metrics.ts';
 import { upgradeSettings } from '../../src/settings/earlier-names.ts';
 import { schema } from '../../src/settings/schema.ts';
-import { isTree, type Tree } from '../../src/terraform/yaml.ts';
+import { isTree, type Tree } from '../../src/terraform/syntax/yaml.ts';
 import { addEarlierMetrics } from '../../src/upgrade/metrics.ts';
 import { writeCommandsPage } from '../support/commands-page.ts';
 import { program, startInProcess } from '../support/in-process.ts';

@@ -6,7 +6,7 @@ import { list } from 'tar';
 import { expect, test } from 'vitest';
 import { checkOutModule } from '../../src/kinds/modules/own/check-out.ts';
 import { describeOmissions } from '../../src/kinds/modules/own/omissions.ts';
-import { parseFile } from '../../src/terraform/parse.ts';
+import { parseFile } from '../../src/terraform/syntax/parse.ts';
 import { repack } from '../../src/upstream/archives/repack.ts';
 import { GitRepositories } from '../support/git-host.ts';
 import { atEnd, temporaryDirectory } from '../support/resources.ts';

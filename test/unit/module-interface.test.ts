@@ -1,9 +1,9 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are templates of HCL
 import { expect, test } from 'vitest';
 import { moduleCall } from '../../src/connect/module-call.ts';
-import { readDeclarations } from '../../src/terraform/declarations.ts';
 import type { CliName } from '../../src/terraform/input.ts';
-import { readInterface } from '../../src/terraform/module-interface.ts';
+import { readDeclarations } from '../../src/terraform/modules/declarations.ts';
+import { readInterface } from '../../src/terraform/modules/module-interface.ts';
 
 function read(files: Record<string, string>, cli: CliName = 'terraform') {
   const directory = new Map(Object.entries(files).map(([path, text]) => [path, { path, text }]));

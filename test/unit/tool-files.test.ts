@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { kindOf, scopeOf } from '../../src/terraform/file-kinds.ts';
-import { parseFile } from '../../src/terraform/parse.ts';
 import { prepareFiles } from '../../src/terraform/request.ts';
+import { parseFile } from '../../src/terraform/syntax/parse.ts';
 import { readToolFile } from '../../src/terraform/tools/read.ts';
 import { FILES_WITH_SECRETS, plugin } from '../support/tool-secrets-table.ts';
 

@@ -6,7 +6,7 @@ import { createLogger } from '../../common/logger.ts';
 import { readCertificate } from '../../http/certificates.ts';
 import { loadSettings, type Unseen } from '../../settings/load.ts';
 import { summarize } from '../../settings/summary.ts';
-import { hclToJson } from '../../terraform/to-json.ts';
+import { hclToJson } from '../../terraform/syntax/to-json.ts';
 import { CliCredentials } from '../../upstream/credentials/cli-credentials.ts';
 import { print, printError } from '../output/print.ts';
 import { checkMachine } from './check-machine.ts';

@@ -10,7 +10,7 @@ import type { Mirrored } from '../../mirror/mirrored.ts';
 import type { Client } from '../../policy/client.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { Config } from '../../settings/schema.ts';
-import { Parser, type Workers } from '../../terraform/parser.ts';
+import { Parser, type Workers } from '../../terraform/syntax/parser.ts';
 import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entries.ts';
 import { readToolFile } from '../../terraform/tools/read.ts';
 import { select } from '../../terraform/tools/tfenv.ts';

@@ -1,7 +1,7 @@
 /** mise's configuration and its lock file. Runs in browsers, too. */
 import { parse, stringify, TomlError } from 'smol-toml';
-import { type Body, isBody } from '../blocks.ts';
 import type { ConfigFile } from '../input.ts';
+import { type Body, isBody } from '../syntax/blocks.ts';
 import type { ToolFile } from './entries.ts';
 import { addManaged } from './version-files.ts';
 

@@ -1,6 +1,6 @@
 import { kindOf } from '../file-kinds.ts';
 import { type ConfigFile, problemOf } from '../input.ts';
-import type { Parser } from '../parser.ts';
+import type { Parser } from '../syntax/parser.ts';
 import type { ToolFile } from './entries.ts';
 import { readMise } from './mise.ts';
 import { readVersionFile } from './tfenv.ts';

@@ -1,6 +1,6 @@
 /** tflint's configuration: `.tflint.hcl` or `.tflint.json`. */
 import { isVersion } from '../../address/version.ts';
-import { argumentsOf, type Body, blocksIn } from '../blocks.ts';
+import { argumentsOf, type Body, blocksIn } from '../syntax/blocks.ts';
 import type { ToolFile } from './entries.ts';
 import { parseConstraints } from './version-files.ts';
 

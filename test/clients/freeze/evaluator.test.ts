@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { expect } from 'vitest';
 import { Metrics } from '../../../src/common/metrics.ts';
 import { readModule } from '../../../src/terraform/configuration.ts';
-import { Parser } from '../../../src/terraform/parser.ts';
+import { Parser } from '../../../src/terraform/syntax/parser.ts';
 import { Workers } from '../../../src/workers.ts';
 import { PROGRAM_DIRECTORY } from '../../support/parts.ts';
 import { atEnd, temporaryDirectory, testWith } from '../../support/resources.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Metrics } from '../../../src/common/metrics.ts';
 import { readModule } from '../../../src/terraform/configuration.ts';
 import type { CliName } from '../../../src/terraform/input.ts';
-import { Parser } from '../../../src/terraform/parser.ts';
+import { Parser } from '../../../src/terraform/syntax/parser.ts';
 import { Workers } from '../../../src/workers.ts';
 import { PROGRAM_DIRECTORY } from '../../support/parts.ts';
 import { atEnd } from '../../support/resources.ts';

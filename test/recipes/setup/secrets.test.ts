@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { parseFile } from '../../../src/terraform/parse.ts';
+import { parseFile } from '../../../src/terraform/syntax/parse.ts';
 import { readToolFile } from '../../../src/terraform/tools/read.ts';
 import { testWith } from '../../support/resources.ts';
 import { FILES_WITH_SECRETS } from '../../support/tool-secrets-table.ts';

@@ -7,7 +7,7 @@ import type { Timing } from '../../../common/timing.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Withheld } from '../../../mirror/withheld.ts';
 import type { Config } from '../../../settings/schema.ts';
-import type { Workers } from '../../../terraform/parser.ts';
+import type { Workers } from '../../../terraform/syntax/parser.ts';
 import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import type { Revision } from '../../../upstream/git/checkout.ts';

@@ -1,9 +1,10 @@
 /** Reads what one file of a module declares to its callers. Runs in a worker thread. */
-import { type Body, blocksIn, blocksOf, isBody } from './blocks.ts';
-import { type Expression, parseTemplate } from './expression.ts';
-import { type Argument, formatList, formatObject, formatString } from './format.ts';
-import { type ConfigFile, syntaxErrorAt } from './input.ts';
-import { hclToJson } from './to-json.ts';
+
+import { type Expression, parseTemplate } from '../evaluate/expression.ts';
+import { type ConfigFile, syntaxErrorAt } from '../input.ts';
+import { type Body, blocksIn, blocksOf, isBody } from '../syntax/blocks.ts';
+import { type Argument, formatList, formatObject, formatString } from '../syntax/format.ts';
+import { hclToJson } from '../syntax/to-json.ts';
 
 /** A variable or an output. It has only the properties that its block sets, so that an override can be merged into it. */
 export interface Declaration {

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { ignoreNotFound, LarderError } from '../common/errors.ts';
+import { ignoreNotFound, LarderError } from '../../common/errors.ts';
 import {
   cannotEvaluate,
   force,

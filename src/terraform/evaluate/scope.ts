@@ -1,8 +1,8 @@
-import { hasCode, LarderError } from '../common/errors.ts';
-import { type Body, isBody } from './blocks.ts';
+import { hasCode, LarderError } from '../../common/errors.ts';
+import { type Body, isBody } from '../syntax/blocks.ts';
+import type { Parser } from '../syntax/parser.ts';
 import type { Expression } from './expression.ts';
 import { FUNCTIONS, type Functions } from './functions.ts';
-import type { Parser } from './parser.ts';
 import {
   blame,
   cannotEvaluate,

@@ -1,6 +1,6 @@
 /** Turns templates into trees that `Scope` evaluates. Runs in a worker thread. */
 import type { TFExpressionSyntaxTree } from '@cdktn/hcl2json';
-import { findExcess, hclToJson } from './to-json.ts';
+import { findExcess, hclToJson } from '../syntax/to-json.ts';
 
 export type Expression =
   | { readonly type: 'literal'; readonly value: string | number | boolean | null }

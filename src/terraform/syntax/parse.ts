@@ -2,9 +2,10 @@
  * Parses one file. This runs in a worker thread, because it may take seconds. Only what can matter to `init` is sent
  * back.
  */
+
+import { kindOf } from '../file-kinds.ts';
+import { type ConfigFile, syntaxErrorAt } from '../input.ts';
 import { type Block, type Body, blocksIn, blocksOf } from './blocks.ts';
-import { kindOf } from './file-kinds.ts';
-import { type ConfigFile, syntaxErrorAt } from './input.ts';
 import { hclToJson } from './to-json.ts';
 
 export interface ParsedFile {

@@ -1,6 +1,6 @@
-import { isBody } from './blocks.ts';
+import { isBody } from '../syntax/blocks.ts';
+import type { Parser } from '../syntax/parser.ts';
 import type { Expression } from './expression.ts';
-import type { Parser } from './parser.ts';
 import { isTemplate, Scope } from './scope.ts';
 import { cannotEvaluate, force, isTrue, knownText, lazy, loosen, mapMembers, numberOf, textOf } from './values.ts';
 

@@ -1,13 +1,13 @@
 /** Does among the files of a request what `terragrunt stack generate` does on a disk. */
 import { posix } from 'node:path';
-import { LarderError } from '../common/errors.ts';
-import { type Body, blocksIn } from './blocks.ts';
-import type { FileTree } from './file-tree.ts';
-import type { ConfigFile, Problem } from './input.ts';
-import type { Parser } from './parser.ts';
-import type { Scope } from './scope.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Scope } from '../evaluate/scope.ts';
+import { cannotEvaluate, isTrue, knownText, shortText } from '../evaluate/values.ts';
+import type { FileTree } from '../file-tree.ts';
+import type { ConfigFile, Problem } from '../input.ts';
+import { type Body, blocksIn } from '../syntax/blocks.ts';
+import type { Parser } from '../syntax/parser.ts';
 import { isAddress, notAmongFiles, openFile, problemFor, resolvePath } from './terragrunt-file.ts';
-import { cannotEvaluate, isTrue, knownText, shortText } from './values.ts';
 
 /** A directory that a stack copies. */
 export interface Copied {

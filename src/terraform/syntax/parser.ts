@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { LarderError } from '../common/errors.ts';
-import { remember } from '../common/remember.ts';
+import { LarderError } from '../../common/errors.ts';
+import { remember } from '../../common/remember.ts';
+import type { Expression } from '../evaluate/expression.ts';
+import { kindOf } from '../file-kinds.ts';
+import type { ConfigFile } from '../input.ts';
+import type { WarmList } from '../warm-list.ts';
 import { OVERRIDE } from './blocks.ts';
-import type { Expression } from './expression.ts';
-import { kindOf } from './file-kinds.ts';
-import type { ConfigFile } from './input.ts';
 import type { ParsedFile } from './parse.ts';
-import type { WarmList } from './warm-list.ts';
 
 type TaskOptions = { readonly signal: AbortSignal | undefined; readonly background: true };
 

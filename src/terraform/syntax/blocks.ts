@@ -1,4 +1,4 @@
-import { kindOf } from './file-kinds.ts';
+import { kindOf } from '../file-kinds.ts';
 
 /** The arguments and inner blocks of a block, in the shape of the JSON syntax. */
 export type Body = Readonly<Record<string, unknown>>;

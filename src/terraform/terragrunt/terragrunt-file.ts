@@ -1,14 +1,24 @@
 import { posix } from 'node:path';
-import { explain, LarderError } from '../common/errors.ts';
-import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import { type FileTree, MAX_LEVELS } from './file-tree.ts';
-import { FUNCTIONS, type Functions } from './functions.ts';
-import type { ConfigFile, Problem } from './input.ts';
-import { problemOf } from './input.ts';
-import type { Parser } from './parser.ts';
-import { NOT_SENT } from './request.ts';
-import { Scope } from './scope.ts';
-import { blame, cannotEvaluate, findBlamed, force, knownText, lazy, objectOf, shortText, UNKNOWN } from './values.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { FUNCTIONS, type Functions } from '../evaluate/functions.ts';
+import { Scope } from '../evaluate/scope.ts';
+import {
+  blame,
+  cannotEvaluate,
+  findBlamed,
+  force,
+  knownText,
+  lazy,
+  objectOf,
+  shortText,
+  UNKNOWN,
+} from '../evaluate/values.ts';
+import { type FileTree, MAX_LEVELS } from '../file-tree.ts';
+import type { ConfigFile, Problem } from '../input.ts';
+import { problemOf } from '../input.ts';
+import { NOT_SENT } from '../request.ts';
+import { argumentsOf, type Body, blocksIn } from '../syntax/blocks.ts';
+import type { Parser } from '../syntax/parser.ts';
 
 /** A Terragrunt file as one unit sees it. */
 export interface TerragruntFile {

@@ -1,14 +1,7 @@
 import { posix } from 'node:path';
-import { LarderError } from '../common/errors.ts';
-import { argumentsOf, type Body, blocksIn } from './blocks.ts';
-import type { Inputs } from './configuration.ts';
-import { kindOf } from './file-kinds.ts';
-import type { Directory, FileTree, Place } from './file-tree.ts';
-import { type CliName, type ConfigFile, lineOf, type Problem } from './input.ts';
-import type { Parser } from './parser.ts';
-import type { Scope } from './scope.ts';
-import { isAddress, notAmongFiles, openFile, problemFor, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
-import { GENERATE_ARGUMENT } from './to-json.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Inputs } from '../configuration.ts';
+import type { Scope } from '../evaluate/scope.ts';
 import {
   cannotEvaluate,
   explainUnknown,
@@ -20,7 +13,14 @@ import {
   peek,
   shortText,
   UNKNOWN,
-} from './values.ts';
+} from '../evaluate/values.ts';
+import { kindOf } from '../file-kinds.ts';
+import type { Directory, FileTree, Place } from '../file-tree.ts';
+import { type CliName, type ConfigFile, lineOf, type Problem } from '../input.ts';
+import { argumentsOf, type Body, blocksIn } from '../syntax/blocks.ts';
+import type { Parser } from '../syntax/parser.ts';
+import { GENERATE_ARGUMENT } from '../syntax/to-json.ts';
+import { isAddress, notAmongFiles, openFile, problemFor, resolvePath, type TerragruntFile } from './terragrunt-file.ts';
 
 /** What Terragrunt prepares before it runs `init`. */
 export interface Unit {

@@ -10,7 +10,7 @@ import {
   visit,
   type YAMLError,
 } from 'yaml';
-import type { ConfigFile, Problem } from './input.ts';
+import type { ConfigFile, Problem } from '../input.ts';
 
 export type Tree = Record<string, unknown>;
 

@@ -1,4 +1,4 @@
-import { type ConfigFile, syntaxErrorAt } from './input.ts';
+import { type ConfigFile, syntaxErrorAt } from '../input.ts';
 
 /** The name under which Terragrunt's argument `generate` is found in a file that also has such blocks. */
 export const GENERATE_ARGUMENT = 'generate_argument';

@@ -1,10 +1,10 @@
 import * as z from 'zod';
-import { OVERRIDE } from './blocks.ts';
-import { selectFiles } from './configuration.ts';
+import { selectFiles } from '../configuration.ts';
+import type { Directory } from '../file-tree.ts';
+import { type CliName, type ConfigFile, type Problem, problemOf } from '../input.ts';
+import { OVERRIDE } from '../syntax/blocks.ts';
+import { isIdentifier } from '../syntax/format.ts';
 import type { Declaration, Declarations, ProviderDeclaration } from './declarations.ts';
-import type { Directory } from './file-tree.ts';
-import { isIdentifier } from './format.ts';
-import { type CliName, type ConfigFile, type Problem, problemOf } from './input.ts';
 
 const outputSchema = z.object({ name: z.string(), description: z.string(), sensitive: z.boolean() });
 const inputSchema = outputSchema.extend({

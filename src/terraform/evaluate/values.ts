@@ -3,8 +3,8 @@
  * locals of its file need the environment or a cloud. A symbol is a number or a bool that the CLIs may have converted
  * to a text; its description is that text.
  */
-import { explain, LarderError } from '../common/errors.ts';
-import { type Body, isBody } from './blocks.ts';
+import { explain, LarderError } from '../../common/errors.ts';
+import { type Body, isBody } from '../syntax/blocks.ts';
 
 type Lazy = () => Promise<unknown>;
 
