@@ -1,6 +1,6 @@
 import { hasCode } from '../common/errors.ts';
 import type { Logger } from '../common/logger.ts';
-import type { IssuedToken } from '../policy/issued-tokens.ts';
+import type { IssuedToken } from '../policy/identity/issued-tokens.ts';
 import type { Files } from '../storage/files.ts';
 import { Tally } from '../storage/tally.ts';
 

@@ -2,8 +2,8 @@ import * as z from 'zod';
 import type { Version } from '../address/version.ts';
 import { explain, hasCode } from '../common/errors.ts';
 import type { Browse } from '../inventory/browse.ts';
-import type { Allowances } from '../policy/allowances.ts';
-import { OPERATOR } from '../policy/client.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
+import type { Allowances } from '../policy/rules/allowances.ts';
 import type { Infer } from '../schemas.ts';
 
 /** What clients get of a version after it was let in or taken back. */

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { type Access, clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { blockListSchema } from '../policy/block-list.ts';
-import { type Blocks, blockSchema } from '../policy/blocks.ts';
-import { importedBlocksSchema } from '../policy/inherited-blocks.ts';
+import { blockListSchema } from '../policy/rules/block-list.ts';
+import { type Blocks, blockSchema } from '../policy/rules/blocks.ts';
+import { importedBlocksSchema } from '../policy/rules/inherited-blocks.ts';
 import type { Infer } from '../schemas.ts';
 import { blockReason } from '../settings/schema.ts';
 import { proposalQuery, proposals } from './proposals.ts';

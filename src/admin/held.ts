@@ -8,8 +8,8 @@ import { type Route, route } from '../http/route.ts';
 import type { Kind } from '../kinds/kind.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import { mostUsedFirst, type UsedLists } from '../mirror/used-lists.ts';
-import { OPERATOR } from '../policy/client.ts';
-import type { Policy } from '../policy/policy.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
+import type { Policy } from '../policy/rules/policy.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Config } from '../settings/schema.ts';
 

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
-import type { Tickets } from '../policy/tickets.ts';
+import type { Tickets } from '../policy/identity/tickets.ts';
 
 export function linkRoutes(tickets: Tickets): Route[] {
   return [

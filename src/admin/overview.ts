@@ -3,7 +3,7 @@ import type { Usage } from '../activity/usage.ts';
 import { type Route, route } from '../http/route.ts';
 import { listInventory, type Store } from '../inventory/inventory.ts';
 import { overviewSchema, summarize } from '../inventory/overview.ts';
-import type { Blocks } from '../policy/blocks.ts';
+import type { Blocks } from '../policy/rules/blocks.ts';
 
 export function overviewRoutes(days: Days, usage: Usage, inventory: Store, blocks: Blocks): Route[] {
   return [

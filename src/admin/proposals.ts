@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { proposalSchema } from '../policy/other-registries.ts';
+import { proposalSchema } from '../policy/rules/other-registries.ts';
 import { patterns } from '../schemas.ts';
 
 /**

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { type Seal, sealStatusSchema } from '../policy/seal.ts';
+import { type Seal, sealStatusSchema } from '../policy/rules/seal.ts';
 
 export function sealRoutes(seal: Seal): Route[] {
   return [

@@ -5,7 +5,7 @@ import { inventoryEntrySchema, listInventory, type Store } from '../inventory/in
 import { purge, purgedSchema, purgeRequestSchema } from '../inventory/purge.ts';
 import { damagedFileSchema, listDamaged } from '../inventory/verify.ts';
 import type { Jobs } from '../jobs/jobs.ts';
-import type { Blocks } from '../policy/blocks.ts';
+import type { Blocks } from '../policy/rules/blocks.ts';
 import type { Files } from '../storage/files.ts';
 import type { State } from '../storage/state.ts';
 import { startedJobSchema } from './jobs.ts';

@@ -10,7 +10,7 @@ import {
   type Store,
   storedCountsSchema,
 } from '../inventory/inventory.ts';
-import type { Blocks } from '../policy/blocks.ts';
+import type { Blocks } from '../policy/rules/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
 import { describeRedis } from '../settings/summary.ts';

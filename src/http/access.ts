@@ -3,9 +3,9 @@ import { hostname } from 'node:os';
 import { unescape as decodePath } from 'node:querystring';
 import type { Request, RequestHandler, Response } from 'express';
 import { loginService } from '../connect/snippets.ts';
-import type { Client } from '../policy/client.ts';
-import type { Clients } from '../policy/clients.ts';
-import type { Tickets } from '../policy/tickets.ts';
+import type { Client } from '../policy/identity/client.ts';
+import type { Clients } from '../policy/identity/clients.ts';
+import type { Tickets } from '../policy/identity/tickets.ts';
 import type { Config } from '../settings/schema.ts';
 import { identifySession, sessionKeyIn } from './session.ts';
 

@@ -7,7 +7,7 @@ import { parseToolPatterns, Tool, ToolList } from '../address/tool.ts';
 import { unlessLate } from '../common/async.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
-import { OwnNamespaces } from '../policy/own-namespaces.ts';
+import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Services } from '../upstream/registry/discovery.ts';

@@ -4,8 +4,8 @@ import type { Usage } from '../activity/usage.ts';
 import type { Subject } from '../address/pattern.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Job } from '../jobs/jobs.ts';
-import type { Client } from '../policy/client.ts';
-import type { BlockChanges } from '../policy/inherited-blocks.ts';
+import type { Client } from '../policy/identity/client.ts';
+import type { BlockChanges } from '../policy/rules/inherited-blocks.ts';
 import type { ClientAddresses } from './client-address.ts';
 
 type Request = IncomingMessage & { readonly originalUrl?: string; readonly body?: unknown };

@@ -8,8 +8,8 @@ import express, { type CookieOptions, type Request, Router } from 'express';
 import * as z from 'zod';
 import { LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
-import type { IssuedTokens } from '../policy/issued-tokens.ts';
-import type { SignIn } from '../policy/sign-in.ts';
+import type { IssuedTokens } from '../policy/identity/issued-tokens.ts';
+import type { SignIn } from '../policy/identity/sign-in.ts';
 import { parse } from './route.ts';
 import { findCookie, LONGEST_SESSION_MS } from './session.ts';
 

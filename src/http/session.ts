@@ -8,9 +8,9 @@ import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { CookieOptions, Response } from 'express';
 import { LarderError } from '../common/errors.ts';
-import type { Client } from '../policy/client.ts';
-import type { Clients } from '../policy/clients.ts';
-import { createSecret, decrypt, encrypt } from '../policy/secrets.ts';
+import type { Client } from '../policy/identity/client.ts';
+import type { Clients } from '../policy/identity/clients.ts';
+import { createSecret, decrypt, encrypt } from '../policy/identity/secrets.ts';
 
 export const LONGEST_SESSION_MS = 12 * 3_600_000;
 

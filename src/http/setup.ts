@@ -3,7 +3,7 @@ import { LarderError } from '../common/errors.ts';
 import { printable } from '../common/text.ts';
 import { fillTemplate, type Language, readTemplate } from '../connect/scripts.ts';
 import type { Connection } from '../connect/snippets.ts';
-import type { Policy } from '../policy/policy.ts';
+import type { Policy } from '../policy/rules/policy.ts';
 import { type Access, clientOf, tokenIn } from './access.ts';
 
 /** Without `publicUrl`, the URL comes from the client's Host header. The scripts quote it; this check is a second guard. */

@@ -8,7 +8,7 @@ import type { Incoming } from '../cache/artifact.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import type { Download } from '../mirror/download.ts';
 import type { View, Views } from '../mirror/view.ts';
-import { OPERATOR } from '../policy/client.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
 import type { Files } from '../storage/files.ts';
 import { type Route, route } from './route.ts';
 import { sendArtifact } from './send.ts';

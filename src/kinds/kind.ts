@@ -12,7 +12,7 @@ import type { StandIn } from '../mirror/outer-blocks.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import type { View, Views } from '../mirror/view.ts';
-import type { OwnNamespaces } from '../policy/own-namespaces.ts';
+import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { Layout } from '../storage/layout.ts';

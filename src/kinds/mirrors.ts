@@ -4,7 +4,7 @@ import { KIND_NAMES, type Subject } from '../address/pattern.ts';
 import type { Tool } from '../address/tool.ts';
 import { LarderError } from '../common/errors.ts';
 import type { View, Views } from '../mirror/view.ts';
-import type { Client } from '../policy/client.ts';
+import type { Client } from '../policy/identity/client.ts';
 import type { Kinds } from './index.ts';
 import type { MirroredModule } from './modules/mirrored-module.ts';
 import type { MirroredProvider } from './providers/mirrored-provider.ts';

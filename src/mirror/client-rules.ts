@@ -1,10 +1,10 @@
 import type { Subject } from '../address/pattern.ts';
 import type { Version } from '../address/version.ts';
 import { LarderError } from '../common/errors.ts';
-import type { Client } from '../policy/client.ts';
-import { nameOf } from '../policy/kind-rules.ts';
-import type { Policy } from '../policy/policy.ts';
-import { WithheldError } from '../policy/withheld-error.ts';
+import type { Client } from '../policy/identity/client.ts';
+import { nameOf } from '../policy/rules/kind-rules.ts';
+import type { Policy } from '../policy/rules/policy.ts';
+import { WithheldError } from '../policy/rules/withheld-error.ts';
 
 /** The policy, as it applies to one client and one address. */
 export class ClientRules {

@@ -1,7 +1,7 @@
 import type { Version } from '../address/version.ts';
 import { explain, LarderError } from '../common/errors.ts';
-import type { Policy } from '../policy/policy.ts';
-import { WithheldError } from '../policy/withheld-error.ts';
+import type { Policy } from '../policy/rules/policy.ts';
+import { WithheldError } from '../policy/rules/withheld-error.ts';
 import type { ListedVersion } from '../upstream/registry/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
 import type { DatedAddress, DateParts } from './dates.ts';

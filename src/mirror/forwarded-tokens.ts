@@ -1,7 +1,7 @@
 import type { HostState, MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../common/errors.ts';
-import type { Client } from '../policy/client.ts';
+import type { Client } from '../policy/identity/client.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 

@@ -2,7 +2,7 @@ import type { Version } from '../address/version.ts';
 import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, type LarderError } from '../common/errors.ts';
-import { WithheldError } from '../policy/withheld-error.ts';
+import { WithheldError } from '../policy/rules/withheld-error.ts';
 import type { ListedVersion, VersionList } from '../upstream/registry/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
 import { type Ages, findRefusal } from './cooldown.ts';

@@ -1,7 +1,7 @@
 import type { Background } from '../common/background.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
-import { blockListSchema, renameHost } from '../policy/block-list.ts';
-import type { BlockChanges, InheritedBlocks } from '../policy/inherited-blocks.ts';
+import { blockListSchema, renameHost } from '../policy/rules/block-list.ts';
+import type { BlockChanges, InheritedBlocks } from '../policy/rules/inherited-blocks.ts';
 import type { Config } from '../settings/schema.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Services } from '../upstream/registry/discovery.ts';

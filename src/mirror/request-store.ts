@@ -9,7 +9,7 @@ import { parseDisposable } from '../common/json.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
 import type { Timing } from '../common/timing.ts';
-import { OPERATOR } from '../policy/client.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { OpenFile } from '../storage/files.ts';
 import type { Download } from './download.ts';

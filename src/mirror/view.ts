@@ -1,6 +1,6 @@
 import type { MetadataCache } from '../cache/metadata-cache.ts';
 import { LarderError } from '../common/errors.ts';
-import { type Client, OPERATOR } from '../policy/client.ts';
+import { type Client, OPERATOR } from '../policy/identity/client.ts';
 
 /** The context of a request: who sends it, and whether upstreams may be contacted for it. */
 export interface View {

@@ -1,6 +1,6 @@
 import { isVersion, type Version } from '../address/version.ts';
 import type { LarderError } from '../common/errors.ts';
-import { WithheldError } from '../policy/withheld-error.ts';
+import { WithheldError } from '../policy/rules/withheld-error.ts';
 import type { VersionList } from '../upstream/registry/version-list.ts';
 
 /** A version that the policy refuses to a client. */

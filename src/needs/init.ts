@@ -3,7 +3,7 @@ import { Module } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { newestOf } from '../address/version.ts';
 import { explain, hasCode, LarderError } from '../common/errors.ts';
-import type { OwnNamespaces } from '../policy/own-namespaces.ts';
+import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { type Inputs, readModule } from '../terraform/configuration.ts';
 import { cannotEvaluate } from '../terraform/evaluate/values.ts';
 import { kindOf, LOCK_FILE } from '../terraform/file-kinds.ts';

@@ -4,7 +4,7 @@ import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { LarderError } from '../common/errors.ts';
 import { remember } from '../common/remember.ts';
 import { explainHiddenOwner, findCliOrTool } from '../kinds/tools/programs.ts';
-import type { Client } from '../policy/client.ts';
+import type { Client } from '../policy/identity/client.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
 import { kindOf, scopeOf, TOOL_FILE_KINDS } from '../terraform/file-kinds.ts';

@@ -1,8 +1,8 @@
 import { Access } from '../http/access.ts';
-import { addAdminToken, Clients } from '../policy/clients.ts';
-import { IssuedTokens } from '../policy/issued-tokens.ts';
-import { Issuers } from '../policy/issuers.ts';
-import { Tickets } from '../policy/tickets.ts';
+import { addAdminToken, Clients } from '../policy/identity/clients.ts';
+import { IssuedTokens } from '../policy/identity/issued-tokens.ts';
+import { Issuers } from '../policy/identity/issuers.ts';
+import { Tickets } from '../policy/identity/tickets.ts';
 import type { ActivityParts } from './activity.ts';
 import type { Base } from './base.ts';
 

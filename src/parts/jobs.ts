@@ -6,7 +6,7 @@ import { Refresher } from '../mirror/refresher.ts';
 import { Follower } from '../needs/follow.ts';
 import { recordNeeds } from '../needs/record-needs.ts';
 import { warm } from '../needs/warm.ts';
-import { type Client, createClient, OPERATOR } from '../policy/client.ts';
+import { type Client, createClient, OPERATOR } from '../policy/identity/client.ts';
 import type { ActivityParts } from './activity.ts';
 import type { Base } from './base.ts';
 import type { KindParts } from './kinds.ts';

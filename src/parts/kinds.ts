@@ -10,7 +10,7 @@ import { FirstSeenRecords } from '../mirror/first-seen.ts';
 import { RegistryHosts } from '../mirror/registry-hosts.ts';
 import { UsedLists } from '../mirror/used-lists.ts';
 import { Views } from '../mirror/view.ts';
-import { hasCooldowns } from '../policy/rules.ts';
+import { hasCooldowns } from '../policy/rules/rules.ts';
 import { storeGitMirrors } from '../upgrade/git-mirrors.ts';
 import { PrivatePackages } from '../upgrade/private-packages.ts';
 import { Packer } from '../upstream/archives/module-packer.ts';

@@ -1,11 +1,11 @@
 import { listStandIns } from '../kinds/index.ts';
 import { OuterBlocks } from '../mirror/outer-blocks.ts';
-import { ALLOWANCES_FILE, Allowances } from '../policy/allowances.ts';
-import { BLOCKS_FILE, Blocks } from '../policy/blocks.ts';
-import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from '../policy/inherited-blocks.ts';
-import { NAMESPACE_HISTORY_FILE } from '../policy/namespace-history.ts';
-import { Policy } from '../policy/policy.ts';
-import { type Rules, readRules } from '../policy/rules.ts';
+import { ALLOWANCES_FILE, Allowances } from '../policy/rules/allowances.ts';
+import { BLOCKS_FILE, Blocks } from '../policy/rules/blocks.ts';
+import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from '../policy/rules/inherited-blocks.ts';
+import { NAMESPACE_HISTORY_FILE } from '../policy/rules/namespace-history.ts';
+import { Policy } from '../policy/rules/policy.ts';
+import { type Rules, readRules } from '../policy/rules/rules.ts';
 import type { ActivityParts } from './activity.ts';
 import type { Base } from './base.ts';
 

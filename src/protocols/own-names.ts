@@ -1,8 +1,8 @@
 import { unescape as decode } from 'node:querystring';
 import type { RequestHandler } from 'express';
 import { LarderError } from '../common/errors.ts';
-import type { Client } from '../policy/client.ts';
-import type { OwnNamespaces } from '../policy/own-namespaces.ts';
+import type { Client } from '../policy/identity/client.ts';
+import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { canonicalHostname } from '../settings/normalize.ts';
 
 /**

@@ -5,7 +5,7 @@ import { MISE_API } from '../connect/mise.ts';
 import { checkMark } from '../connect/scripts.ts';
 import { CHECK_NAMESPACE } from '../connect/snippets.ts';
 import { type Access, clientOf } from '../http/access.ts';
-import type { Policy } from '../policy/policy.ts';
+import type { Policy } from '../policy/rules/policy.ts';
 
 type Params = { hostname?: string; number: string };
 

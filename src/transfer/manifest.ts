@@ -5,7 +5,7 @@ import * as z from 'zod';
 import { LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
 import { decodeText } from '../common/text.ts';
-import { blockListSchema, passedBlockSchema } from '../policy/block-list.ts';
+import { blockListSchema, passedBlockSchema } from '../policy/rules/block-list.ts';
 import { hashFile as hashExistingFile } from '../storage/files.ts';
 
 export const MANIFEST_FILE = 'larder-export.json';

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Background } from '../../src/common/background.ts';
-import { Issuers } from '../../src/policy/issuers.ts';
+import { Issuers } from '../../src/policy/identity/issuers.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { AUDIENCE, publishIssuer } from '../support/oidc.ts';
 import { silentLogger } from '../support/parts.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { createKinds } from '../../src/kinds/index.ts';
-import { Tickets } from '../../src/policy/tickets.ts';
+import { Tickets } from '../../src/policy/identity/tickets.ts';
 import { listProtocols } from '../../src/protocols/protocols.ts';
 import { OWN_PATHS } from '../../src/settings/clis.ts';
 import { DiskFiles } from '../../src/storage/files.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, inject, test } from 'vitest';
-import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
+import { IssuedTokens } from '../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { toolSettings } from '../support/github.ts';
 import { startInProcess } from '../support/in-process.ts';

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { generateKeyPair, SignJWT } from 'jose';
 import { expect, inject, test, vi } from 'vitest';
 import { explain } from '../../src/common/errors.ts';
-import { SignIn } from '../../src/policy/sign-in.ts';
+import { SignIn } from '../../src/policy/identity/sign-in.ts';
 import { startProvider } from '../support/oidc.ts';
 import { createUpstreamClient } from '../support/parts.ts';
 import { listen } from '../support/proxy.ts';

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
+import { IssuedTokens } from '../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { startInProcess } from '../support/in-process.ts';
 import { startRegistry } from '../support/registry.ts';

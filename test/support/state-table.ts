@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, inject, type TestAPI } from 'vitest';
-import { keysFileOf } from '../../src/policy/issuer-keys.ts';
+import { keysFileOf } from '../../src/policy/identity/issuer-keys.ts';
 import type { Files } from '../../src/storage/files.ts';
 import { startInProcess } from './in-process.ts';
 import type { Larder } from './larder.ts';

@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
 import { loadConfig } from '../../src/cli/server/load-config.ts';
 import { Metrics } from '../../src/common/metrics.ts';
-import { type Rules, readRules } from '../../src/policy/rules.ts';
+import { type Rules, readRules } from '../../src/policy/rules/rules.ts';
 import type { Files } from '../../src/storage/files.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import type { Witness } from '../../src/storage/witness.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LarderError } from '../../src/common/errors.ts';
 import { findRefusal } from '../../src/mirror/cooldown.ts';
 import { describeWithheld, readWithheld } from '../../src/mirror/withheld.ts';
-import { WithheldError } from '../../src/policy/withheld-error.ts';
+import { WithheldError } from '../../src/policy/rules/withheld-error.ts';
 import { problemOf, syntaxErrorAt } from '../../src/terraform/input.ts';
 import { errorOf, unreachable } from '../../src/upstream/failures.ts';
 import { ANONYMOUS } from '../../src/upstream/health/identity.ts';

@@ -3,8 +3,8 @@ import { Pattern } from '../../src/address/pattern.ts';
 import { LarderError } from '../../src/common/errors.ts';
 import { OuterBlocks } from '../../src/mirror/outer-blocks.ts';
 import { Upstreams } from '../../src/mirror/upstreams.ts';
-import { BLOCKS_FILE, Blocks } from '../../src/policy/blocks.ts';
-import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/inherited-blocks.ts';
+import { BLOCKS_FILE, Blocks } from '../../src/policy/rules/blocks.ts';
+import { INHERITED_BLOCKS_FILE, InheritedBlocks } from '../../src/policy/rules/inherited-blocks.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { defaultRules, openStore } from '../support/state.ts';
 

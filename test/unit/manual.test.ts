@@ -7,7 +7,7 @@ import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { loadConfig } from '../../src/cli/server/load-config.ts';
-import { grantFor } from '../../src/policy/claims.ts';
+import { grantFor } from '../../src/policy/identity/claims.ts';
 import { readWarmList } from '../../src/terraform/warm-list.ts';
 import { ROOT, readBlocks } from '../support/manual.ts';
 import { temporaryDirectory } from '../support/resources.ts';

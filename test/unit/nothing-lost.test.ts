@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { afterEach, expect, test, vi } from 'vitest';
-import { IssuedTokens } from '../../src/policy/issued-tokens.ts';
+import { IssuedTokens } from '../../src/policy/identity/issued-tokens.ts';
 import { withLock } from '../../src/storage/file-lock.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { MemoryFiles } from '../support/memory-files.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { proposeAllRegistries } from '../../src/policy/other-registries.ts';
+import { proposeAllRegistries } from '../../src/policy/rules/other-registries.ts';
 
 const [TERRAFORM, TOFU] = ['registry.terraform.io', 'registry.opentofu.org'];
 const propose = (patterns: string[], existing: string[] = []) =>

@@ -9,7 +9,7 @@ import { Bindings, bind, describeConflicts } from '../../src/kinds/modules/own/b
 import { Refreshes } from '../../src/kinds/modules/own/refreshes.ts';
 import { TagList, TagLists } from '../../src/kinds/modules/own/tag-lists.ts';
 import { Templates } from '../../src/kinds/modules/own/templates.ts';
-import { OwnNamespaces } from '../../src/policy/own-namespaces.ts';
+import { OwnNamespaces } from '../../src/policy/rules/own-namespaces.ts';
 import { StateStore } from '../../src/storage/state-store.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { createMetadataCache } from '../support/parts.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { narrowGrant } from '../../src/policy/own-tokens.ts';
+import { narrowGrant } from '../../src/policy/identity/own-tokens.ts';
 
 const addresses = ['*/acme/*', 'registry.terraform.io/hashicorp/aws*'];
 const person = { name: 'dev', roles: ['read', 'admin'], addresses } as const;

@@ -4,7 +4,7 @@ import { Metrics } from '../../src/common/metrics.ts';
 import { Bindings } from '../../src/kinds/modules/own/bindings.ts';
 import { providerLayout } from '../../src/kinds/providers/layout.ts';
 import { FirstSeenRecords } from '../../src/mirror/first-seen.ts';
-import { SEAL_FILE } from '../../src/policy/seal.ts';
+import { SEAL_FILE } from '../../src/policy/rules/seal.ts';
 import { Catalog } from '../../src/storage/catalog.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
 import { openStore } from '../support/state.ts';

@@ -1,5 +1,5 @@
 import { shellWord } from '../../common/text.ts';
-import type { Proposal } from '../../policy/other-registries.ts';
+import type { Proposal } from '../../policy/rules/other-registries.ts';
 import type { Server } from '../client/admin-client.ts';
 
 /** Asks which patterns leave other registries out. A server of 0.3 knows of none. */

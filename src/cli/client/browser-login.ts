@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { within } from '../../common/async.ts';
 import { LarderError } from '../../common/errors.ts';
-import { createSecret } from '../../policy/secrets.ts';
+import { createSecret } from '../../policy/identity/secrets.ts';
 import { printError } from '../output/print.ts';
 import type { Server } from './admin-client.ts';
 

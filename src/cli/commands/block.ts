@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { Pattern } from '../../address/pattern.ts';
 import { explain, hasCode, LarderError } from '../../common/errors.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
-import type { Block } from '../../policy/blocks.ts';
+import type { Block } from '../../policy/rules/blocks.ts';
 import { describeProposals, readProposals } from '../arguments/proposals.ts';
 import { listOption, requirePatterns } from '../arguments/rule-options.ts';
 import { expandShortAddresses, isShortAddress } from '../arguments/short-addresses.ts';

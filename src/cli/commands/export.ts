@@ -2,7 +2,7 @@ import { hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
 import type { ItemProgress } from '../../jobs/jobs.ts';
 import { TRANSFERS } from '../../kinds/transfers.ts';
-import type { BlockList } from '../../policy/block-list.ts';
+import type { BlockList } from '../../policy/rules/block-list.ts';
 import type { Carried } from '../../transfer/export-writer.ts';
 import { ExportWriter } from '../../transfer/export-writer.ts';
 import { type Manifest, parseManifest, readManifestFile, writeManifest } from '../../transfer/manifest.ts';

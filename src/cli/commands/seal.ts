@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import type { SealStatus } from '../../policy/seal.ts';
+import type { SealStatus } from '../../policy/rules/seal.ts';
 import type { Server, ServerOptions } from '../client/admin-client.ts';
 import { type Report, serverCommand } from '../command.ts';
 

@@ -3,8 +3,8 @@ import { type Command, Option } from 'commander';
 import type { RevokedTokens, TokenList } from '../../admin/tokens.ts';
 import { LarderError } from '../../common/errors.ts';
 import { formatTime } from '../../common/text.ts';
-import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../../policy/issued-tokens.ts';
-import { isJobToken } from '../../policy/job-tokens.ts';
+import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../../policy/identity/issued-tokens.ts';
+import { isJobToken } from '../../policy/identity/job-tokens.ts';
 import { collect } from '../arguments/needs.ts';
 import { serverCommand } from '../command.ts';
 

@@ -1,7 +1,7 @@
 import { Pattern } from '../../address/pattern.ts';
 import { checkNamespaces } from '../../kinds/modules/own/check-settings.ts';
 import { checkProviderNamespaces } from '../../kinds/providers/own/check-settings.ts';
-import { checkRules, isOnRegistry, listRights } from '../../policy/rules.ts';
+import { checkRules, isOnRegistry, listRights } from '../../policy/rules/rules.ts';
 import type { SettingsCheck } from '../../settings/load.ts';
 import { loadSettings } from '../../settings/load.ts';
 import type { Report } from '../../settings/normalize.ts';

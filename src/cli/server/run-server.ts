@@ -9,7 +9,7 @@ import { LarderError } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
 import { setupLine } from '../../connect/lines.ts';
 import { connectionTo } from '../../http/application.ts';
-import { ADMIN_TOKEN_FILE } from '../../policy/clients.ts';
+import { ADMIN_TOKEN_FILE } from '../../policy/identity/clients.ts';
 import type { Config } from '../../settings/schema.ts';
 import { summarize } from '../../settings/summary.ts';
 import { recordLocalServer } from '../client/local-server.ts';

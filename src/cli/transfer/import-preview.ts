@@ -4,8 +4,8 @@ import { Pattern } from '../../address/pattern.ts';
 import type { BlocksInForce } from '../../admin/blocks.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
 import { transferAt } from '../../kinds/transfers.ts';
-import type { Block } from '../../policy/blocks.ts';
-import type { BlockChanges } from '../../policy/inherited-blocks.ts';
+import type { Block } from '../../policy/rules/blocks.ts';
+import type { BlockChanges } from '../../policy/rules/inherited-blocks.ts';
 import type { Server } from '../client/admin-client.ts';
 import { selectStored } from './export-since.ts';
 

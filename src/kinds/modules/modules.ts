@@ -9,7 +9,7 @@ import { openForRequest } from '../../http/open.ts';
 import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import type { View } from '../../mirror/view.ts';
-import { OPERATOR } from '../../policy/client.ts';
+import { OPERATOR } from '../../policy/identity/client.ts';
 import { withLocalCopy } from '../../storage/files.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import {

@@ -1,7 +1,7 @@
 import { Router } from 'express';
 import { Provider } from '../../address/address.ts';
 import { clientOf } from '../../http/access.ts';
-import type { Client } from '../../policy/client.ts';
+import type { Client } from '../../policy/identity/client.ts';
 import type { OpenProvider } from './params.ts';
 
 /** Returns the provider that a client probably means by one that does not exist. @throws NOT_FOUND */

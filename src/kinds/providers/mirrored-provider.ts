@@ -14,7 +14,7 @@ import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
-import type { OwnNamespaces } from '../../policy/own-namespaces.ts';
+import type { OwnNamespaces } from '../../policy/rules/own-namespaces.ts';
 import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import type { ProviderDetails } from './details.ts';
 import { describeRelease } from './details.ts';

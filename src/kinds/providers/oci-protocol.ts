@@ -7,7 +7,7 @@ import { LarderError } from '../../common/errors.ts';
 import { upTo } from '../../common/remember.ts';
 import { clientOf } from '../../http/access.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
-import type { Policy } from '../../policy/policy.ts';
+import type { Policy } from '../../policy/rules/policy.ts';
 import type { Files } from '../../storage/files.ts';
 import { ociPath } from './layout.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';

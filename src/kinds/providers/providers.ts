@@ -12,7 +12,7 @@ import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
 import { withCooldown } from '../../mirror/cooldown-check.ts';
 import type { View } from '../../mirror/view.ts';
-import { type Client, OPERATOR } from '../../policy/client.ts';
+import { type Client, OPERATOR } from '../../policy/identity/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { StoredFile } from '../../storage/stored-files.ts';
 import { StoredFiles } from '../../storage/stored-files.ts';

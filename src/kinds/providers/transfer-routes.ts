@@ -8,7 +8,7 @@ import type { Route } from '../../http/route.ts';
 import { route } from '../../http/route.ts';
 import type { TransferParts } from '../../http/transfer.ts';
 import { fileRoutes, ifStored, recordRoutes, sendStored } from '../../http/transfer.ts';
-import type { ProviderNamespaces } from '../../policy/provider-namespaces.ts';
+import type { ProviderNamespaces } from '../../policy/rules/provider-namespaces.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import { PublishedProvider } from './own/published-provider.ts';

@@ -1,6 +1,6 @@
 import { LarderError } from '../../common/errors.ts';
-import { OPERATOR } from '../../policy/client.ts';
-import type { Policy } from '../../policy/policy.ts';
+import { OPERATOR } from '../../policy/identity/client.ts';
+import type { Policy } from '../../policy/rules/policy.ts';
 import type { Config } from '../../settings/schema.ts';
 import { noteMove } from '../../upstream/git/moves.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';

@@ -6,7 +6,7 @@ import { parseHostname } from '../../address/address.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import { shellWord } from '../../common/text.ts';
 import { type Access, clientOf } from '../../http/access.ts';
-import type { Client } from '../../policy/client.ts';
+import type { Client } from '../../policy/identity/client.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
 

@@ -9,7 +9,7 @@ import type { Door } from '../../http/door.ts';
 import type { Route } from '../../http/route.ts';
 import type { StandIn } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
-import { OPERATOR } from '../../policy/client.ts';
+import { OPERATOR } from '../../policy/identity/client.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
 import type { Summary } from '../../storage/listing.ts';
 import { isActingForOwner } from '../../storage/owner.ts';

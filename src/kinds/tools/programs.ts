@@ -1,7 +1,7 @@
 import { type Cli, commandName } from '../../address/cli.ts';
 import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../../address/tool.ts';
 import { hasCode } from '../../common/errors.ts';
-import type { Client } from '../../policy/client.ts';
+import type { Client } from '../../policy/identity/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
 

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Proposal } from '../../policy/other-registries.ts';
+import type { Proposal } from '../../policy/rules/other-registries.ts';
 import { useData, withQuery } from '../api.ts';
 
 interface OtherRegistriesProps {

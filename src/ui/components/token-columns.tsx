@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { IssuedToken } from '../../policy/issued-tokens.ts';
+import type { IssuedToken } from '../../policy/identity/issued-tokens.ts';
 import { moment, Time } from './components.tsx';
 import type { Column } from './table.tsx';
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BlocksInForce } from '../../admin/blocks.ts';
-import type { Block } from '../../policy/blocks.ts';
+import type { Block } from '../../policy/rules/blocks.ts';
 import { json, useData } from '../api.ts';
 import { Action, Failure, Field, Form, Time } from '../components/components.tsx';
 import { OtherRegistries } from '../components/other-registries.tsx';

@@ -3,7 +3,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { AllowanceOutcome } from '../../admin/allowance-outcomes.ts';
 import type { AllowanceList, OutcomeList } from '../../admin/allowances.ts';
 import type { HeldList } from '../../admin/held.ts';
-import type { Allowance } from '../../policy/allowances.ts';
+import type { Allowance } from '../../policy/rules/allowances.ts';
 import { json, useData } from '../api.ts';
 import { Action, Failure, Field, Form, Loading, Time } from '../components/components.tsx';
 import { HeldVersions } from '../components/held-versions.tsx';

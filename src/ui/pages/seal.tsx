@@ -1,4 +1,4 @@
-import type { SealStatus } from '../../policy/seal.ts';
+import type { SealStatus } from '../../policy/rules/seal.ts';
 import { json, useData } from '../api.ts';
 import { Action, Failure, Loading } from '../components/components.tsx';
 

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { TokenList } from '../../admin/tokens.ts';
-import type { IssuedToken } from '../../policy/issued-tokens.ts';
+import type { IssuedToken } from '../../policy/identity/issued-tokens.ts';
 import { json, useData } from '../api.ts';
 import { Action, Choice, Failure, Field, Form, Snippet, Time } from '../components/components.tsx';
 import { type Column, FilteredTable } from '../components/table.tsx';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { createClient } from '@keyv/redis';
 import { expect, vi } from 'vitest';
-import { IssuedTokens } from '../../../src/policy/issued-tokens.ts';
+import { IssuedTokens } from '../../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles, type Files } from '../../../src/storage/files.ts';
 import { upgradeStore } from '../../../src/upgrade/store/upgrade.ts';
 import { startInProcess } from '../../support/in-process.ts';

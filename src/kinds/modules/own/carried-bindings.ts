@@ -1,7 +1,7 @@
 import { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { LarderError } from '../../../common/errors.ts';
-import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
+import type { OwnNamespaces } from '../../../policy/rules/own-namespaces.ts';
 import type { Content } from '../../../storage/layout.ts';
 import {
   type CarriedBinding,

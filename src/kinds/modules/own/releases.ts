@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { compareVersions } from '../../../address/version.ts';
 import type { Offer } from '../../../mirror/offer.ts';
 import type { Withheld } from '../../../mirror/withheld.ts';
-import { WithheldError } from '../../../policy/withheld-error.ts';
+import { WithheldError } from '../../../policy/rules/withheld-error.ts';
 import type { Infer } from '../../../schemas.ts';
 
 export const releasesSchema = z.object({

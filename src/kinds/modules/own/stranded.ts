@@ -1,5 +1,5 @@
 import { explain, hasCode } from '../../../common/errors.ts';
-import type { OwnNamespaces } from '../../../policy/own-namespaces.ts';
+import type { OwnNamespaces } from '../../../policy/rules/own-namespaces.ts';
 import type { StoredPackages } from '../stored-packages.ts';
 
 /**

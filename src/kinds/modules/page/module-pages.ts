@@ -1,7 +1,7 @@
 import { LarderError } from '../../../common/errors.ts';
 import type { Logger } from '../../../common/logger.ts';
 import type { Views } from '../../../mirror/view.ts';
-import { OPERATOR } from '../../../policy/client.ts';
+import { OPERATOR } from '../../../policy/identity/client.ts';
 import type { Files } from '../../../storage/files.ts';
 import { packagePath } from '../layout.ts';
 import type { Modules } from '../modules.ts';

@@ -1,4 +1,4 @@
-import { ProviderNamespaces } from '../../../policy/provider-namespaces.ts';
+import { ProviderNamespaces } from '../../../policy/rules/provider-namespaces.ts';
 import type { Report } from '../../../settings/normalize.ts';
 import type { Config } from '../../../settings/schema.ts';
 

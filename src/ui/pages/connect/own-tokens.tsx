@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { User } from '../../../admin/browse.ts';
 import type { OwnTokenList } from '../../../admin/own-tokens.ts';
-import type { CreatedToken, IssuedToken } from '../../../policy/issued-tokens.ts';
+import type { CreatedToken, IssuedToken } from '../../../policy/identity/issued-tokens.ts';
 import { isSignedIn, json, useData } from '../../api.ts';
 import { Action, Failure, Field, Form, Loading, Snippet, Time } from '../../components/components.tsx';
 import { type Column, Table } from '../../components/table.tsx';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { StateFile } from '../storage/state.ts';
+import type { StateFile } from '../../storage/state.ts';
 
 const namespaceNameSchema = z.object({
   hostname: z.string(),

@@ -1,8 +1,8 @@
-import { parseAddress } from '../address/address.ts';
-import { Cli } from '../address/cli.ts';
-import { type KindName, Pattern, type Subject } from '../address/pattern.ts';
-import { isToolAddress, TOOL_HOST, Tool } from '../address/tool.ts';
-import type { LarderError } from '../common/errors.ts';
+import { parseAddress } from '../../address/address.ts';
+import { Cli } from '../../address/cli.ts';
+import { type KindName, Pattern, type Subject } from '../../address/pattern.ts';
+import { isToolAddress, TOOL_HOST, Tool } from '../../address/tool.ts';
+import type { LarderError } from '../../common/errors.ts';
 import { overlap } from './block-list.ts';
 import type { Filter, Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';

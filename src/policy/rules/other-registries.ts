@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { Pattern } from '../address/pattern.ts';
-import { remember } from '../common/remember.ts';
-import type { Infer } from '../schemas.ts';
+import { Pattern } from '../../address/pattern.ts';
+import { remember } from '../../common/remember.ts';
+import type { Infer } from '../../schemas.ts';
 
 /** A pattern that names one registry, while clients can ask others for the same release. */
 export const proposalSchema = z.object({

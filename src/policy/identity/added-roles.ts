@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { Pattern } from '../address/pattern.ts';
-import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
+import { Pattern } from '../../address/pattern.ts';
+import { type State, type StateFile, textAcceptedBy } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import type { Grant } from './client.ts';
 
 /** An entry is kept this much longer than its token lasts, because a clock may be wrong. */

@@ -1,6 +1,6 @@
 /** What a person may give a token of their own. */
-import { Pattern } from '../address/pattern.ts';
-import { LarderError } from '../common/errors.ts';
+import { Pattern } from '../../address/pattern.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { Grant } from './client.ts';
 
 /**

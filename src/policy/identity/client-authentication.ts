@@ -1,6 +1,6 @@
 /** How the mirror sends its client secret to the token endpoint of an OIDC provider. */
 import type { ClientAuth, ServerMetadata } from 'openid-client';
-import { basicLogin } from '../upstream/network/tunnel.ts';
+import { basicLogin } from '../../upstream/network/tunnel.ts';
 
 export interface ClientAuthentication {
   /** For people. */

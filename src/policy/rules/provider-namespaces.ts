@@ -1,8 +1,8 @@
-import { Provider } from '../address/address.ts';
-import { LarderError } from '../common/errors.ts';
-import type { Config } from '../settings/schema.ts';
-import type { State } from '../storage/state.ts';
-import { isPublicRegistry } from '../terraform/sources.ts';
+import { Provider } from '../../address/address.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Config } from '../../settings/schema.ts';
+import type { State } from '../../storage/state.ts';
+import { isPublicRegistry } from '../../terraform/sources.ts';
 import { extendHistory, type NamespaceHistory } from './namespace-history.ts';
 
 /** The prefix of provider namespaces in the history. With it, no release mistakes them for namespaces of modules. */

@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { nextRunOf } from '../common/async.ts';
-import type { State, StateFile } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
+import { nextRunOf } from '../../common/async.ts';
+import type { State, StateFile } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import type { Exchange } from './client.ts';
 
 const HOUR_MS = 3_600_000;

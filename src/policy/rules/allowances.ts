@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../address/pattern.ts';
-import { canonicalModuleVersion, type Version } from '../address/version.ts';
-import { LarderError } from '../common/errors.ts';
-import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
+import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../../address/pattern.ts';
+import { canonicalModuleVersion, type Version } from '../../address/version.ts';
+import { LarderError } from '../../common/errors.ts';
+import { type State, type StateFile, textAcceptedBy } from '../../storage/state.ts';
 import { KIND_RULES } from './kind-rules.ts';
 import type { Rules } from './rules.ts';
 

@@ -1,9 +1,9 @@
 import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
-import { LarderError } from '../common/errors.ts';
-import { upTo } from '../common/remember.ts';
-import type { State, StateFile } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
+import { LarderError } from '../../common/errors.ts';
+import { upTo } from '../../common/remember.ts';
+import type { State, StateFile } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import { type Client, EVERYTHING, type Exchange } from './client.ts';
 import type { Clients } from './clients.ts';
 import { createSecret, decrypt, encrypt, keyFile, keySchema } from './secrets.ts';

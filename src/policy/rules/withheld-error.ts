@@ -1,4 +1,4 @@
-import { LarderError } from '../common/errors.ts';
+import { LarderError } from '../../common/errors.ts';
 
 /** The refusal of an address or a version by a rule that holds for all clients. Its message is `SUBJECT is REASON`. */
 export class WithheldError extends LarderError {

@@ -1,8 +1,8 @@
 /** The form in which blocks go from one mirror to another: in the manifest of an export, and along a chain. */
 import * as z from 'zod';
-import { comparable, Pattern } from '../address/pattern.ts';
-import { wildcardSource } from '../address/wildcards.ts';
-import { textAcceptedBy } from '../storage/state.ts';
+import { comparable, Pattern } from '../../address/pattern.ts';
+import { wildcardSource } from '../../address/wildcards.ts';
+import { textAcceptedBy } from '../../storage/state.ts';
 
 /** A few mirrors in a row may be copies of one store. */
 const MAX_REPEATED_STORES = 8;

@@ -1,7 +1,7 @@
 import { errors } from 'jose';
-import { LarderError } from '../common/errors.ts';
-import type { State, StateFile } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { State, StateFile } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import { TOKEN_PREFIX } from './issued-tokens.ts';
 import { createSecret, decrypt, encrypt, keyFile } from './secrets.ts';
 

@@ -1,6 +1,6 @@
 /** Rules on the claims of OIDC tokens, for CI jobs and for people. */
-import { wildcardSource } from '../address/wildcards.ts';
-import type { Config } from '../settings/schema.ts';
+import { wildcardSource } from '../../address/wildcards.ts';
+import type { Config } from '../../settings/schema.ts';
 import type { Grant } from './client.ts';
 
 type Rule = Config['access']['issuers'][number]['rules'][number];

@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import { Pattern, type Subject } from '../address/pattern.ts';
-import { LarderError } from '../common/errors.ts';
-import type { Infer } from '../schemas.ts';
-import type { Config } from '../settings/schema.ts';
-import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
+import { Pattern, type Subject } from '../../address/pattern.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Infer } from '../../schemas.ts';
+import type { Config } from '../../settings/schema.ts';
+import { type State, type StateFile, textAcceptedBy } from '../../storage/state.ts';
+import type { Client } from '../identity/client.ts';
 import { type BlockList, overlap, type PassedBlock, spell } from './block-list.ts';
-import type { Client } from './client.ts';
 import type { InheritedBlocks } from './inherited-blocks.ts';
 import { revealsPrivate } from './kind-rules.ts';
 import { resolveMirrorName } from './mirror-names.ts';

@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import * as z from 'zod';
-import { Pattern } from '../address/pattern.ts';
-import type { Infer } from '../schemas.ts';
-import type { State, StateFile } from '../storage/state.ts';
+import { Pattern } from '../../address/pattern.ts';
+import type { Infer } from '../../schemas.ts';
+import type { State, StateFile } from '../../storage/state.ts';
 import { type BlockList, isCircling, overlap, type PassedBlock, passedBlockSchema, spell } from './block-list.ts';
 
 /** An export that is dated later than this, in milliseconds from now, was written with a wrong clock. */

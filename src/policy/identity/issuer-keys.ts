@@ -2,16 +2,16 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createLocalJWKSet, errors, type JWTVerifyGetKey } from 'jose';
 import * as z from 'zod';
-import type { Background } from '../common/background.ts';
-import { explain, hasCode, LarderError } from '../common/errors.ts';
-import { parseDisposable } from '../common/json.ts';
-import type { Logger } from '../common/logger.ts';
-import { decodeText } from '../common/text.ts';
-import type { Config } from '../settings/schema.ts';
-import type { State, StateFile } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
-import type { UpstreamClient } from '../upstream/http-client.ts';
-import { namedHost } from '../upstream/named-host.ts';
+import type { Background } from '../../common/background.ts';
+import { explain, hasCode, LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
+import type { Logger } from '../../common/logger.ts';
+import { decodeText } from '../../common/text.ts';
+import type { Config } from '../../settings/schema.ts';
+import type { State, StateFile } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
+import type { UpstreamClient } from '../../upstream/http-client.ts';
+import { namedHost } from '../../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { EncryptJWT, type JWTPayload, jwtDecrypt } from 'jose';
 import * as z from 'zod';
-import type { StateFile } from '../storage/state.ts';
+import type { StateFile } from '../../storage/state.ts';
 
 /** Returns 32 random bytes in base64url, for a token or a key. */
 export function createSecret(): string {

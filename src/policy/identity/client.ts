@@ -1,5 +1,5 @@
-import { Pattern } from '../address/pattern.ts';
-import type { LarderError } from '../common/errors.ts';
+import { Pattern } from '../../address/pattern.ts';
+import type { LarderError } from '../../common/errors.ts';
 
 export interface Client {
   /** For the audit log. */

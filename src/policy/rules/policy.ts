@@ -1,9 +1,9 @@
-import type { Subject } from '../address/pattern.ts';
-import type { Background } from '../common/background.ts';
-import { LarderError } from '../common/errors.ts';
+import type { Subject } from '../../address/pattern.ts';
+import type { Background } from '../../common/background.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Client } from '../identity/client.ts';
 import type { Allowances } from './allowances.ts';
 import type { Blocks } from './blocks.ts';
-import type { Client } from './client.ts';
 import { KIND_RULES, nameOf } from './kind-rules.ts';
 import type { Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';

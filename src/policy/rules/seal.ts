@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import { LarderError } from '../common/errors.ts';
-import type { Infer } from '../schemas.ts';
-import type { State, StateFile } from '../storage/state.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Infer } from '../../schemas.ts';
+import type { State, StateFile } from '../../storage/state.ts';
 
 const sealStateSchema = z.object({
   sealed: z.boolean(),

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import * as z from 'zod';
-import type { Background } from '../common/background.ts';
-import { LarderError } from '../common/errors.ts';
-import { type Config, readToken } from '../settings/schema.ts';
-import type { StateFile } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
+import type { Background } from '../../common/background.ts';
+import { LarderError } from '../../common/errors.ts';
+import { type Config, readToken } from '../../settings/schema.ts';
+import type { StateFile } from '../../storage/state.ts';
+import type { StateStore } from '../../storage/state-store.ts';
 import { type Client, createClient, EVERYTHING, type Exchange } from './client.ts';
 import { type IssuedTokens, TOKEN_PREFIX } from './issued-tokens.ts';
 import type { Issuers } from './issuers.ts';

@@ -1,10 +1,10 @@
-import { Module } from '../address/address.ts';
-import type { Pattern } from '../address/pattern.ts';
-import { wildcardSource } from '../address/wildcards.ts';
-import { LarderError } from '../common/errors.ts';
-import type { Config } from '../settings/schema.ts';
-import type { State } from '../storage/state.ts';
-import { isPublicRegistry } from '../terraform/sources.ts';
+import { Module } from '../../address/address.ts';
+import type { Pattern } from '../../address/pattern.ts';
+import { wildcardSource } from '../../address/wildcards.ts';
+import { LarderError } from '../../common/errors.ts';
+import type { Config } from '../../settings/schema.ts';
+import type { State } from '../../storage/state.ts';
+import { isPublicRegistry } from '../../terraform/sources.ts';
 import { overlap } from './block-list.ts';
 import {
   extendHistory,

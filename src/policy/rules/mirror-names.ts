@@ -1,5 +1,5 @@
-import { Pattern } from '../address/pattern.ts';
-import type { Config } from '../settings/schema.ts';
+import { Pattern } from '../../address/pattern.ts';
+import type { Config } from '../../settings/schema.ts';
 import { OwnNamespaces } from './own-namespaces.ts';
 
 /**
