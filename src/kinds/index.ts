@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
-import type { StandIn } from '../mirror/outer-blocks.ts';
+import type { ReplacementUrl } from '../mirror/outer-blocks.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Kind, KindClass, SharedParts } from './kind.ts';
 import { moduleDetailsSchema } from './modules/details.ts';
@@ -19,8 +19,8 @@ export const KIND_CLASSES: readonly KindClass[] = Object.values({
   tool: Tools,
 } satisfies Record<KindName, KindClass>);
 
-export function listStandIns(config: Config, variables: NodeJS.ProcessEnv): StandIn[] {
-  return KIND_CLASSES.flatMap((kind) => kind.listStandIns?.(config, variables) ?? []);
+export function listReplacementUrls(config: Config, variables: NodeJS.ProcessEnv): ReplacementUrl[] {
+  return KIND_CLASSES.flatMap((kind) => kind.listReplacementUrls?.(config, variables) ?? []);
 }
 
 export type Kinds = ReturnType<typeof createKinds>;

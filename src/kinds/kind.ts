@@ -8,7 +8,7 @@ import type { Door } from '../http/door.ts';
 import type { Route } from '../http/route.ts';
 import type { Mirrored, VersionParts } from '../mirror/mirrored.ts';
 import type { Offer } from '../mirror/offer.ts';
-import type { StandIn } from '../mirror/outer-blocks.ts';
+import type { ReplacementUrl } from '../mirror/outer-blocks.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import type { View, Views } from '../mirror/view.ts';
@@ -136,7 +136,7 @@ export interface KindClass {
    * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
    * messages, and the blocks of those that are Larders are followed.
    */
-  listStandIns?(config: Config, variables: NodeJS.ProcessEnv): StandIn[];
+  listReplacementUrls?(config: Config, variables: NodeJS.ProcessEnv): ReplacementUrl[];
   /** Whether a target of `doctor` is for `examinations` alone. All others are read as addresses at registries. */
   ownsTarget?(target: string): boolean;
   /**

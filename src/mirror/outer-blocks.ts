@@ -20,7 +20,7 @@ const LARDER_URL = /^(.+?)(?:\/registry\/([^/]+))?\/*$/;
 interface Options {
   readonly config: Config;
   readonly upstreams: Upstreams;
-  readonly standIns: readonly StandIn[];
+  readonly replacementUrls: readonly ReplacementUrl[];
   readonly client: UpstreamClient;
   readonly inherited: InheritedBlocks;
   readonly isSealed: () => boolean;
@@ -37,7 +37,7 @@ interface Outer {
 }
 
 /** A replacement URL: the settings send a host's requests there instead. Only for hosts that are not in `Upstreams`. */
-export interface StandIn {
+export interface ReplacementUrl {
   readonly hostname: string;
   readonly url: string;
   /** Undefined when the URL is not that of a Larder. */
@@ -57,10 +57,10 @@ export class OuterBlocks {
   constructor(private readonly options: Options) {}
 
   start(background: Background): void {
-    const { config, standIns } = this.options;
+    const { config, replacementUrls } = this.options;
     const { freshness, upstreams, clis } = config;
     const pollMs = Math.max(MIN_POLL_MS, Math.min(MAX_POLL_MS, freshness.versions));
-    const hosts = [...Object.keys({ ...clis, ...upstreams.hosts }), ...standIns.map(({ hostname }) => hostname)];
+    const hosts = [...Object.keys({ ...clis, ...upstreams.hosts }), ...replacementUrls.map(({ hostname }) => hostname)];
     for (const host of new Set(hosts))
       background.every(`reading the blocks of ${host} at the outer mirror`, pollMs, () => this.follow(host), 0);
   }
@@ -102,13 +102,13 @@ export class OuterBlocks {
    * the blocks that an outer mirror lists depend on the token.
    */
   private listOuters(host: string): Outer[] {
-    const { upstreams, standIns } = this.options;
+    const { upstreams, replacementUrls } = this.options;
     const upstream = upstreams.has(host) ? upstreams.get(host) : undefined;
     const services = this.discovered.get(host) ?? upstream?.services;
     const base = services?.['providers.v1'] ?? services?.['modules.v1'] ?? '';
     const [, root, name] = LARDER_SERVICE.exec(`${base}`) ?? LARDER_URL.exec(upstream?.url ?? '') ?? [];
     // With `credentials.forward`, the mirror has no token of its own for this request.
     if (upstream && root && !upstream.forwardsToken) return [{ root, name, upstream }];
-    return standIns.flatMap(({ hostname, outer }) => (hostname === host && outer ? [outer] : []));
+    return replacementUrls.flatMap(({ hostname, outer }) => (hostname === host && outer ? [outer] : []));
   }
 }

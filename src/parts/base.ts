@@ -6,7 +6,7 @@ import { Metrics } from '../common/metrics.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
 import { AUTHORITY_FILE, readCertificate } from '../http/certificates.ts';
 import { PINS_FILE } from '../inventory/retention.ts';
-import { listStandIns } from '../kinds/index.ts';
+import { listReplacementUrls } from '../kinds/index.ts';
 import { Upstreams } from '../mirror/upstreams.ts';
 import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from '../policy/identity/added-roles.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/identity/clients.ts';
@@ -58,7 +58,7 @@ export interface Base extends Dependencies {
 export async function createBase(config: Config, logger: Logger, environment: Environment): Promise<Base> {
   const { version, variables, timing } = environment;
   const metrics = new Metrics();
-  const network = new Network(variables, findSecretPaths(config, listStandIns(config, variables)));
+  const network = new Network(variables, findSecretPaths(config, listReplacementUrls(config, variables)));
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
   const background = new Background(logger, timing);

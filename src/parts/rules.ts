@@ -1,4 +1,4 @@
-import { listStandIns } from '../kinds/index.ts';
+import { listReplacementUrls } from '../kinds/index.ts';
 import { OuterBlocks } from '../mirror/outer-blocks.ts';
 import { ALLOWANCES_FILE, Allowances } from '../policy/rules/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../policy/rules/blocks.ts';
@@ -33,7 +33,7 @@ export async function createRules(base: Base, { audit }: ActivityParts): Promise
   const outerBlocks = new OuterBlocks({
     config,
     upstreams,
-    standIns: listStandIns(config, base.environment.variables),
+    replacementUrls: listReplacementUrls(config, base.environment.variables),
     client,
     inherited,
     isSealed,

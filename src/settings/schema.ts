@@ -91,7 +91,7 @@ const s3 = z
   );
 
 /** The URL of a mirror that is asked in place of a host. A slash at its end is removed. */
-const standIn = z
+const replacementUrl = z
   .url({ protocol: /^https$/, abort: true })
   .refine((url) => !/[@?#]/.test(url), 'it can have no login and no query; set a token instead')
   .transform((url) => new URL(url).href.replace(/\/+$/, ''));
@@ -144,8 +144,8 @@ const publisher = (key: string) =>
 
 const registry = upstream.extend({
   dates: z.boolean().optional(),
-  url: standIn.optional(),
-  services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), standIn).optional(),
+  url: replacementUrl.optional(),
+  services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), replacementUrl).optional(),
 });
 
 const toolPattern = z.string().check(({ value, issues }) => {
@@ -174,7 +174,7 @@ const tools = z.strictObject({
   exclude: z.array(toolPattern),
   miseVerifies: z.boolean(),
   github: z
-    .strictObject({ ...secret, ca: file.optional(), url: standIn.optional() })
+    .strictObject({ ...secret, ca: file.optional(), url: replacementUrl.optional() })
     .refine(({ token, tokenFile }) => !(token && tokenFile), 'set one of token and tokenFile'),
 });
 
@@ -429,7 +429,7 @@ export const schema = z.strictObject({
         sshKey: file.optional(),
         knownHosts: file.optional(),
         ca: file.optional(),
-        url: standIn.optional(),
+        url: replacementUrl.optional(),
         registries: z.array(hostname).optional(),
         serve: z.array(z.string()).optional(),
       })

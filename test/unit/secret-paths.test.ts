@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { listStandIns } from '../../src/kinds/index.ts';
+import { listReplacementUrls } from '../../src/kinds/index.ts';
 import { findSecretPaths } from '../../src/upstream/network/secret-paths.ts';
 
 function learn(url: string) {
@@ -11,12 +11,12 @@ test('the URLs that stand in for git hosts and for GitHub may hold secrets too',
   const git = { 'a.test': { url: 'https://one.example/s3c/git/a.test' }, 'b.test': {} };
   const tools = { github: { url: 'https://two.example/t0k' } };
   const config = { upstreams: { hosts: {} }, clis: {}, access: { issuers: [] }, git, tools };
-  const standIns = listStandIns(config, {});
-  expect(standIns.map(({ hostname, outer }) => [hostname, outer?.root])).toEqual([
+  const replacementUrls = listReplacementUrls(config, {});
+  expect(replacementUrls.map(({ hostname, outer }) => [hostname, outer?.root])).toEqual([
     ['a.test', 'https://one.example/s3c'],
     ['github.com', 'https://two.example/t0k'],
   ]);
-  const secrets = findSecretPaths(config, standIns);
+  const secrets = findSecretPaths(config, replacementUrls);
   expect(secrets.hide('/s3c/git/a.test/x', 'one.example')).toBe('/.../git/a.test/x');
   expect(secrets.hide('/t0k/tools', 'two.example')).toBe('/.../tools');
 });

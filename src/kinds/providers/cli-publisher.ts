@@ -156,8 +156,8 @@ export class CliPublisher implements ProviderOrigin {
 
   /** Replaces the host in a URL of the publisher by the `url` of the settings, if there is one. */
   private locate(url: string): URL {
-    const standIn = this.upstream.url?.replace(/\/+$/, '');
-    return new URL(standIn ? url.replace(/^https:\/\/[^/]+/, standIn) : url);
+    const replacementUrl = this.upstream.url?.replace(/\/+$/, '');
+    return new URL(replacementUrl ? url.replace(/^https:\/\/[^/]+/, replacementUrl) : url);
   }
 }
 

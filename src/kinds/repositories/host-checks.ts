@@ -62,7 +62,7 @@ function parseRepository(text: string): URL {
 function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Examination {
   const { config, client } = parts;
   const settings = settingsOf(config.git, { host });
-  const { url: standIn, sshKey } = settings;
+  const { url: replacementUrl, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
   const options = { hosts: config.git, client, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
@@ -76,11 +76,11 @@ function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Exami
   const unserved =
     settings.serve?.length === 0 ? `; clients cannot clone from this host until you set git.${host}.serve` : '';
   const noRepository = async (): Outcome =>
-    standIn || hasGitCredentials(settings)
+    replacementUrl || hasGitCredentials(settings)
       ? { notChecked: `name a private repository, as in larder doctor https://${host}/acme/net.git${unserved}` }
       : 'none are set';
-  const usesSsh = !standIn && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
-  const url = new URL(standIn ?? `https://${host}`);
+  const usesSsh = !replacementUrl && (sshKey || repositories.some(({ protocol }) => protocol === 'ssh:'));
+  const url = new URL(replacementUrl ?? `https://${host}`);
   const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
   return {
     subject: `git ${host}`,

@@ -7,7 +7,7 @@ import { explain } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { Door } from '../../http/door.ts';
 import type { Route } from '../../http/route.ts';
-import type { StandIn } from '../../mirror/outer-blocks.ts';
+import type { ReplacementUrl } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/identity/client.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
@@ -47,8 +47,8 @@ export class Repositories implements Kind {
   static readonly examinations = examineGitHosts;
   static readonly ownsTarget = isRepositoryUrl;
 
-  static listStandIns({ git: hosts }: Config, variables: NodeJS.ProcessEnv): StandIn[] {
-    return Object.entries(hosts).flatMap(([hostname, settings]): StandIn[] => {
+  static listReplacementUrls({ git: hosts }: Config, variables: NodeJS.ProcessEnv): ReplacementUrl[] {
+    return Object.entries(hosts).flatMap(([hostname, settings]): ReplacementUrl[] => {
       const { url } = settings;
       const pathAtLarder = `/git/${hostname}`;
       if (!url) return [];

@@ -9,7 +9,7 @@ import type { Door } from '../../http/door.ts';
 import { openForRequest } from '../../http/open.ts';
 import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
-import type { StandIn } from '../../mirror/outer-blocks.ts';
+import type { ReplacementUrl } from '../../mirror/outer-blocks.ts';
 import type { View } from '../../mirror/view.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
@@ -38,7 +38,7 @@ export class Tools implements Kind {
   static readonly ownsTarget = isToolAddress;
 
   /** Only a Larder can stand in for GitHub. */
-  static listStandIns({ tools: { github } }: Config): StandIn[] {
+  static listReplacementUrls({ tools: { github } }: Config): ReplacementUrl[] {
     const { url } = github;
     return url ? [{ hostname: TOOL_HOST, url, outer: { root: url, upstream: githubUpstream(github) } }] : [];
   }

@@ -216,7 +216,7 @@ export class Remote {
   }
 
   toString(): string {
-    return this.url.host + this.options.client.network.secrets.hide(this.url.pathname, this.url.host); // a stand-in may have redirected to itself
+    return this.url.host + this.options.client.network.secrets.hide(this.url.pathname, this.url.host); // a replacement URL may have redirected to itself
   }
 
   /** Returns the repository that a redirect leads to. */
@@ -291,10 +291,10 @@ export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'h
   return (Object.hasOwn(hosts, host) && hosts[host]) || {};
 }
 
-/** Returns where a repository is asked for, which is at a stand-in if its host has one. */
+/** Returns where a repository is asked for, which is at the replacement URL if its host has one. */
 export function targetOf(hosts: RemoteOptions['hosts'], url: URL, { withheld }: Pick<Rights, 'withheld'>): URL {
-  const standIn = settingsOf(hosts, url).url;
-  if (standIn) return new URL(standIn + url.pathname);
+  const replacementUrl = settingsOf(hosts, url).url;
+  if (replacementUrl) return new URL(replacementUrl + url.pathname);
   return withheld ? overHttps(url) : url; // ssh cannot ask anonymously, and it would try the keys of the machine
 }
 

@@ -46,20 +46,23 @@ export class SecretPaths {
 
 /**
  * Finds what may be secret in the URLs of the configuration.
- * @param standIns the URLs that kinds ask in place of hosts of their own
+ * @param replacementUrls the URLs that kinds ask in place of hosts of their own
  */
 export function findSecretPaths(
   { upstreams, clis, git, access }: Config,
-  standIns: readonly { readonly hostname: string; readonly url: string }[],
+  replacementUrls: readonly { readonly hostname: string; readonly url: string }[],
 ): SecretPaths {
   const registries = { ...upstreams.hosts, ...clis };
   const urls = [
-    ...[...Object.values(registries), ...standIns].map((host) => host?.url),
+    ...[...Object.values(registries), ...replacementUrls].map((host) => host?.url),
     ...Object.values(upstreams.hosts).flatMap(({ services = {} }) => Object.values(services)),
     ...access.issuers.map(({ keysUrl }) => keysUrl),
   ].flatMap((text) => (text ? [new URL(text)] : []));
   // Another Larder has these hostnames in its paths.
-  const names = new Set([...Object.keys({ ...registries, ...git }), ...standIns.map(({ hostname }) => hostname)]);
+  const names = new Set([
+    ...Object.keys({ ...registries, ...git }),
+    ...replacementUrls.map(({ hostname }) => hostname),
+  ]);
   const isUsual = (part: string): boolean => /^(?:v\d+)?$/.test(part) || USUAL_WORDS.has(part) || names.has(part);
   const paths = urls.flatMap((url) => ruleForPath(url, isUsual));
   const tokens = urls.flatMap((url) => listTokens(partsOf(url).filter((part) => !isUsual(part))));
