@@ -45,10 +45,16 @@ function listLost(before: Names, today: Names): string[] {
   });
 }
 
+function declareMetrics(): Metrics['registry'] {
+  const metrics = new Metrics();
+  metrics.addExpiringTokens(async () => 0);
+  return metrics.registry;
+}
+
 /** Reads `/metrics`. That shows labels only with a value, so they come from the declarations. */
 async function readMetrics(): Promise<{ name: string; type: string; labels: string[]; help: string }[]> {
   const text = `${(await larder.get('/metrics')).body}`;
-  const { registry } = new Metrics();
+  const registry = declareMetrics();
   addEarlierMetrics(registry);
   const served = text.matchAll(/^# HELP (larder_\w+) (.*)\n# TYPE \1 (\w+)/gm);
   return Array.from(served, ([, name = '', help = '', type = '']) => {
@@ -113,7 +119,7 @@ test('the help of every metric is a sentence', () => {
 });
 
 test('docs/metrics.md is current; `npm run docs` writes it', async () => {
-  const current = new Metrics().registry;
+  const current = declareMetrics();
   const table = (isAlias: boolean): string => {
     const rows = metrics
       .filter(({ name }) => isAlias === !current.getSingleMetric(name))

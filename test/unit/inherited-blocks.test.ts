@@ -21,6 +21,8 @@ async function open(name: string, place = 'here') {
     upstreams: { hosts: { 'a.test': {}, 'b.test': {} } },
     git: {},
     modules: { hostname: null },
+    providers: { namespaces: {} },
+    warm: { mirrorNames: [] },
     tools: { releases: [] },
   };
   const inherited = new InheritedBlocks(store.follow(INHERITED_BLOCKS_FILE), `${name}-${place}`);

@@ -66,7 +66,7 @@ test.for(['direct', 'submodule', 'redirect'])(
 test('the error for a private repository says how the user gets past the mirror', async () => {
   const { status, body } = await larder.get('/git/github.com/private/net.git/info/refs?service=git-upload-pack');
   expect(status).toBe(502);
-  expect(`${body}`).toMatch(/; .* setup\.sh --direct github\.com\/private\n$/);
+  expect(`${body}`).toMatch(/; .* setup\.sh --direct github\.com\/private; .* larder doctor\n$/);
 });
 
 test('without credentials, an ssh address is fetched over https', async () => {

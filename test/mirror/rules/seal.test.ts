@@ -1,4 +1,4 @@
-import { existsSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { startInProcess } from '../../support/in-process.ts';
@@ -68,16 +68,22 @@ test('a data directory that has vanished is not made again, and is not taken for
   await larder.stored(1);
   await larder.admin('PUT', '/seal', { sealed: true });
 
-  renameSync(data, `${data}.away`);
-  await expect.poll(warnings).toContain('the store is unreachable');
+  const vanish = async () => {
+    renameSync(data, `${data}.away`);
+    await expect.poll(warnings).toContain('the store is unreachable');
+    rmSync(data, { recursive: true, force: true }); // what a write has left that was under way at that moment
+  };
+
+  await vanish();
   for (const path of [pathOf(kept), `/providers/${fresh}/index.json`]) {
     expect((await larder.get(path)).json().errors[0]).toContain('the store is unreachable');
   }
   expect((await larder.command(['status'])).output).toMatch(/^stored +not known$/m);
   renameSync(`${data}.away`, data);
   await larder.admin('PUT', '/seal', { sealed: false });
+  await expect.poll(warnings).not.toContain('the store is unreachable');
 
-  renameSync(data, `${data}.away`);
+  await vanish();
   expect((await larder.get(pathOf(fresh))).body.equals(fresh.archive().bytes)).toBe(true);
   await larder.stop();
   await expect(larder.start()).rejects.toThrow('this is not the store');
