@@ -6,10 +6,10 @@ import { parseObject } from './json.ts';
 import type { Network } from './network/network.ts';
 import { LOOP_HINT } from './network/via.ts';
 
-/** The answer of a mirror to a request that has already passed it. */
+/** The status with which a mirror responds to a request that has already passed through it. */
 const LOOP_DETECTED = 508;
 const MAX_QUOTE_CHARACTERS = 300;
-/** The errors of another Larder that mean the same here. Their statuses alone say "gone" or "try again". */
+/** The error codes of an upstream Larder that are passed on unchanged, each with the status that it comes with. */
 const PASSED_ON = { BLOCKED: 410, INTEGRITY: 502, UPSTREAM_INVALID: 502 };
 
 /** What GitHub says, in its API and to git, when an owner accepts tokens only from certain IP addresses. */
@@ -23,7 +23,7 @@ export const ALLOW_LIST_HINT = "have the owner of the repository add this mirror
 const SAID_BY_LARDER = [
   [/^the mirror is sealed/, 'sealed'],
   [/^[^\s/]+ is not mirrored here$/, 'registry not mirrored'],
-  [/ has no registry API at this path/, 'no such API'], // what 0.3 and older answer for the path of the dates
+  [/ has no registry API at this path/, 'no such API'], // how 0.3 and older respond to a request for release dates
 ] as const;
 
 const NEEDS_PROXY = 'if this machine needs an egress proxy, set HTTPS_PROXY';
@@ -43,16 +43,16 @@ const PROXY_HINTS = [
   [/./, 'check the address in HTTPS_PROXY'],
 ] as const;
 
-/** An answer that is not the one asked for. */
+/** A response with an unexpected status or body. */
 interface WrongAnswer extends Omit<Refusal, 'identity'> {
-  /** Knows the secrets that the answer may repeat. */
+  /** Knows the secrets that the response may echo, so that messages can hide them. */
   readonly network: Network;
   /** The Authorization header of the request. */
   readonly authorization: string | undefined;
 }
 
 /**
- * Says why a host gave no answer.
+ * Returns the error for a request that got no response.
  * @param proxy the egress proxy, if the connection ended there
  */
 export function unreachable(network: Network, url: URL, error: unknown, proxy?: URL): LarderError {
@@ -71,7 +71,7 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
 }
 
 /**
- * Returns what the status of a failed request means.
+ * Returns the error for a response with a failure status.
  * @param setting the setting that would give the host credentials, for the hint
  */
 export function errorOf(
@@ -89,7 +89,7 @@ export function errorOf(
   }
   const said = `${url.host} answered ${status} for ${answer.network.secrets.safePath(url)}${quote(answer)}`;
   if (status === 404 || status === 410) {
-    // Registries on static hosts answer with pages, too, but theirs say that something is missing.
+    // Registries on static hosts send HTML error pages, too, but unlike a firewall's, theirs say "not found".
     const isMissing = /\b(?:404|410|not (?:be )?found|no such|not exist|gone|cannot get)\b/i.test(text);
     if (isMissing || !titleOf(text)) return fail('NOT_FOUND', said);
     return fail('UPSTREAM_INVALID', said, { hint: `a firewall may answer in place of ${url.host}` });
@@ -123,7 +123,7 @@ function meaningOf(text: string): FailedAnswer['meaning'] {
   return SAID_BY_LARDER.find(([pattern]) => pattern.test(reason))?.[1];
 }
 
-/** Returns the reason that an answer gives and the server that wrote it, to end a message; empty without either. */
+/** Formats the reason in a response and its `Server` header for the end of a message. Empty if it has neither. */
 export function quote(answer: WrongAnswer): string {
   const reason = reasonIn(answer.text);
   const { server } = answer.headers;
@@ -131,7 +131,7 @@ export function quote(answer: WrongAnswer): string {
   return `${reason ? `: "${clean(reason)}"` : ''}${server ? ` (server: ${clean(`${server}`)})` : ''}`;
 }
 
-/** Makes a short line of a text in an answer. Servers repeat parts of a request in their errors. */
+/** Shortens text from a response to one line without secrets. Servers echo parts of a request in their errors. */
 function withoutSecrets({ network, url, authorization = '' }: WrongAnswer, raw: string): string {
   const [scheme, credentials = ''] = authorization.split(' ');
   const password = scheme === 'Basic' ? `${Buffer.from(credentials, 'base64')}`.replace(/^[^:]*:/, '') : '';

@@ -19,7 +19,7 @@ export function anyCase<T extends z.ZodType>(schema: T): z.ZodType<z.infer<T>> {
   return z.preprocess(lowerKeys, schema);
 }
 
-/** Reads a list and drops what does not fit the schema: one odd entry shall not take the others with it. */
+/** Parses a list and drops entries that do not match the schema, so that one bad entry does not fail the list. */
 export function listOf<T extends z.ZodType>(schema: T): z.ZodType<z.infer<T>[]> {
   const entry = anyCase(schema);
   return z.array(z.unknown()).transform((items) =>

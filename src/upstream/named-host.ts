@@ -2,7 +2,7 @@ import { readToken } from '../settings/schema.ts';
 import { readCertificates } from './network/trust.ts';
 import type { Upstream } from './upstream.ts';
 
-/** Describes a host that is no registry, such as an OIDC issuer. An operator has named it, so it may be private. */
+/** Describes a host that is not a registry, such as an OIDC issuer. It is configured, so its address may be private. */
 export function namedHost(
   url: string,
   { ca, tokenFile }: { ca?: string | undefined; tokenFile?: string | undefined },

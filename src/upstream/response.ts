@@ -8,9 +8,9 @@ import type { Identity } from './health/identity.ts';
 import type { Pause } from './health/pause.ts';
 import type { Network } from './network/network.ts';
 
-/** Of an answer of an API. The list of a module's versions may describe every submodule of each. */
+/** The size limit for an API response. The list of a module's versions may describe every submodule of each version. */
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
-/** Of SHA256SUMS or a signature, which come from any host that a publisher names. */
+/** The size limit for SHA256SUMS or a signature, which can come from any host that a publisher names. */
 export const MAX_FILE_BYTES = 16 * 1024 * 1024;
 const MIN_BYTES_PER_SECOND = 1_000;
 /** How long a host may send nothing, or less than the minimum rate. */
@@ -22,9 +22,9 @@ export interface Response extends Dispatcher.ResponseData {
   readonly network: Network;
   /** Is called for each chunk of the body. */
   readonly onBytes: (count: number) => void;
-  /** Of the last redirect. */
+  /** The final URL, after redirects. */
   readonly url: URL;
-  /** What the request had in this header. */
+  /** The Authorization header of the request. */
   readonly authorization: string | undefined;
   readonly identity: Identity;
   /** The pause that the response asks for. */
@@ -77,7 +77,7 @@ async function* atMinimumRate({ body, onBytes, url }: Response, stallMs: number)
   }
 }
 
-/** Frees the connection of an answer whose body is not needed, and its download slot, however slowly the body comes. */
+/** Discards a response's body, to free its connection and download slot. Destroys a body that arrives too slowly. */
 export function discard({ body }: Pick<Response, 'body'>): void {
   const timer = setTimeout(() => body.destroy(), EXCERPT_MS).unref();
   body
@@ -91,7 +91,7 @@ export function isPacked({ statusCode, headers }: Response): boolean {
   return statusCode !== 304 && /^(?:x-)?gzip$/i.test(`${headers['content-encoding']}`);
 }
 
-/** Reads a document. @throws UPSTREAM_INVALID when it is too large for one */
+/** Reads a whole body. @throws UPSTREAM_INVALID when it is larger than `maxBytes` */
 export async function readAll(response: Response, maxBytes: number = MAX_DOCUMENT_BYTES): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;

@@ -12,7 +12,7 @@ interface RetryOptions {
   readonly signal: AbortSignal;
 }
 
-/** Calls a function up to three times while its errors may pass. Waits for as long as the host asks, within reason. */
+/** Calls a function up to three times while the host is unreachable. Obeys `Retry-After` up to `longestWaitMs`. */
 export async function retry<T>(
   attempt: () => Promise<T>,
   { retryMs, longestWaitMs, signal }: RetryOptions,

@@ -1,8 +1,8 @@
-/** A registry that may be asked, as configured. */
+/** The configuration of a registry, or of another host that the mirror sends requests to. */
 export interface Upstream {
   /** With the port unless it is 443. */
   readonly hostname: string;
-  /** Of a git host: its name, which `status` shows apart from a registry of the same name. */
+  /** For a git host: its name, which `status` shows separately from a registry of the same name. */
   readonly gitHost?: string;
   /** The bearer token for this host and port alone. */
   readonly token: () => Promise<string | undefined>;
@@ -10,17 +10,17 @@ export interface Upstream {
   readonly retryRefusedToken?: <T>(send: () => Promise<T>, signal: AbortSignal) => Promise<T>;
   /** Names the credential that `token` comes from, where a host may get several. Each has pauses of its own. */
   readonly credentialName?: string;
-  /** Set for a request that is only made to pass a client's request on. Its response pauses nobody. */
+  /** If set, a rate-limit response to this request does not pause other requests to the host. */
   readonly startsNoPause?: boolean;
-  /** Whether a URL is asked for again without the token when an IP allow list has refused that. */
+  /** Whether a request for this URL is repeated without the token when an IP allow list has refused the token. */
   readonly isPublic?: (url: URL) => boolean;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */
   readonly archiveLogin?: (host: string) => Promise<string | undefined>;
-  /** Of a host that is no registry: the setting that gives it credentials, for errors. */
+  /** For a host that is not a registry: the setting that gives it credentials. Error hints name it. */
   readonly loginSetting?: string;
-  /** Of a host that is no registry: the Accept header. */
+  /** For a host that is not a registry: the Accept header. */
   readonly accept?: string;
-  /** Is asked in place of a document to find out whether the host is back, because other requests are rationed. */
+  /** The URL that is requested to find out whether the host has recovered, if its other URLs are rate-limited. */
   readonly probeUrl?: URL | undefined;
   /** Whether its documents are cached. Their requests then go on after the client's deadline. */
   readonly isCached?: boolean;
@@ -32,13 +32,13 @@ export interface Upstream {
   readonly privateNetwork: boolean;
   /** `require` refuses releases without a signature, `ignore` checks none. */
   readonly signatures: 'require' | 'verify' | 'ignore';
-  /** Who is asked instead, without a slash at the end. */
+  /** The replacement URL, which gets the requests instead of `hostname`. It has no trailing slash. */
   readonly url?: string | undefined;
-  /** Stands for the discovery document, as a `host` block does for the CLIs. */
+  /** Replaces the discovery document, as a `host` block does for the CLIs. */
   readonly services?: Readonly<Record<string, unknown>> | undefined;
-  /** False when it is not asked when its versions were published. */
+  /** False if the mirror does not request the release dates of versions from this registry. */
   readonly dates?: boolean | undefined;
-  /** Of a CLI's publisher: the file with its public key. */
+  /** For the publisher of a CLI: the file with its public key. */
   readonly key?: string | undefined;
 }
 
@@ -46,12 +46,12 @@ export interface Upstream {
 export interface Certificates {
   /** Trusted in addition to the public authorities. */
   readonly ca: string | undefined;
-  /** The client's own. */
+  /** The client certificate that the mirror presents. */
   readonly cert: string | undefined;
   readonly key: string | undefined;
 }
 
-/** Returns whether a file may get the registry's token when the registry asks for that. @param api a URL of its API */
+/** Whether a file is on the registry's own host, and so may get the registry's token. @param api a URL of its API */
 export function isOwnFile({ hostname, url = `https://${hostname}` }: Upstream, api: URL, file: URL): boolean {
   return [new URL(url).host, api.host].includes(file.host);
 }
