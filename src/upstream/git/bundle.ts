@@ -7,7 +7,7 @@ const PREFIXES = ['heads', 'tags', 'commits', 'lfs'];
 const REF_LINE = new RegExp(`^(\\w+) (HEAD|refs/(?:${PREFIXES.join('|')})/[^ \\n]+)`, 'gm');
 const FROM_FILE = { GIT_ALLOW_PROTOCOL: 'file' };
 
-/** The object of each ref. HEAD comes first and the default branch second: a bundle has no other way to name that. */
+/** Maps refs to objects. HEAD is first and the default branch second: a bundle has no other way to name that branch. */
 export type Refs = ReadonlyMap<string, string>;
 
 export async function listRefs(directory: string): Promise<Refs> {

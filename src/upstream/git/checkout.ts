@@ -11,7 +11,7 @@ import { MAX_POINTER_BYTES, type Pointer, parsePointer, refOf } from './lfs.ts';
 import { findObjects, runGit } from './process.ts';
 
 const MAX_ATTRIBUTES_BYTES = 2 ** 20;
-/** The objects of `.gitattributes` files that do not name Git LFS. Most tags of a repository have the same. */
+/** The object IDs of `.gitattributes` files that do not mention Git LFS. Most tags of a repository share one file. */
 const withoutLfs = new LRUCache<string, true>(upTo(10_000));
 const RELATIVE = /^\.\.?\//;
 
@@ -25,21 +25,21 @@ export interface Revision {
 
 /** The files of one repository in a checkout. */
 export interface Tree {
-  /** In the checkout; empty for its top. */
+  /** The path of this repository in the checkout; empty for the root. */
   readonly path: string;
   readonly directory: string;
-  /** Parents precede what is in them. Large files stand in place of their pointers. */
+  /** A directory comes before its contents. Git LFS pointers are replaced with the files that they point to. */
   readonly entries: readonly Entry[];
-  /** Returns git's index file, which lists them. It is made at the first call, in the scratch directory. */
+  /** Returns the path of a git index file with these entries. The first call creates it in the scratch directory. */
   getIndex(): Promise<string>;
 }
 
 interface TreeOptions {
   /** Provides a commit. @param ref undefined for the default branch */
   readonly open: (url: URL, ref: string | undefined, isSubmodule: boolean) => Promise<Revision>;
-  /** Gets each file, and throws to refuse the checkout. */
+  /** Is called for each file, and throws to refuse the checkout. */
   readonly count: Count;
-  /** Gets the absolute address of each submodule as it is written, and throws to refuse the checkout. */
+  /** Is called with each absolute submodule address, as `.gitmodules` spells it. Throws to refuse the checkout. */
   readonly checkSubmodule?: (address: string, url: URL) => void;
   /** Selects paths of the checkout. It has to select the directories above each of them, too. */
   readonly isWanted?: (path: string) => boolean;

@@ -7,7 +7,7 @@ import type { Upstream } from '../upstream.ts';
 
 export type GitHost = Partial<Config['git'][string]>;
 
-/** Who is asked for a repository, and how. */
+/** The URL, settings and credentials with which a repository is fetched. */
 export interface Connection {
   readonly target: URL;
   readonly host: GitHost;

@@ -1,6 +1,6 @@
 import { GitError, runGit } from './process.ts';
 
-/** Git takes longer for a large repository. It meets a damaged ref or pack at once, so that is enough to find those. */
+/** A time limit for the check. Git finds a damaged ref or pack at once, so it need not finish a large repository. */
 const LONGEST_MS = 2_000;
 const IS_NO_DAMAGE = /Permission denied|dubious ownership|out of memory|Too many open files|Input\/output error/i;
 

@@ -1,4 +1,4 @@
-/** Finds directories in commits, in any case of their letters. */
+/** Finds directories in commits, ignoring case. */
 import { buffer } from 'node:stream/consumers';
 import { findObjects, GitError, streamGit } from './process.ts';
 

@@ -1,4 +1,4 @@
-/** Reads what git says when it has failed to ask a host. */
+/** Interprets git's error output after a failed request to a host. */
 import type { ErrorCode, ErrorDetails } from '../../common/errors.ts';
 import { ALLOW_LIST, ALLOW_LIST_HINT } from '../failures.ts';
 import type { TracedAnswer } from './trace.ts';
@@ -36,8 +36,8 @@ interface GitFailure extends ErrorDetails {
 
 /**
  * @param messages what git has written, without secrets
- * @param status of the host's last answer
- * @param ref what was wanted
+ * @param status the HTTP status of the host's last response
+ * @param ref the ref that was to be fetched
  */
 export function readFailure(messages: string, status: number | undefined, host: string, ref: string): GitFailure {
   const [meaning = 'UPSTREAM_UNREACHABLE', , fix] = MEANINGS.find(([, pattern]) => pattern.test(messages)) ?? [];
@@ -68,7 +68,7 @@ export function readFailure(messages: string, status: number | undefined, host: 
 
 /**
  * Whether a host has refused a public repository because git had no credentials. Under this limit GitHub lists the refs,
- * and then answers the request for objects with 401 or with an error in git's protocol.
+ * and then responds to the request for objects with 401 or with an error in git's protocol.
  */
 export function isAnonymousLimit(messages: string, answers: readonly TracedAnswer[]): boolean {
   const isListed = answers.some(({ method, statusCode }) => method === 'GET' && statusCode === 200);

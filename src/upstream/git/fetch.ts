@@ -37,7 +37,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
 
 /**
  * Brings a bare repository up to date with all branches and tags. Deleted tags stay, as stored versions do.
- * @param firstAnswerMs how long the host may take for its first answer
+ * @param firstAnswerMs how long the host may take to list its refs
  * @returns the refs that the host has, as `ls-remote` lists them
  * @throws as `Remote.run`
  */
@@ -45,7 +45,7 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
   const listed = await remote.listRefs(directory, ['refs/heads/', 'refs/tags/', `${MOVES}/`], firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (!listed) await remote.requireRefs(directory);
-  if (listed && (await isUpToDate(directory, listed, head))) return listed; // a client waits, and a fetch would ask again
+  if (listed && (await isUpToDate(directory, listed, head))) return listed; // a fetch would list the refs again
   await remote.run(
     directory,
     'fetch',

@@ -27,7 +27,7 @@ const batchAnswer = z.object({
   ),
 });
 
-/** Returns undefined unless the text stands for a large file. */
+/** Parses a Git LFS pointer file. Returns undefined for any other text. */
 export function parsePointer(text: string): Pointer | undefined {
   const [, oid, size] = /^version https:\S+\s+oid sha256:([0-9a-f]{64})\s+size (\d+)\s*$/.exec(text) ?? [];
   return oid ? { oid, size: Number(size) } : undefined;
@@ -53,7 +53,7 @@ export async function fetchLargeFiles(remote: Remote, directory: string, pointer
   }
 }
 
-/** Asks for each file by itself, because its link may expire while others arrive. */
+/** Requests the download link of each file separately, because a link may expire while other files are downloaded. */
 async function* download(remote: Remote, { oid, size }: Pointer): AsyncGenerator<Uint8Array, void> {
   const { url, body } = await remote.connect((connection) => open(remote.options, connection, { oid, size }));
   const hash = createHash('sha256');
@@ -91,7 +91,7 @@ function readAction(json: string, { host }: URL): z.infer<typeof action> {
     const [object] = batchAnswer.parse(JSON.parse(json)).objects;
     if (object?.actions?.download) return object.actions.download;
     if (object?.error) reason = JSON.stringify(object.error.message.slice(0, 200));
-  } catch {} // an answer in another protocol has no link either
+  } catch {} // a response that is not an LFS batch response has no link either
   throw new LarderError('UPSTREAM_INVALID', `${host} answered with ${reason}`);
 }
 

@@ -16,7 +16,7 @@ const CHECK_MS = 7_000;
 /** How long the API's response about a repository's visibility is cached. One fetch needs it several times. */
 const VISIBILITY_MS = 5_000;
 
-/** Who is asked for a repository, before the credentials are chosen. */
+/** A `Connection` before its credentials are chosen. */
 export interface Destination extends Pick<Connection, 'target' | 'host' | 'upstream'> {
   /** The host in the address of the repository. */
   readonly name: string;
@@ -39,7 +39,7 @@ const ANONYMOUS: Login = { authorization: undefined };
  * to GitHub, and only after GitHub has shown that the repository is public. They then only raise the limit.
  */
 export class Logins {
-  /** By the URL of a public repository: why it is asked for without the credentials that would raise the limit. */
+  /** By the URL of a public repository: why it is fetched without the credentials that would raise the rate limit. */
   private readonly failures = new Map<string, LarderError>();
 
   constructor(private readonly client: UpstreamClient) {}
@@ -73,7 +73,7 @@ export class Logins {
     }
   }
 
-  /** Says why a repository is asked for without the credentials for GitHub, if they have failed. */
+  /** Returns the error that made the mirror fetch a repository without its GitHub credentials, if there was one. */
   findFailure(target: URL): LarderError | undefined {
     return this.failures.get(target.href);
   }
@@ -96,11 +96,11 @@ export class Logins {
     }
   }
 
-  /** Asks GitHub for the refs without credentials. A redirect counts as no, because its target gets a check of its own. */
+  /** Requests the refs without credentials. A redirect counts as not public, because its target is checked separately. */
   private async isPublic({ target, upstream }: Destination, signal: AbortSignal): Promise<boolean> {
     if (!GITHUB_REPOSITORY.test(target.href)) return false;
     const url = new URL(`${target.href.replace(/\/$/, '')}/info/refs?service=git-upload-pack`);
-    const headers = { 'git-protocol': 'version=2' }; // its answer is short
+    const headers = { 'git-protocol': 'version=2' }; // the response is short in version 2
     try {
       const response = await this.client.sendOnce(upstream, url, { headers, authorization: undefined, signal });
       return response?.headers['content-type'] === ADVERTISEMENT;
@@ -110,7 +110,7 @@ export class Logins {
     }
   }
 
-  /** Asks GitHub's API, which has its own rate limits. It gets only the credential of the setting `github`. */
+  /** Checks with GitHub's API, which has separate rate limits. Sends only the credential of the setting `github`. */
   private async isPublicByApi({ pathname }: URL): Promise<boolean> {
     const { client } = this;
     const url = new URL(`${GITHUB_API}/repos${pathname.replace(/(?:\.git)?\/?$/, '')}`);

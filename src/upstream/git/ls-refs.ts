@@ -43,7 +43,7 @@ export async function requestRefs(
   client.leftToGit.set(target.href, true);
 }
 
-/** Converts an answer to `ls-refs` into the format of `git ls-remote --symref`. Returns undefined unless it is complete. */
+/** Converts an `ls-refs` response to the format of `git ls-remote --symref`. Returns undefined if it is incomplete. */
 export function readRefs(answer: Buffer, prefixes: readonly string[]): string | undefined {
   const packets = readPackets(answer);
   if (!packets) return undefined;
@@ -51,7 +51,7 @@ export function readRefs(answer: Buffer, prefixes: readonly string[]): string | 
   for (const packet of packets) {
     const [, object, name, attributes = ''] = REF.exec(packet) ?? [];
     if (!name) return undefined;
-    // A host may send more than was asked for.
+    // A host may send refs that were not requested.
     if (name !== 'HEAD' && !prefixes.some((prefix) => name.startsWith(prefix))) continue;
     const [, target] = / symref-target:([^ ]+)/.exec(attributes) ?? [];
     const [, peeled] = / peeled:([0-9a-f]{40})/.exec(attributes) ?? [];
@@ -67,7 +67,7 @@ function toPacket(line: string): string {
   return `${length.toString(16).padStart(LENGTH_DIGITS, '0')}${line}\n`;
 }
 
-/** Returns the texts of the packets before the flush packet; undefined unless the answer ends with that one. */
+/** Returns the texts of the packets before the flush packet; undefined unless the response ends with a flush packet. */
 function readPackets(answer: Buffer): string[] | undefined {
   const packets: string[] = [];
   for (let start = 0; start < answer.length; ) {

@@ -9,7 +9,7 @@ import { runGit } from './process.ts';
 
 /** Below `refs/commits`, which replicas of 0.3 keep when they write a bundle. */
 export const MOVES = 'refs/commits/moved';
-/** Takes over the notes of another Larder, to a place where pruning leaves the mirror's own alone. */
+/** Fetches the notes of an upstream Larder into a separate prefix, so that `--prune` keeps this mirror's own notes. */
 export const MOVES_REFSPEC: string = `${MOVES}/*:${MOVES}/upstream/*`;
 
 export interface Move {
@@ -28,7 +28,7 @@ export async function noteMove(directory: string, { address, isPublic }: Move): 
   await runGit(directory, ['update-ref', `${MOVES}/${isPublic ? 'public' : 'served'}/${name}/to`, empty]);
 }
 
-/** Few repositories have moved, and each request of a client asks, so this looks at git's files without starting git. */
+/** Reads git's files without starting git, because this runs for each client request and few repositories have moved. */
 async function mayHaveMoves(directory: string): Promise<boolean> {
   // Loose refs come first: git writes a ref to `packed-refs` before it removes the ref's own file.
   if (existsSync(join(directory, MOVES)) || existsSync(join(directory, 'reftable'))) return true;

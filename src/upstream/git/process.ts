@@ -35,7 +35,7 @@ interface RunOptions {
   readonly signal?: AbortSignal;
 }
 
-/** A failed git command. What git has said may name local paths, so only the log gets it. */
+/** A failed git command. Its standard error may contain local paths, so it goes only to the log. */
 export class GitError extends LarderError {
   readonly #stderr: string;
 
@@ -61,7 +61,7 @@ export async function* streamGit(
   args: readonly string[],
   { env, input = '', signal }: RunOptions = {},
 ): AsyncGenerator<Buffer, void> {
-  // Without --bare, git takes a repository around a damaged one for it.
+  // Without --bare, git would mistake an enclosing repository for this one if this one is damaged.
   const child = spawn('git', ['--bare', ...args], {
     cwd: directory,
     env: { PATH: process.env['PATH'], ...ENVIRONMENT, ...env },
@@ -87,7 +87,7 @@ export async function* streamGit(
   try {
     yield* child.stdout;
     const [status, inputError] = await Promise.all([ended, written]);
-    if (inputError && isStream(input) && status === 0) throw inputError; // git takes it for the end of the input
+    if (inputError && isStream(input) && status === 0) throw inputError; // git treats a failed input as complete
     if (/^(?:fatal|error): .*(?:No space left|quota exceeded)/m.test(stderr)) throw storageError({ code: 'ENOSPC' });
     if (status !== 0) throw new GitError(status === null ? 'it takes too long' : stderr);
   } finally {

@@ -27,7 +27,7 @@ export interface RemoteOptions {
   readonly client: UpstreamClient;
   /** A directory for temporary files. */
   readonly scratch: string;
-  /** Asked for each repository, submodule and redirect. */
+  /** Is called for each repository, submodule and redirect. */
   readonly rightsFor: (url: URL) => Rights;
   /** Is awaited before anything is fetched from a URL into a local repository. */
   readonly beforeDownload?: (url: URL, directory: string) => Promise<void>;
@@ -55,7 +55,7 @@ interface WatchOptions {
 export class Remote {
   private readonly logins: Logins;
 
-  /** @param ref what is wanted, for error messages */
+  /** @param ref the ref to fetch, for error messages */
   constructor(
     private url: URL,
     readonly options: RemoteOptions,
@@ -101,7 +101,7 @@ export class Remote {
     });
   }
 
-  /** Follows redirects, and notes how each host answers. */
+  /** Follows redirects, and reports the outcome of each request to the health of its host. */
   private async runWatched(
     directory: string,
     args: readonly string[],
@@ -148,7 +148,7 @@ export class Remote {
     throw this.invalid(`redirects more than ${MAX_REDIRECTS} times`);
   }
 
-  /** Asks the host for the HEAD of the repository. It may be called when the work that has failed is long over. */
+  /** Requests the repository's HEAD to test the host. This may run long after the failed fetch has ended. */
   private async probe(destination: Destination): Promise<void> {
     const { scratch } = this.options;
     const signal = AbortSignal.timeout(SILENT_GIT_MS);
@@ -202,7 +202,7 @@ export class Remote {
     return this.logins.use(await this.locate(), this.options.signal, work);
   }
 
-  /** Chooses the URL to ask and its settings. @throws when the seal or the rules for private addresses forbid the URL */
+  /** Chooses the URL to fetch and its settings. @throws when the seal or the rules for private addresses forbid it */
   private async locate(): Promise<Destination> {
     const { url, options } = this;
     const { client } = options;
@@ -236,7 +236,7 @@ export class Remote {
     return new LarderError('UPSTREAM_INVALID', `${this} ${what}`);
   }
 
-  /** Returns the error for what git has said, and notes a pause that the host has asked for. */
+  /** Converts git's error output to an error, and records a pause if the host has asked for one. */
   private async failure(connection: Connection, messages: string, answers: TracedAnswer[]): Promise<LarderError> {
     const { url, ref, options } = this;
     const { target, authorization, upstream } = connection;
@@ -267,7 +267,7 @@ export class Remote {
     });
   }
 
-  /** Says how an operator can let the repository have credentials that exist. */
+  /** If configured credentials were not sent for this repository, returns a hint on how an operator can allow them. */
   private explainWithheld({ target, authorization }: Connection): string | undefined {
     const { client, rightsFor } = this.options;
     if (authorization) return undefined;
@@ -291,11 +291,11 @@ export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'h
   return (Object.hasOwn(hosts, host) && hosts[host]) || {};
 }
 
-/** Returns where a repository is asked for, which is at the replacement URL if its host has one. */
+/** Returns the URL that a repository is fetched from, which is below the replacement URL if its host has one. */
 export function targetOf(hosts: RemoteOptions['hosts'], url: URL, { withheld }: Pick<Rights, 'withheld'>): URL {
   const replacementUrl = settingsOf(hosts, url).url;
   if (replacementUrl) return new URL(replacementUrl + url.pathname);
-  return withheld ? overHttps(url) : url; // ssh cannot ask anonymously, and it would try the keys of the machine
+  return withheld ? overHttps(url) : url; // ssh is never anonymous, and it would try the keys of the machine
 }
 
 /** Returns the HTTPS address of a repository that may be named by its ssh address. */

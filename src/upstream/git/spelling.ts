@@ -1,5 +1,5 @@
 /**
- * Says why a client's git would ask the host and not the mirror; undefined when it asks the mirror. Git compares an
+ * Explains why a client's git would bypass the mirror for an address; undefined if it would not. Git compares an
  * address with its `insteadOf` lines as text.
  */
 export function explainBypass(address: string, { host }: URL): string | undefined {

@@ -3,9 +3,9 @@ import { runGit } from './process.ts';
 export interface Tag {
   /** Without `refs/tags/`. */
   readonly name: string;
-  /** What it leads to, also through an annotated tag. In rare cases that is no commit. */
+  /** The object that the tag points to, also through an annotated tag. In rare cases it is not a commit. */
   readonly commit: string;
-  /** Of an annotated tag, or else of its commit, in milliseconds since the epoch; 0 when it has none. */
+  /** The date of an annotated tag, or else of its commit, in milliseconds since the epoch; 0 when it has none. */
   readonly date: number;
 }
 

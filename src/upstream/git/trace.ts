@@ -1,4 +1,4 @@
-/** Git does not show the headers of a host's answers, such as `Location` and `Retry-After`, except in its trace of curl. */
+/** Git shows response headers, such as `Location` and `Retry-After`, only in its trace of curl. */
 
 /** The variables with which git writes that trace between its messages. */
 export const TRACING = { GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' };
@@ -6,7 +6,7 @@ export const TRACING = { GIT_TRACE_CURL: '1', GIT_TRACE_CURL_NO_DATA: '1' };
 const TRACE_LINE = /^\d\d:\d\d:\d\d\.\d+ \S+ +(.*)/;
 
 export interface TracedAnswer {
-  /** Of the request. */
+  /** The method of the request. */
   readonly method: string;
   readonly statusCode: number;
   readonly headers: Record<string, string>;
@@ -30,6 +30,6 @@ export function readTrace(stderr: string): { messages: string; answers: TracedAn
     const answer = answers.at(-1);
     if (name && answer) answer.headers[name.toLowerCase()] = value.trim();
   }
-  // The egress proxy answers CONNECT, and not the host.
+  // The response to CONNECT comes from the egress proxy, not from the host.
   return { messages: messages.join('\n'), answers: answers.filter((answer) => answer.method !== 'CONNECT') };
 }

@@ -17,7 +17,7 @@ const LINK = '120000';
 const DIRECTORIES = ['040000', '160000'];
 /** How many links Linux follows in one path. */
 export const MAX_HOPS = 40;
-/** Of the targets of links, each as often as it is followed. A small repository can have 200,000 long links. */
+/** The limit for all symlink targets, counted each time they are followed. A small repository can have 200,000 links. */
 const MAX_LINK_BYTES = 2 * 2 ** 20;
 
 /** Returns the target of each link, by its path in the checkout. @throws RangeError past a limit */
@@ -39,8 +39,8 @@ function tooManyLinks(): RangeError {
 }
 
 /**
- * Lists the files that a checkout would have, without writing it. Links count while they stay in it.
- * @param count gets each file, and throws to end the list
+ * Lists the files that a checkout would have, without writing it. Follows symlinks that stay inside the checkout.
+ * @param count is called for each file, and throws to end the list
  */
 export async function listTreeFiles(
   trees: readonly Tree[],
@@ -61,7 +61,7 @@ export async function listTreeFiles(
   }
 
   let followedBytes = 0;
-  /** Returns where a name in a directory leads; undefined for a loop, and for what is outside. */
+  /** Resolves a name in a directory through symlinks; undefined for a loop, or for a path outside the checkout. */
   const resolve = (directory: string, name: string): string | undefined => {
     let [place, hops] = [directory, 0];
     const steps = [name];
@@ -79,7 +79,7 @@ export async function listTreeFiles(
     return place;
   };
   const found: TreeFile[] = [];
-  /** @param parents are being listed, so links to them are left out */
+  /** @param parents the directories that are being listed. Links to them are skipped, because they would loop */
   const visit = (path: string, directory: string, parents: readonly string[]): void => {
     for (const name of names.get(directory) ?? []) {
       const place = resolve(directory, name);
