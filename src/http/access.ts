@@ -9,7 +9,7 @@ import type { Tickets } from '../policy/identity/tickets.ts';
 import type { Config } from '../settings/schema.ts';
 import { identifySession, sessionKeyIn } from './session.ts';
 
-/** Reads tokens and download links from requests, and writes links for answers. */
+/** Reads tokens and download tickets from requests, and creates the download links for responses. */
 export class Access {
   constructor(
     private readonly config: Pick<Config, 'publicUrl' | 'access'>,
@@ -20,7 +20,7 @@ export class Access {
   /** Identifies the client by its token or by the session of its browser, for `clientOf`. */
   readonly identify: RequestHandler = async (req, res, next) => {
     const key = sessionKeyIn(req);
-    // Shared caches only know by themselves that an answer to the header Authorization is private.
+    // Shared caches treat a response as private if the request has an Authorization header, but not for a session.
     if (key !== undefined) res.set('Cache-Control', 'no-store');
     res.locals['client'] = await (key === undefined
       ? this.clients.identify(tokenIn(req))
@@ -44,7 +44,7 @@ export class Access {
     return this.config.publicUrl ?? `https://${req.headers.host}`;
   }
 
-  /** Returns what other mirrors call this one. A command without a server has only the name of its machine. */
+  /** Returns the name by which other mirrors know this one. A command that runs without a server uses its hostname. */
   name(req: Request): string {
     const url = URL.parse(this.origin(req));
     return url && url.hostname !== '127.0.0.1' ? url.host : hostname();

@@ -14,7 +14,7 @@ import type { Services } from '../upstream/registry/discovery.ts';
 import type { Access } from './access.ts';
 import { setup } from './setup.ts';
 
-/** Nothing inline, and nothing from elsewhere. */
+/** The web UI may use no inline scripts or styles, and may load nothing from other origins. */
 const HEADERS = {
   'Content-Security-Policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -23,12 +23,12 @@ const HEADERS = {
   'X-Content-Type-Options': 'nosniff',
 };
 
-/** These serve nothing but providers and modules. */
+/** These registries offer no services but providers and modules, so their discovery documents are not needed. */
 const PUBLIC_SERVICES = { 'registry.terraform.io': {}, 'registry.opentofu.org': {} };
-/** The application does not start before this has ended. */
+/** How long to wait for service discovery. The web UI cannot start until it has `/connect.json`. */
 const DISCOVERY_PATIENCE_MS = 1_500;
 
-/** The browser application, and what everybody needs to connect a client. */
+/** Serves the web UI, and the public files that are needed to connect a client. */
 export function application(
   config: Config,
   version: string,
@@ -44,7 +44,7 @@ export function application(
     const connection = connectionTo(access.origin(req), config);
     const findOthers = async (hostname: string): Promise<Services['others']> => {
       const services = unlessLate(DISCOVERY_PATIENCE_MS, discover(hostname));
-      return (await services.catch(() => undefined))?.others; // the block says that they are unknown
+      return (await services.catch(() => undefined))?.others; // the `host` block then says that they are unknown
     };
     const others = connection.registries.map(async (hostname) => [
       hostname,
@@ -108,7 +108,7 @@ export function connectionTo(url: string, config: Config): Connection {
   };
 }
 
-/** Lists the entries of `tools.releases` as `OWNER/NAME`. Everybody gets this list, so it has no private repository. */
+/** Lists the entries of `tools.releases` as `OWNER/NAME`. The list is public, so it omits private repositories. */
 function listPublicTools({ tools }: Config): string[] {
   const list = new ToolList(tools);
   const patterns = tools.releases.flatMap((entry) => (entry.private ? [] : parseToolPatterns(entry.repository)));

@@ -28,7 +28,7 @@ export class Audit {
     this.recordPart(req, client, { kind, address, version });
   }
 
-  /** Is called for a download that belongs to another one, as a Git LFS file does to a clone. It is no further usage. */
+  /** Records a download that is part of another one, such as a Git LFS file of a clone. It does not count as usage. */
   recordPart(req: Request, client: Client, { kind, address, version }: Subject): void {
     if (this.file) this.append(this.file, 'downloaded', req, client, { [kind]: address, version });
   }
@@ -44,7 +44,7 @@ export class Audit {
     if (this.file) this.appendLine(this.file, 'job ended', { job: id, operation, name, stored, failures });
   }
 
-  /** Is called when the blocks of the mirror that is asked for a host have changed. */
+  /** Is called when the blocks inherited from the upstream mirror of a host have changed. */
   recordInherited(host: string, changes: BlockChanges): void {
     if (this.file) this.appendLine(this.file, 'blocks inherited', { host, ...changes });
   }
@@ -68,7 +68,7 @@ export class Audit {
     this.writing ??= this.write(file);
   }
 
-  /** What is recorded during a write goes into the next one. */
+  /** Lines that are recorded during a write are appended by the next write. */
   private async write(file: string): Promise<void> {
     while (this.unwritten !== '') {
       const lines = this.unwritten;

@@ -35,7 +35,7 @@ const LOOK_AGAIN_MS = 10_000;
 /**
  * Reads the configured certificate, or creates one.
  * @param store holds the certificate authority of all replicas
- * @param local gets a copy of its certificate, for people
+ * @param local gets a copy of the authority's certificate, for users to install
  */
 export async function certificateFor(
   { tls, publicUrl, upstreams }: Config,

@@ -14,7 +14,7 @@ const LONGEST_HOP = 80;
 /** Tells the IP address of a client, also behind the reverse proxies and load balancers of `trustedProxies`. */
 export class ClientAddresses {
   private readonly ranges: readonly AddressRange[];
-  /** Parsing an address takes longer than sending a cached answer. */
+  /** Caches parsed addresses, because parsing one takes longer than sending a cached response. */
   private readonly hops = new LRUCache<string, Hop>(upTo(10_000));
 
   constructor(trustedProxies: readonly string[]) {
@@ -23,7 +23,7 @@ export class ClientAddresses {
 
   /**
    * Returns the nearest address on the way of a request that is not a trusted proxy. Each proxy appends its peer to
-   * X-Forwarded-For, so the header is read from its end: what stands before that address may be the client's invention.
+   * X-Forwarded-For, so the header is read from its end: the client may have forged the entries before that address.
    */
   of({ socket, headers }: Pick<IncomingMessage, 'socket' | 'headers'>): string | undefined {
     const peer = socket.remoteAddress;
@@ -43,7 +43,7 @@ export class ClientAddresses {
     return this.ranges.length > 0 && address !== undefined && this.read(address)?.isTrusted === true;
   }
 
-  /** Returns undefined for what is no address, such as `unknown`. Azure's and Amazon's load balancers may add a port. */
+  /** Returns undefined for text that is no IP address, such as `unknown`. Azure's and Amazon's proxies may add a port. */
   private read(text: string): Hop | undefined {
     const known = this.hops.get(text);
     if (known || text.length > LONGEST_HOP) return known;

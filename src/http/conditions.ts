@@ -8,7 +8,7 @@ export function entityTagOf(body: Buffer): string {
   return `"${hash('sha256', body, 'base64url')}"`;
 }
 
-/** Whether the client has the answer with this ETag. Weak and strong tags are compared alike. */
+/** Whether the client already has the response with this ETag. Weak and strong tags are compared alike. */
 export function isNotModified({ method, headers }: IncomingMessage, etag: string | undefined): boolean {
   const known = headers['if-none-match'];
   if (known === undefined || (method !== 'GET' && method !== 'HEAD')) return false;
@@ -17,7 +17,7 @@ export function isNotModified({ method, headers }: IncomingMessage, etag: string
 }
 
 /**
- * Gives each answer of `res.send` and `res.json` an ETag, and lets `isNotModified` decide about 304. Express itself would
+ * Gives each response of `res.send` and `res.json` an ETag, and lets `isNotModified` decide about 304. Express would
  * ignore the condition beside `Cache-Control: no-cache`, which `fetch` and many proxies add.
  */
 export function answerConditionally(app: Express): Express {

@@ -2,7 +2,7 @@ import type { Response } from 'express';
 
 /**
  * Recognizes the requests of one protocol by their URL; the name comes from the label `door` in metrics. The router
- * cannot do this, because a request may fail or be answered from the cache before it is routed.
+ * cannot do this, because a request may fail or be served from the cache before it is routed.
  */
 export interface Door {
   /** The value of the label `door` in metrics. */

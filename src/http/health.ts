@@ -9,7 +9,7 @@ import type { StateStore } from '../storage/state-store.ts';
 
 const MEASURE_EVERY_MS = 2_000;
 
-/** What machines ask: whether the mirror is alive, whether it should get requests, and its metrics. */
+/** Serves the liveness probe, the readiness probe and the metrics. */
 export function health(
   store: StateStore,
   { data, s3, listen }: Config,
@@ -31,7 +31,7 @@ export function health(
     askedAt = performance.now();
     const problem = isClosing ? 'the mirror is shutting down' : store.failure;
     const ready = { status: 'ready', ...(isSealed() && { sealed: true }) };
-    // A bucket is down for all replicas at once, and each of them still serves without it.
+    // A bucket outage affects all replicas, and they can still serve without it, so it does not fail the probe.
     if (problem && s3.bucket && !isClosing) return void res.json({ ...ready, warnings: [problem] });
     res.status(problem ? 503 : 200).json(problem ? { status: 'unavailable', reasons: [problem] } : ready);
   });
@@ -42,7 +42,7 @@ export function health(
     res.type(registry.contentType).send(await registry.metrics());
   });
 
-  /** Sends load balancers away. Resolves when they had time to leave; at once when none has asked lately. */
+  /** Makes `/readyz` fail. If a load balancer has polled it recently, waits `listen.drainDelay` for it to notice. */
   const leave = async () => {
     isClosing = true;
     if (performance.now() - askedAt < 30_000) await delay(listen.drainDelay ?? 0);

@@ -27,7 +27,7 @@ const authorization = z.object({
 });
 type Authorization = z.infer<typeof authorization>;
 
-/** Kept in the browser, so that any replica can go on. */
+/** The state of a sign-in. It is kept in the browser, so that any replica can handle the callback. */
 const cookie = z.object({
   request: authorization,
   attempt: z.object({ state: z.string(), nonce: z.string(), verifier: z.string() }),

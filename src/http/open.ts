@@ -2,7 +2,7 @@ import type { Response } from 'express';
 import type { Mirrored } from '../mirror/mirrored.ts';
 
 /**
- * Makes an address the subject of a request, so that the answer can be cached and a download reaches the audit log.
+ * Makes an address the subject of a request, so that the response can be cached and a download reaches the audit log.
  * @throws UNAUTHENTICATED when its registry refuses the client's own token
  */
 export async function openForRequest<M extends Mirrored>(res: Response, mirrored: M): Promise<M> {

@@ -2,19 +2,19 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { gzipSync } from 'node:zlib';
 import { isNotModified } from './conditions.ts';
 
-/** A smaller body fits into one packet as it is. */
+/** A smaller body fits into one packet without compression. */
 const COMPRESSED_FROM_BYTES = 1_024;
-/** Node.js writes a text together with the headers, which is faster for a body below this size. */
+/** Node.js writes a string body together with the headers, which is faster for a body below this size. */
 const AS_TEXT_BYTES = 8_192;
 const ACCEPTS_GZIP = /(?:^|,) *gzip *(?:$|,|; *q=(?:1|0\.0*[1-9]))/i;
 
 interface Encoded {
   readonly headers: OutgoingHttpHeaders;
-  /** A text is Latin-1. */
+  /** A string holds the bytes as Latin-1. */
   readonly body: Buffer | string;
 }
 
-/** An answer that is ready to be sent. A document also has a gzip form, which is made when it is first needed. */
+/** A response that is ready to be sent. A document also has a gzip form, which is made when it is first needed. */
 export class Rendered {
   private readonly plain: Encoded;
   private readonly isCompressible: boolean;
@@ -30,7 +30,7 @@ export class Rendered {
     this.plain = encode({ ...headers, ...(this.isCompressible && { vary }) }, bytes);
   }
 
-  /** Sends the answer, or 304 to a client that has it. Returns the size of what was sent in bytes. */
+  /** Sends the response, or 304 if the client already has it. Returns the number of body bytes sent. */
   send(req: IncomingMessage, res: ServerResponse): number {
     const { headers, body } = this.choose(req.headers['accept-encoding'] ?? '');
     if (isNotModified(req, headers.etag)) {

@@ -35,7 +35,7 @@ export interface Route {
   readonly isChange?: boolean | 'without body';
   /** Whether `run` gets the body as bytes, whatever its type is. */
   readonly takesBytes?: boolean;
-  /** Checks the query and the body, and returns the answer. */
+  /** Validates the query and the body, and returns the response body. */
   run(input: Input): Promise<unknown>;
 }
 
@@ -69,7 +69,7 @@ interface Declaration<Path extends string, Query, Body, Answer>
   }): Result<Answer> | Promise<Result<Answer>>;
 }
 
-/** Declares a route. Its handler gets the checked query and body, and returns the answer. */
+/** Declares a route. Its handler gets the validated query and body, and returns the response body. */
 export function route<Path extends string, Query extends z.ZodObject, Body extends Payload, Answer extends Payload>(
   declaration: Declaration<Path, Query, Body, Answer>,
 ): Route {

@@ -69,7 +69,7 @@ export async function createServer(
     const closed = new Promise((resolve) => server.close(() => resolve(true)));
     server.keepAliveTimeout = 1; // for connections that are busy now
     const deadline = performance.now() + DRAIN_MS;
-    // Connections on which nothing is asked, such as those that browsers open in advance, are not waited for.
+    // Do not wait for idle connections, such as those that browsers open in advance.
     while (!(await Promise.race([closed, delay(1_000, false, { ref: false })]))) {
       if (underWay === 0 || performance.now() > deadline) break;
     }

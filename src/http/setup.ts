@@ -10,7 +10,7 @@ import { type Access, clientOf, tokenIn } from './access.ts';
 const URL_FOR_SCRIPTS = /^https?:\/\/(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+\])(?::\d{1,5})?(?:\/\P{Cc}*)?$/iu;
 
 /**
- * Serves the scripts that connect a client, to everybody, and gives CI jobs a token for their OIDC token.
+ * Serves the public setup scripts, and exchanges the OIDC tokens of CI jobs for tokens of the mirror.
  * @param authority returns the certificate of the mirror's own CA, or nothing
  */
 export function setup(

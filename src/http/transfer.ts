@@ -1,4 +1,4 @@
-/** What the routes for `export` and `import` of all kinds share. */
+/** Shared code for the `export` and `import` routes of all kinds. */
 
 import type { IncomingMessage } from 'node:http';
 import type { Response } from 'express';
@@ -16,7 +16,7 @@ import { sendArtifact } from './send.ts';
 /** What the routes of one kind work with. Both `open` functions act with the rights of an operator. */
 export interface TransferParts<Address, M> {
   readonly open: (address: Address) => M;
-  /** Asks no upstream. */
+  /** Like `open`, but the result sends no requests to upstreams. */
   readonly openSealed: (address: Address) => M;
   readonly files: Files;
   /** A local directory for temporary files. */
@@ -43,7 +43,7 @@ export function recordRoutes<Path extends string, Schema extends z.ZodType>(reco
   /** For the summaries, such as `the release of a tool`. */
   readonly noun: string;
   readonly schema: Schema;
-  /** Of the answer, if it is not `schema`. */
+  /** The schema of the export response, if it differs from `schema`. */
   readonly answer?: z.ZodType;
   export(params: RouteParameters<Path>): Promise<unknown>;
   import(params: RouteParameters<Path>, record: z.output<Schema>): Promise<unknown>;
@@ -142,7 +142,7 @@ export async function sendStored(
     return {
       size: file.size,
       read: (range) => {
-        res.removeHeader('Cache-Status'); // the metrics would count an answer with this header as a download
+        res.removeHeader('Cache-Status'); // the metrics would count a response with this header as a download
         return file.read(range);
       },
       close: () => file.close(),
@@ -152,7 +152,7 @@ export async function sendStored(
   await sendArtifact(res.req, res, { size, sha256, store, open }, mediaType);
 }
 
-/** Awaits the answer of a mirror that asks no upstream. @throws NOT_FOUND instead of SEALED */
+/** Awaits a read from a sealed view, which uses only the store. @throws NOT_FOUND instead of SEALED */
 export function ifStored<T>(answer: Promise<T>): Promise<T> {
   return answer.catch((error) => {
     throw hasCode(error, 'SEALED') ? new LarderError('NOT_FOUND', 'it is not stored') : error;

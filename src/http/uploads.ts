@@ -1,4 +1,4 @@
-/** What the routes that store a single file by its digest share. They keep the statuses and codes of 0.1, and ask no upstream. */
+/** Shared code for the routes that upload one file with its digest. They use 0.1's error codes, and no upstream. */
 import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
@@ -91,7 +91,7 @@ export function ignoreAbsent(error: unknown): undefined {
   if (!hasCode(error, 'SEALED', 'NOT_FOUND')) throw error;
 }
 
-/** Answers a `Refusal` with its own status and code. */
+/** Wraps a route, so that a thrown `Refusal` is sent with its own status and code. */
 export function withRefusals(declared: Route): Route {
   const run: Route['run'] = (input) =>
     declared.run(input).catch((error) => {
