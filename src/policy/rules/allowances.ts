@@ -20,7 +20,7 @@ export const ALLOWANCES_FILE: StateFile<readonly Allowance[]> = {
   initial: [],
 };
 
-/** The versions that operators have let in before their cooldown ends. No other rule is affected. */
+/** The versions that operators have exempted from their cooldown. No other rule is affected. */
 export class Allowances {
   private stored: readonly Allowance[] | undefined;
   private isAllowed: (subject: Subject) => boolean = () => false;
@@ -35,7 +35,7 @@ export class Allowances {
     return this.state.read();
   }
 
-  /** Lets nothing in while the file has never been read. */
+  /** Whether a version is exempt. Always false until the file has been read. */
   covers(subject: Subject): boolean {
     if (!this.state.isKnown) return false;
     if (this.stored !== this.state.value) {
@@ -50,7 +50,7 @@ export class Allowances {
     return this.state.watch();
   }
 
-  /** Lets all of these versions in or none. @throws INVALID_ADDRESS, STORAGE */
+  /** Exempts all of these versions or none. @throws INVALID_ADDRESS, STORAGE */
   async add(patterns: readonly string[], reason: string | undefined, by: string): Promise<void> {
     const unknown = patterns.find((text) => this.expand(text).length === 0);
     if (unknown !== undefined)
@@ -62,7 +62,7 @@ export class Allowances {
     await this.state.update((all) => [...all.filter(({ pattern }) => !added.has(keyOf(pattern))), ...added.values()]);
   }
 
-  /** Takes all of these allowances back or none. @throws INVALID_ADDRESS, NOT_FOUND, STORAGE */
+  /** Removes all of these allowances or none. @throws INVALID_ADDRESS, NOT_FOUND, STORAGE */
   async remove(patterns: readonly string[]): Promise<void> {
     const keys = patterns.map(keyOf);
     await this.state.update((all) => {
@@ -73,7 +73,7 @@ export class Allowances {
     });
   }
 
-  /** Lists what a pattern names at each host that it fits. @throws INVALID_ADDRESS */
+  /** Lists the address and version that a pattern names, once for each host that it matches. @throws INVALID_ADDRESS */
   expand(text: string): { address: string; version: Version }[] {
     const { path, version } = parseRelease(text);
     const pattern = new Pattern(text);
@@ -83,7 +83,7 @@ export class Allowances {
 }
 
 /**
- * Reads a pattern for one version of one address. A wider one would end the cooldown of versions that nobody has seen
+ * Parses a pattern for one version of one address. A wider pattern would also exempt versions that are not published
  * yet. The path keeps its case, because a module is stored as it is spelled.
  * @throws INVALID_ADDRESS
  */

@@ -4,10 +4,10 @@ import { comparable, Pattern } from '../../address/pattern.ts';
 import { wildcardSource } from '../../address/wildcards.ts';
 import { textAcceptedBy } from '../../storage/state.ts';
 
-/** A few mirrors in a row may be copies of one store. */
+/** How often `via` may repeat a store ID. A few mirrors in a chain may run on copies of one store. */
 const MAX_REPEATED_STORES = 8;
 
-/** Whether a block goes round in a circle of mirrors that no longer recognize their own IDs. A long chain is no circle. */
+/** Whether a block is passed around a cycle of mirrors whose IDs have changed. A long chain is not a cycle. */
 export function isCircling(via: readonly string[]): boolean {
   const stores = new Set(via.map((mirror) => mirror.split('-')[0]));
   return via.length - stores.size > MAX_REPEATED_STORES;
@@ -19,7 +19,7 @@ const line = (longest: number): z.ZodString =>
     .max(longest)
     .regex(/^\P{Cc}*$/u, 'expected one line');
 
-/** Identifies a mirror: the part before the hyphen its store, the rest where it runs, which tells a copy of the store. */
+/** A mirror's ID. The part before the hyphen identifies its store; the rest, its location, tells copies apart. */
 const mirrorId = z.string().regex(/^\w{1,64}-\w{1,64}$/);
 
 export const passedBlockSchema = z.object({
@@ -41,7 +41,7 @@ export type PassedBlock = z.infer<typeof passedBlockSchema>;
 /** All blocks that are in force at a mirror. One that an earlier list had and this one lacks has been lifted. */
 export const blockListSchema = z.object({
   mirror: mirrorId,
-  /** By the clock of that mirror. */
+  /** When the list was made, by the clock of that mirror. */
   at: z.iso.datetime(),
   blocks: z.array(passedBlockSchema),
   /** Patterns. If there are any, the list has only the blocks that overlap them. */
@@ -65,7 +65,7 @@ export function spell(pattern: string): string {
   return `${parts.join('/')} ${constraints.replace(/\s/g, '')}`;
 }
 
-/** Returns whether an address may fit both patterns. Two parts with stars count as overlapping. */
+/** Returns whether an address may match both patterns. Two parts with wildcards count as overlapping. */
 export function overlap(one: Pick<Pattern, 'parts'>, other: Pattern): boolean {
   return one.parts.every((part, index) => {
     const otherPart = other.parts[index] ?? '*';

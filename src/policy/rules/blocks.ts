@@ -44,7 +44,7 @@ interface InForce {
   readonly block: Block;
 }
 
-/** What no client may have: the blocks of the settings, those that operators have added, and those of other mirrors. */
+/** All blocks in force: those in the settings, those that operators have added, and those inherited from mirrors. */
 export class Blocks {
   private parsed: { readonly all: readonly InForce[]; readonly isCurrent: () => boolean } | undefined;
 
@@ -55,7 +55,7 @@ export class Blocks {
     readonly inherited: InheritedBlocks,
   ) {}
 
-  /** Lists a block once, even if it has come by several ways. */
+  /** Lists each block once, even if it was inherited through several mirrors. */
   list(): Block[] {
     const blocks = this.read().map(({ block }) => block);
     const keyOf = ({ pattern, reason, source, origin }: Block) => JSON.stringify([pattern, reason, source, origin]);
@@ -74,10 +74,10 @@ export class Blocks {
   }
 
   /**
-   * Lists the blocks in force for another mirror. A block on own modules is also listed under their present name, and
-   * under each other name that the mirror may have its copies under.
+   * Lists the blocks in force, for another mirror to inherit. A block on own modules is also listed under their current
+   * name, and under each alias that the other mirror may have stored them under.
    * @param origin the name of this mirror
-   * @param asked the hostname that the other mirror asks for; undefined for an export
+   * @param asked the hostname whose blocks the other mirror has requested; undefined for an export
    */
   pass(origin: string, asked?: string): BlockList {
     const { mirror } = this.inherited;
@@ -197,7 +197,7 @@ export class Blocks {
     return [...configured, ...this.state.value];
   }
 
-  /** Returns the pattern of a block, and what that pattern is for own modules that have another name now. */
+  /** Returns the pattern of a block, followed by its translations for own modules that have been renamed. */
   private listNames({ pattern: text, host }: Pick<PassedBlock, 'pattern' | 'host'>): Omit<InForce, 'block'>[] {
     const pattern = new Pattern(text);
     const translated = this.rules.ownNamespaces.translate(pattern, host);
@@ -224,7 +224,7 @@ function without(blocks: readonly Block[], patterns: readonly string[]): Block[]
   return blocks.filter((block) => !spellings.has(spell(block.pattern)));
 }
 
-/** A reason that was edited by hand must not make other mirrors refuse the whole list. */
+/** Makes a reason one short line, so that a manually edited reason cannot make other mirrors refuse the whole list. */
 function toLine(reason: string): string {
   return reason.replace(/\p{Cc}/gu, ' ').slice(0, 500);
 }

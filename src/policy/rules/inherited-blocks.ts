@@ -11,12 +11,12 @@ import { type BlockList, isCircling, overlap, type PassedBlock, passedBlockSchem
 const LARGEST_SKEW_MS = 86_400_000;
 
 const inheritedBlock = passedBlockSchema.extend({
-  /** Set when an operator has lifted it here. It stays, or the next list would bring it back. */
+  /** Set when an operator has lifted the block here. The entry is kept, or the next list would bring the block back. */
   isLifted: z.literal(true).optional(),
 });
 type InheritedBlock = z.infer<typeof inheritedBlock>;
 
-/** By where they come from: `export STORE` or `upstream HOST`. */
+/** The inherited blocks by their source: `export STORE` or `upstream HOST`. */
 const sourcesSchema = z.record(
   z.string(),
   z.object({ exportedAt: z.iso.datetime().optional(), blocks: z.array(inheritedBlock) }),
@@ -77,7 +77,7 @@ export class InheritedBlocks {
     return source && inForce(source.blocks);
   }
 
-  /** Takes the list of the mirror that is asked for a host. Its blocks apply to that host alone. @throws STORAGE */
+  /** Applies the block list of a host's upstream mirror. Its blocks apply to that host alone. @throws STORAGE */
   async takeFromUpstream(host: string, list: BlockList): Promise<BlockChanges> {
     const key = `upstream ${host}`;
     const scoped = { ...list, blocks: list.blocks.map((block) => ({ ...block, host })) };
@@ -93,7 +93,7 @@ export class InheritedBlocks {
     return changes;
   }
 
-  /** Takes the list in an export, unless a later export of the same mirror has been imported. @throws STORAGE */
+  /** Applies the block list in an export, unless a later export of the same mirror has been imported. @throws STORAGE */
   async takeFromExport(list: BlockList, isDryRun = false): Promise<ImportedBlocks> {
     let result: ImportedBlocks = { added: [], lifted: [], ignored: 'own' };
     if (list.mirror === this.mirror) return result;
@@ -114,7 +114,7 @@ export class InheritedBlocks {
     return result;
   }
 
-  /** Lifts the blocks with these patterns here, until their origin makes them anew. @throws STORAGE */
+  /** Lifts the blocks with these patterns here, until their origin creates them again. @throws STORAGE */
   async lift(patterns: readonly string[]): Promise<void> {
     const spellings = new Set(patterns.map(spell));
     const isMeant = ({ pattern }: PassedBlock): boolean => spellings.has(spell(pattern));

@@ -7,20 +7,20 @@ import { overlap } from './block-list.ts';
 import type { Filter, Rules } from './rules.ts';
 import { WithheldError } from './withheld-error.ts';
 
-/** The rules that differ between kinds. An address alone does not decide: a tool and a git repository can have the same. */
+/** The rules that differ between kinds. An address does not tell the kind: a tool and a repository can share one. */
 interface KindRules {
   /** Returns why the settings leave out an address or a version; undefined when it is mirrored. */
   notMirrored(rules: Rules, subject: Subject): LarderError | undefined;
   /** Whether an address needs a token even where anonymous clients may read. */
   isPrivate(rules: Rules, address: string): boolean;
-  /** Whether a host may have addresses of this kind that anonymous clients must not hear of. */
+  /** Whether a host may have addresses of this kind that anonymous clients must not see. */
   hasPrivate(rules: Rules, host: string): boolean;
   /** Lists patterns for what is mirrored of a host, private or not. */
   listMirrored(rules: Rules, host: string): readonly Pattern[];
   /** Whether the upstream of an address gets each client's own token. */
   forwardsToken(rules: Rules, address: string): boolean;
   /**
-   * For `larder allow`: lists the addresses of this kind that have a path, at each host that a pattern fits.
+   * For `larder allow`: lists the addresses of this kind with this path, at each host that a pattern matches.
    * @throws INVALID_ADDRESS
    */
   listAddresses(rules: Rules, pattern: Pattern, path: string): string[];
@@ -33,7 +33,7 @@ export const KIND_RULES: Record<KindName, KindRules> = {
       if (providers.isPublishedHere(subject.address)) return undefined;
       return providers.refusalAtPublicRegistry(subject.address) ?? notIncluded(rules, subject);
     },
-    // A block such as `*/acme/widget` is listed for the public registries too, where it would tell the name.
+    // A block such as `*/acme/widget` is listed for the public registries too, where it would reveal the private name.
     isPrivate: ({ ownNamespaces: { providers } }, address) =>
       address.split('/').length <= 3 && (providers.findMeant(address)?.isPrivate || providers.isPrivate(address)),
     hasPrivate: ({ ownNamespaces }, host) => ownNamespaces.providers.listPrivate(host).length > 0,
@@ -85,7 +85,7 @@ export function nameOf({ address, version }: Subject): string {
 
 /**
  * Whether a pattern would tell anonymous clients a private name at a host. That is so if it names something private, or
- * if the host has private addresses and the pattern fits none of its public ones.
+ * if the host has private addresses and the pattern matches none of its public ones.
  */
 export function revealsPrivate(rules: Rules, pattern: Pattern, host: string): boolean {
   if (pattern.parts.slice(1).every((part) => part === '*')) return false;

@@ -11,12 +11,12 @@ const namespaceNameSchema = z.object({
 export type NamespaceName = z.infer<typeof namespaceNameSchema>;
 
 const historySchema = z.strictObject({
-  /** From the settings of each start. */
+  /** Every name that the settings have had at any start of the mirror. */
   names: z.array(namespaceNameSchema),
-  /** As `HOSTNAME/NAMESPACE` in lower case. From the settings, and from the Larders that this one asks. */
+  /** The private namespaces, as `HOSTNAME/NAMESPACE` in lower case. From the settings, and from upstream Larders. */
   private: z.array(z.string()),
 });
-/** What has ever been true of own namespaces. It only grows, so that no change of the settings lifts a block or opens a module. */
+/** The names and privacy of own namespaces. It only grows, so that no new setting lifts a block or exposes a module. */
 export type NamespaceHistory = z.infer<typeof historySchema>;
 
 export const NAMESPACE_HISTORY_FILE: StateFile<NamespaceHistory> = {

@@ -3,7 +3,7 @@ import { Pattern } from '../../address/pattern.ts';
 import { remember } from '../../common/remember.ts';
 import type { Infer } from '../../schemas.ts';
 
-/** A pattern that names one registry, while clients can ask others for the same release. */
+/** A pattern that names one registry, while clients can get the same release from others. */
 export const proposalSchema = z.object({
   pattern: z.string(),
   otherRegistries: z.array(z.string()).describe('The registries that no pattern covers'),
@@ -12,7 +12,7 @@ export const proposalSchema = z.object({
 export type Proposal = Infer<typeof proposalSchema>;
 
 /**
- * Finds the patterns that leave the same release at other registries out. Terraform and OpenTofu ask different registries
+ * Finds the patterns that miss the same release at other registries. Terraform and OpenTofu use different registries
  * for the same `source`, so a rule for one of them misses the other CLI.
  * @param existing the patterns that are in force already
  * @throws INVALID_ADDRESS
@@ -22,7 +22,7 @@ export function proposeAllRegistries(
   existing: readonly string[],
   registries: readonly string[],
 ): Proposal[] {
-  // By their paths, so that each is compared only with those that can cover it. Those with a star may cover any.
+  // Index the patterns by path, to compare each only with those that can cover it. One with a `*` may cover any.
   const byPath = new Map<string, Pattern[]>();
   for (const pattern of [...texts, ...existing].map((text) => new Pattern(text))) {
     const path = pattern.parts.slice(1).join('/');

@@ -19,7 +19,7 @@ type Settings = Pick<Config, 'modules' | 'providers' | 'upstreams' | 'publicUrl'
 /** A namespace of the settings. `hostname` is the one in the addresses of its modules. */
 interface Namespace extends NamespaceName {
   readonly isPrivate: boolean;
-  /** Fits its repositories. Undefined for a namespace that comes from another Larder. */
+  /** Matches the addresses of its git repositories. Undefined for a namespace that comes from another Larder. */
   readonly repositories: RegExp | undefined;
 }
 
@@ -38,7 +38,7 @@ export class OwnNamespaces {
   private readonly defaultRegistry: string;
   private readonly registries: readonly string[];
 
-  /** @param state left out by callers that only ask about the settings */
+  /** @param state omitted by callers that need only the settings, and not the history */
   constructor(
     { modules, providers, upstreams, publicUrl, warm }: Settings,
     private readonly state?: State<NamespaceHistory>,
@@ -70,7 +70,7 @@ export class OwnNamespaces {
     return this.ownNames.has(hostname);
   }
 
-  /** Returns the hostname under which the mirror keeps a namespace that is asked for under one of its own names. */
+  /** Returns the canonical hostname of a namespace that a client has requested under one of the mirror's own names. */
   hostnameOf(namespace: string): string {
     return this.namespaces.get(namespace.toLowerCase())?.hostname ?? this.defaultRegistry;
   }
@@ -128,7 +128,7 @@ export class OwnNamespaces {
 
   /**
    * The inverse of `translate`: lists the patterns that cover the same content under its other names.
-   * @param asked the hostname of those names; without one, the hostnames that this mirror no longer has
+   * @param asked the hostname that the aliases must have; by default, the hostnames that this mirror no longer has
    * @param host the only hostname that the pattern applies to, if there is one
    */
   listAliases(pattern: Pattern, asked: string | undefined, host?: string): { pattern: Pattern; isPrivate: boolean }[] {
@@ -174,15 +174,15 @@ export class OwnNamespaces {
     });
   }
 
-  /** Whether a pattern fits a hostname that own namespaces have or ever had. */
+  /** Whether a pattern matches a hostname that own namespaces have or ever had. */
   fitsAnyHostname(pattern: Pattern): boolean {
     return [...this.listNames(), ...this.history.names].some(({ hostname }) => pattern.matchesHost(hostname));
   }
 
   /**
    * Adds what the settings say to the history.
-   * @param strays the patterns of blocks whose hosts are not mirrored. In a store of 0.4, which has no history, only they
-   *   tell an earlier hostname.
+   * @param strays the patterns of blocks whose hosts are not mirrored. In a store of 0.4, which has no history, only these
+   *   reveal an earlier hostname.
    * @throws STORAGE
    */
   noteSettings(strays: readonly Pattern[]): Promise<void> {
@@ -193,7 +193,7 @@ export class OwnNamespaces {
     return this.note({ names: [...earlier, ...this.listNames()], private: [...this.listPrivate(), ...ofProviders] });
   }
 
-  /** Notes that the Larder from which a module comes calls it private. @throws STORAGE */
+  /** Records that the upstream Larder of a module has marked it as private. @throws STORAGE */
   async notePrivate(module: Module): Promise<void> {
     if (this.includes(module) || isPublicRegistry(module.hostname)) return;
     await this.note({ names: [], private: [`${module.hostname}/${module.namespace.toLowerCase()}`] });
@@ -205,8 +205,8 @@ export class OwnNamespaces {
   }
 
   /**
-   * Returns why a public registry is not asked about a module; undefined when it may be. A `source` that lacks the
-   * mirror's hostname would otherwise tell the registry the name, and install what a stranger has published under it.
+   * Returns an error if a module must not be requested from a public registry. A `source` that lacks the mirror's
+   * hostname would otherwise reveal the name to the registry, and install what a stranger has published under it.
    */
   refusalAtPublicRegistry(address: string): LarderError | undefined {
     if (this.namespaces.size === 0) return undefined;

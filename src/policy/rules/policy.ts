@@ -40,7 +40,7 @@ export class Policy {
       );
   }
 
-  /** Returns a function that tells whether what is blocked, let in and private is still the same. */
+  /** Returns a function that tells whether the blocks, the allowances and the private namespaces are still the same. */
   watch(): () => boolean {
     const watches = [this.blocks.watch(), this.allowances.watch(), this.rules.ownNamespaces.watch()];
     return () => watches.every((isSame) => isSame());
@@ -49,7 +49,7 @@ export class Policy {
   /**
    * Returns why the client may not have something: NOT_ALLOWED, UNAUTHENTICATED, FORBIDDEN or BLOCKED. Returns undefined
    * when it may. A registry that gets the client's own token has to agree as well.
-   * @param firstSeen from when the age of a version counts that is not stored, in milliseconds since the epoch
+   * @param firstSeen for a version that is not stored: when its cooldown began, in milliseconds since the epoch
    */
   refusal(client: Client, subject: Subject, firstSeen?: number): LarderError | undefined {
     return (
@@ -60,7 +60,7 @@ export class Policy {
     );
   }
 
-  /** Like `refusal`, for a repository that `serve` need not name: a public one that a served one has moved to. */
+  /** Like `refusal`, for a public repository that a served one has moved to. It need not be listed in `serve`. */
   refusalIfMirrored(client: Client, subject: Subject): LarderError | undefined {
     return this.notGranted(client, subject) ?? this.blocked(subject);
   }
@@ -76,7 +76,7 @@ export class Policy {
     return this.rules.ages.some(({ pattern, age }) => age && pattern.matches(address));
   }
 
-  /** Whether the first list of a registry without dates of publication counts as new. */
+  /** Whether the cooldown applies to the first version list from a registry that gives no release dates. */
   get holdsUndated(): boolean {
     return this.rules.holdsUndated;
   }

@@ -24,7 +24,7 @@ interface ProviderNamespace {
 export class ProviderNamespaces {
   readonly all: readonly ProviderNamespace[];
 
-  /** @param state left out by callers that only ask about the settings */
+  /** @param state omitted by callers that need only the settings, and not the history */
   constructor(
     { providers, modules }: Pick<Config, 'providers' | 'modules'>,
     private readonly state?: State<NamespaceHistory>,
@@ -41,7 +41,7 @@ export class ProviderNamespaces {
     return this.all.find((own) => own.hostname === hostname && own.namespace === namespace);
   }
 
-  /** Whether `larder publish` adds the versions of an address, so that no registry is asked. */
+  /** Whether `larder publish` adds the versions of an address, so that it has no upstream. */
   isPublishedHere(address: string): boolean {
     return this.find(address)?.isPublishedHere ?? false;
   }
@@ -65,7 +65,7 @@ export class ProviderNamespaces {
     return this.all.find((own) => own.namespace === namespace);
   }
 
-  /** Returns why a public registry is not asked: it would learn the name, and could serve a stranger's provider under it. */
+  /** Refuses an own namespace at a public registry, which would learn the name and could serve a stranger's provider. */
   refusalAtPublicRegistry(address: string): LarderError | undefined {
     const own = this.findMeant(address);
     if (!own) return undefined;
@@ -87,7 +87,7 @@ export class ProviderNamespaces {
     throw new LarderError('INVALID_ADDRESS', `${name} is no namespace that this mirror publishes`, { hint });
   }
 
-  /** Records that the Larder from which a provider comes calls its namespace private. @throws STORAGE */
+  /** Records that the upstream Larder of a provider has marked its namespace as private. @throws STORAGE */
   async notePrivate(address: string): Promise<void> {
     const more = { names: [], private: [historyEntryOf(address)] };
     if (!this.state || extendHistory(this.state.value, more) === this.state.value) return;

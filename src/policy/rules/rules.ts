@@ -25,7 +25,7 @@ interface RegistryRules {
   readonly forwardsToken: boolean;
 }
 
-/** The rules of the settings, with their patterns read. */
+/** The rules of the settings, with their patterns parsed. */
 export interface Rules {
   /** By hostname. The publishers of the CLIs count as registries, and so does this mirror if it has own modules. */
   readonly registries: ReadonlyMap<string, RegistryRules>;
@@ -34,9 +34,9 @@ export interface Rules {
   /** The repositories that clients may clone, by hostname. */
   readonly served: ReadonlyMap<string, Pattern[]>;
   readonly tools: ToolList;
-  /** In milliseconds. The first that covers a version counts. */
+  /** The cooldowns, in milliseconds. The first entry that covers a version applies. */
   readonly ages: readonly { pattern: Pattern; age: number | null }[];
-  /** Whether the first list of a registry without dates of publication counts as new. */
+  /** Whether the cooldown applies to the first version list from a registry that gives no release dates. */
   readonly holdsUndated: boolean;
 }
 
@@ -131,7 +131,7 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
   return problems;
 }
 
-/** Lists all that gives clients roles and addresses in the settings, each with its place. */
+/** Lists the tokens and rules in the settings that grant roles and addresses, each with its path in the settings. */
 export function listRights({ access }: Config): (Rights & { path: PropertyKey[] })[] {
   const at = (path: PropertyKey[], all: readonly Rights[] = []) =>
     all.map(({ roles, addresses }, index) => ({ roles, addresses, path: ['access', ...path, index] }));
@@ -142,17 +142,17 @@ export function listRights({ access }: Config): (Rights & { path: PropertyKey[] 
   ];
 }
 
-/** Refuses a pattern that cannot say what a client may read. @throws INVALID_ADDRESS */
+/** Checks a pattern for the addresses that a client may read. @throws INVALID_ADDRESS */
 export function checkReadable(text: string, config: Config): void {
   checkNoVersions(withHost(text, config));
 }
 
-/** Returns whether a pattern can fit an address of any registry. */
+/** Returns whether a pattern can match an address of any registry. */
 export function isOnRegistry(pattern: Pattern, config: Config): boolean {
   return registriesOf(config).some((host) => pattern.matchesHost(host));
 }
 
-/** Returns whether a pattern can fit an address of any kind. */
+/** Returns whether a pattern can match an address of any kind. */
 export function isOnMirroredHost(pattern: Pattern, config: Config): boolean {
   return isOnRegistry(pattern, config) || isOnGitHost(pattern, config);
 }

@@ -22,14 +22,14 @@ export const SEAL_FILE: StateFile<SealState> = {
   summarize: ({ sealed }) => (sealed ? 'sealed' : 'not sealed'),
 };
 
-/** Whether upstreams may be asked. The setting `sealed` wins over what operators have stored. */
+/** A sealed mirror sends no requests to upstreams. The setting `sealed` overrides the stored state. */
 export class Seal {
   constructor(
     private readonly state: State<SealState>,
     private readonly configured: boolean,
   ) {}
 
-  /** Also true while the stored seal has never been read. */
+  /** Also true until the stored state has been read for the first time. */
   readonly isSealed = (): boolean => this.configured || !this.state.isKnown || this.state.value.sealed;
 
   describe(): SealStatus {
