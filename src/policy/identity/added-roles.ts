@@ -28,7 +28,7 @@ export const PUBLISHERS_FILE: StateFile<Entries> = { ...ADDED_ROLES_FILE, path: 
 
 /**
  * The roles refresh, warm and publish of issued tokens, by the token's ID. Earlier releases refuse a whole file for a role or
- * a field that they do not know. So these roles are not in `state/tokens.json`, and publish has a file of its own again.
+ * a field that they do not know. So these roles are not in `state/tokens.json`, and publish is in a third file.
  */
 export class AddedRoles {
   private readonly roles: State<Entries>;
@@ -39,7 +39,7 @@ export class AddedRoles {
     this.publishers = store.follow(PUBLISHERS_FILE);
   }
 
-  /** The entries of each file. Are empty until the file has been read, so that a token never has more roles than it was given. */
+  /** The entries of each file. They are empty until it has been read, so a token never has more roles than it was given. */
   get entries(): Entries[] {
     return [this.roles, this.publishers].map((state) => (state.isKnown ? state.value : ADDED_ROLES_FILE.initial));
   }

@@ -6,9 +6,9 @@ import type { Grant } from './client.ts';
 type Rule = Config['access']['issuers'][number]['rules'][number];
 
 const MAX_NAME_LENGTH = 200;
-/** Every customer of an issuer can get a token with the right values of these. */
+/** Claims that do not restrict a rule, because every customer of an issuer can get a token with the right values. */
 const COMMON_CLAIMS = ['iss', 'aud', 'exp', 'nbf', 'iat', 'jti'];
-/** The issuers that anybody can use, and their claims that begin with the owner. */
+/** The public issuers, where anyone can get a token, and their claims whose values begin with the repository's owner. */
 const OWNER_CLAIMS: Record<string, string[]> = {
   'https://token.actions.githubusercontent.com': [
     ...['repository_owner_id', 'repository_owner', 'repository_id', 'repository'],
@@ -18,8 +18,8 @@ const OWNER_CLAIMS: Record<string, string[]> = {
 };
 
 /**
- * Returns the roles and addresses of all rules that fit, with the name that the first one gives. Returns undefined when
- * none fits.
+ * Returns the roles and addresses of all rules that match, with the name that the first one gives. Returns undefined when
+ * none matches.
  */
 export function grantFor(rules: readonly Rule[], payload: object, defaultName: string): Grant | undefined {
   const claims = new Map(flatten(payload));
@@ -60,12 +60,12 @@ export function explainOverflow(rules: readonly Rule[], payload: object): string
   return `the provider has left out the claim groups, as Entra ID does for members of more than 200 groups; ${fix}`;
 }
 
-/** Makes a claim fit for a line of a log or a terminal. */
+/** Removes control characters from a claim and shortens it, so that it is safe in a log or a terminal. */
 export function cleanName(text: string): string {
   return text.replace(/\p{C}/gu, ' ').slice(0, MAX_NAME_LENGTH);
 }
 
-/** Says how a rule for CI jobs admits strangers, if it does. */
+/** Returns an error message if a rule for CI jobs would also admit jobs from outside the company. */
 export function findLoophole(issuer: string, { claims }: Rule): string | undefined {
   const owners = OWNER_CLAIMS[issuer];
   const isNarrow = ([name, patterns]: [string, string[]]): boolean => {

@@ -3,7 +3,7 @@ import type { ClientAuth, ServerMetadata } from 'openid-client';
 import { basicLogin } from '../../upstream/network/tunnel.ts';
 
 export interface ClientAuthentication {
-  /** For people. */
+  /** The name of the method, for messages. */
   readonly name: string;
   readonly apply: ClientAuth;
 }
@@ -39,7 +39,7 @@ export function listAuthentications(
 /** Whether an error of openid-client says that the provider does not accept the client, whatever the request was. */
 export function isClientRefused(error: unknown): boolean {
   const { name, status, error: code, cause } = error as Error & { status?: number; error?: string };
-  if (name === 'AuthorizationResponseError') return false; // the browser has brought it
+  if (name === 'AuthorizationResponseError') return false; // this error came with the browser's redirect
   const answered = status ?? (cause as { status?: number } | undefined)?.status;
   return code === 'invalid_client' || code === 'unauthorized_client' || (answered === 401 && code !== 'invalid_grant');
 }

@@ -6,7 +6,7 @@ export interface Client {
   readonly name: string;
   /** The SHA-256 of its token in hexadecimal; empty without a token. */
   readonly id: string;
-  /** What it may read. */
+  /** The addresses that the client may read. */
   readonly addresses: readonly Pattern[];
   readonly isAdmin?: boolean;
   /** The own modules whose new tags it may announce; undefined without the role refresh. */
@@ -23,7 +23,7 @@ export interface Client {
   readonly isAnonymous?: boolean;
   /** The token that it sent, unless that is meant for the mirror. For registries with `credentials.forward`. */
   readonly token?: string | undefined;
-  /** Why an OIDC token or an issued one does not count. */
+  /** Why the client's OIDC token or issued token was not accepted. */
   readonly refusal?: LarderError | undefined;
   /** Whether it uses a download link, which is only given to clients that may have the file. */
   readonly hasTicket?: boolean;
@@ -31,7 +31,7 @@ export interface Client {
   readonly expiresAt?: number | undefined;
 }
 
-/** What decides whether a job token has been revoked. */
+/** The facts about a job token's exchange that decide whether the token has been revoked. */
 export interface Exchange {
   /** The job's name at the exchange, and its name now if the rules have changed. */
   readonly names: readonly string[];
@@ -45,10 +45,10 @@ export interface Rights {
   readonly addresses?: readonly string[] | undefined;
 }
 
-/** What a token stands for. */
+/** The name and the rights that a token gives. */
 export interface Grant extends Rights {
   readonly name: string;
-  /** For the role refresh, when other rules give it than those that give read; by default `addresses`. */
+  /** The addresses for the role refresh, if they differ from those for read. The default is `addresses`. */
   readonly refreshAddresses?: readonly string[] | undefined;
   /** The same for the role publish. */
   readonly publishAddresses?: readonly string[] | undefined;

@@ -21,7 +21,7 @@ export const ADMIN_TOKEN_FILE: StateFile<string | undefined> = {
   isKey: true,
 };
 
-/** So that a changed token file counts within a second. */
+/** Token files are read this often, so that a change takes effect within a second. */
 const READ_EVERY_MS = 500;
 
 /** Identifies clients by their token: one of the settings, one that the mirror has issued, or that of a CI job. */
@@ -52,7 +52,7 @@ export class Clients {
       return [id, createClient(id, entry)] as const;
     });
     const usable = (await Promise.all(clients)).filter(([id]) => id);
-    this.configured = new Map(usable.reverse()); // the first entry of a token counts
+    this.configured = new Map(usable.reverse()); // if a token is listed twice, its first entry wins
   }
 
   /** Returns the owner of a token, or an anonymous client. */
@@ -70,7 +70,7 @@ export class Clients {
     }
   }
 
-  /** Does the same from memory. Returns undefined for a token that has to be verified first. */
+  /** Like `identify`, but only from memory. Returns undefined for a token that has to be verified first. */
   recall(token: string | undefined): Client | undefined {
     if (token === undefined) return this.anonymous;
     const id = hash('sha256', token);
@@ -107,8 +107,8 @@ export class Clients {
 }
 
 /**
- * Adds a token for operators to settings that give them no way in. The first start creates it in the store. While that
- * file is bad or cannot be written, the token lasts for this process only, so that an operator can look at the trouble.
+ * Adds an admin token if the settings give no one the role admin. The first start creates it in the store. While that
+ * file is bad or cannot be written, the token lasts for this process only, so that an operator can still investigate.
  */
 export async function addAdminToken(
   { tokens, login }: Config['access'],

@@ -17,7 +17,7 @@ import { createSecret } from './secrets.ts';
 export const TOKEN_PREFIX = 'larder_';
 
 const MAX_TOKENS = 10_000;
-/** So many tokens stay in the file after they have expired, because the clock that says so may be wrong. */
+/** How many expired tokens stay in the file, because the clock by which they have expired may be wrong. */
 const KEPT_EXPIRED = 1_000;
 /** A further sign-in of the same person ends their oldest one. */
 const MAX_SIGN_INS_OF_ONE = 20;
@@ -28,7 +28,7 @@ const WARNING_MS = 14 * 86_400_000;
 /** How long `status` and `/metrics` wait for the first read of the tokens. */
 const FIRST_READ_MS = 1_000;
 
-/** What operators see of a token. */
+/** A token as it is shown to operators, without its secret. */
 export const issuedTokenSchema = z.object({
   id: z.string(),
   name: z.string(),
@@ -66,9 +66,9 @@ interface Entry extends IssuedToken {
   readonly isSession?: true | undefined;
   /** The `person` who has created an own token. A field of its own, or the token would count towards `MAX_SIGN_INS_OF_ONE`. */
   readonly owner?: string | undefined;
-  /** Of the secret, in hexadecimal. */
+  /** The SHA-256 of the secret, in hexadecimal. */
   readonly sha256: string;
-  /** While the secret is an authorization code: what its client has to prove, and how long its token will last. */
+  /** Set while the secret is an authorization code: the PKCE proof to expect, and the lifetime of the later token. */
   readonly code?: { readonly proof: string; readonly lifetimeMs: number } | undefined;
 }
 
@@ -134,7 +134,7 @@ export class IssuedTokens {
 
   /** Finds the owner of a token in memory, and records the use. @param sha256 of the token */
   find(sha256: string): Client | undefined {
-    if (!this.state.isKnown) return undefined; // `confirm` says why
+    if (!this.state.isKnown) return undefined; // `confirm` throws the reason
     const { value } = this.state;
     const added = this.added.entries;
     if (value !== this.indexed?.entries || this.indexed.added.some((entries, index) => entries !== added[index])) {
@@ -148,7 +148,7 @@ export class IssuedTokens {
     return client;
   }
 
-  /** Like `find`, but asks the store. All who wait share one read. @throws STORAGE */
+  /** Like `find`, but reads the store first. Concurrent callers share one read. @throws STORAGE */
   async confirm(sha256: string): Promise<Client | undefined> {
     await this.readAgain();
     if (this.find(sha256)) await this.added.read();
@@ -167,7 +167,7 @@ export class IssuedTokens {
     throw new LarderError('TOKEN_REFUSED', message, { hint });
   }
 
-  /** Returns a new token with its secret, which cannot be had again. @throws INVALID_REQUEST, STORAGE */
+  /** Returns a new token with its secret, which cannot be retrieved later. @throws INVALID_REQUEST, STORAGE */
   async create(grant: Grant, lifetimeMs: number, by: string): Promise<CreatedToken> {
     const token = createToken();
     const entry = { ...createEntry(token, grant, lifetimeMs), by };

@@ -15,9 +15,9 @@ import { namedHost } from '../../upstream/named-host.ts';
 
 export type IssuerConfig = Config['access']['issuers'][number];
 
-/** A key that its issuer has withdrawn may count for so long. */
+/** How often the keys are fetched. A key that its issuer has removed may still be accepted for this long. */
 const REFRESH_EVERY_MS = 600_000;
-/** Anybody can send a token with an unknown key, so the issuer is not asked more often. */
+/** The minimum time between fetches. A token with an unknown key triggers a fetch, and any client can send one. */
 const PAUSE_MS = 10_000;
 
 /** Kubernetes serves its keys only as `application/jwk-set+json` (RFC 7517). */
@@ -32,17 +32,17 @@ export function keysFileOf({ issuer, keysUrl }: IssuerConfig): StateFile<KeySet 
   return { path, schema: keySet, initial: undefined };
 }
 
-/** The public keys of an issuer. The last known ones are in the store, and serve while it cannot be asked. */
+/** The public keys of an issuer. The last known keys are stored, and are used while the issuer is unreachable. */
 export class IssuerKeys {
   private keys: JWTVerifyGetKey | undefined;
-  /** What `keys` was made from. */
+  /** The JSON that `keys` was built from. */
   private text = '';
-  /** Resolves to why the keys may be out of date, if they may. */
+  /** The last refresh. It resolves to its error if it has failed. */
   private refreshed: Promise<unknown> = Promise.resolve();
   private refreshedAt = Number.NEGATIVE_INFINITY;
   /** Undefined with `keysFile`. */
   private readonly stored: State<KeySet | undefined> | undefined;
-  /** What the store had when it was last read or written. */
+  /** The keys that the store had when it was last read or written. */
   private storedKeys: KeySet | undefined;
 
   constructor(
@@ -108,7 +108,7 @@ export class IssuerKeys {
     }
   }
 
-  /** Uses the stored keys if they have changed. Unchanged ones may be older than those in use, and have a withdrawn key. */
+  /** Uses the stored keys only if they have changed. Otherwise they may be older than ours, and include a removed key. */
   private async restore(): Promise<void> {
     const keys = await this.stored?.read().catch(() => undefined); // the store reports why
     if (!keys || keys === this.storedKeys) return;

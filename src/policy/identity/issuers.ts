@@ -13,10 +13,10 @@ import { type IssuerConfig, IssuerKeys } from './issuer-keys.ts';
 import { JobNames } from './job-names.ts';
 import { JobTokens } from './job-tokens.ts';
 
-/** Only asymmetric ones. With any other, whoever knows the key could sign. */
+/** Only asymmetric algorithms. With a symmetric one, anyone who can verify a token could also sign one. */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA'];
 const CLOCK_TOLERANCE_S = 30;
-/** A job gets its token also while the store is slow or down. */
+/** How long an exchange waits for the job's name to be stored. The job gets its token even if the store is down. */
 const NOTE_NAME_MS = 2_000;
 
 interface Issuer extends IssuerConfig {
@@ -38,7 +38,7 @@ export class Issuers {
   ) {
     this.jobNames = new JobNames(store);
     this.jobTokens = new JobTokens(store);
-    const forget = (): void => this.verified.clear(); // their key may be gone
+    const forget = (): void => this.verified.clear(); // the key that signed a cached token may have been removed
     this.all = configs.map((config) => ({ ...config, keys: new IssuerKeys(config, client, store, logger, forget) }));
   }
 
@@ -100,13 +100,13 @@ export class Issuers {
   }
 
   private verifyAt(date: Date, id: string, token: string): Promise<Client> {
-    // Several clusters of Kubernetes may have one name.
+    // Several Kubernetes clusters may have the same issuer name, so all of them are tried.
     return Promise.any(this.issuersOf(token).map((issuer) => verifyWith(issuer, id, token, date))).catch(
       ({ errors: all }: AggregateError) => Promise.reject(chooseReason(all)),
     );
   }
 
-  /** Returns why a token that is not from these issuers does not count, if it is an OIDC token at all. */
+  /** Returns the error for an OIDC token whose issuer is not configured; undefined for any other kind of token. */
   explainForeign(token: string): LarderError | undefined {
     const name = this.readIssuer(token);
     if (name === undefined) return undefined;

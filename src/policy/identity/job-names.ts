@@ -14,7 +14,7 @@ const MAX_NAMES = 10_000;
 const namesSchema = z.object({
   /** No job token of the name lasts beyond `until`. */
   active: z.array(z.object({ name: z.string(), until: z.number() })),
-  /** The job tokens of the name that were given out until `at` are refused. */
+  /** Job tokens with this name that were issued at or before `at` are refused. */
   revoked: z.array(z.object({ name: z.string(), at: z.number(), until: z.number() })),
 });
 type Names = z.infer<typeof namesSchema>;
@@ -74,7 +74,7 @@ export class JobNames {
     if (!this.state.isKnown) await this.state.read();
   }
 
-  /** Answers from memory. @throws STORAGE before `load` has succeeded */
+  /** Uses only the state in memory. @throws STORAGE before `load` has succeeded */
   isRevoked({ names, at }: Exchange): boolean {
     return this.state.value.revoked.some((revoked) => at <= revoked.at && names.includes(revoked.name));
   }

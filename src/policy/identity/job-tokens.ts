@@ -37,7 +37,7 @@ export class JobTokens {
     return PREFIX + (await encrypt(claims, await this.readKey(), expiresAt.getTime()));
   }
 
-  /** Returns what a job token stands for. `expiresAt` is in milliseconds since the epoch. @throws TOKEN_REFUSED, STORAGE */
+  /** Decrypts a job token. `expiresAt` is in milliseconds since the epoch. @throws TOKEN_REFUSED, STORAGE */
   async open(
     token: string,
   ): Promise<{ idToken: string; name: string | undefined; exchangedAt: Date; expiresAt: number }> {

@@ -1,4 +1,4 @@
-/** What a person may give a token of their own. */
+/** Limits the rights of the personal tokens that people create for themselves. */
 import { Pattern } from '../../address/pattern.ts';
 import { LarderError } from '../../common/errors.ts';
 import type { Grant } from './client.ts';

@@ -18,7 +18,7 @@ const DISCOVERY_MS = 300_000;
 /** The errors of an authorization endpoint that every person would get (RFC 6749, 4.1.2.1). */
 const REFUSALS = ['invalid_scope', 'unauthorized_client', 'unsupported_response_type'];
 
-/** What ties the provider's answer to the browser that has asked. */
+/** The values that tie the provider's response to the browser that began the sign-in. */
 export interface Attempt {
   readonly state: string;
   readonly nonce: string;
@@ -60,7 +60,7 @@ export class SignIn {
 
   /**
    * Returns what the person may do.
-   * @param query of the request with which the browser has come back
+   * @param query the query string of the browser's request to the callback URL
    * @throws FORBIDDEN, UPSTREAM_UNREACHABLE, UPSTREAM_REFUSED, UPSTREAM_INVALID
    */
   async finish(query: string, { state, nonce, verifier }: Attempt): Promise<PersonalGrant> {
@@ -70,7 +70,7 @@ export class SignIn {
     const tokens = await this.asClient((provider) => authorizationCodeGrant(provider, answer, checks)).catch(this.fail);
     const provider = await this.connect();
     const signed = tokens.claims() as oidc.IDToken; // which `expectedNonce` requires
-    // Some providers list groups only here. Rules only add rights, so a failure gives nobody more.
+    // Some providers list groups only in UserInfo. Rules only add rights, so a failed request cannot grant too much.
     const asking = async (): Promise<object> =>
       fetchUserInfo(provider, tokens.access_token, signed.sub).catch(this.fail);
     const asked = provider.serverMetadata().userinfo_endpoint ? await asking().catch((error: Error) => error) : {};
@@ -95,7 +95,7 @@ export class SignIn {
 
   /**
    * Offers the provider a made-up code, to learn whether it accepts the client. Some providers look at the code first, so
-   * only another answer to a request without the credentials shows that they were checked.
+   * the credentials were checked only if a request without them gets a different response.
    * @returns the client authentication that is accepted; undefined when the provider does not tell
    * @throws UPSTREAM_REFUSED, UPSTREAM_UNREACHABLE, UPSTREAM_INVALID
    */
@@ -116,7 +116,7 @@ export class SignIn {
 
   /**
    * Begins a sign-in that may show no page (`prompt=none`), to learn whether the provider knows the redirect URI.
-   * @returns whether it sends the browser back; false when it answers with a page of its own
+   * @returns whether it sends the browser back; false when it responds with a page of its own
    * @throws UPSTREAM_REFUSED, UPSTREAM_UNREACHABLE, UPSTREAM_INVALID
    */
   async checkCallback(): Promise<boolean> {
@@ -188,7 +188,7 @@ export class SignIn {
     return this.fetch(url, { method: 'GET', headers: {}, body: undefined, redirect: 'manual', signal });
   }
 
-  /** Sends the library's requests through the egress proxy, with the configured authority. */
+  /** Sends the library's requests through the egress proxy, with the configured CA. */
   private readonly fetch: oidc.CustomFetch = async (url, options) => {
     const { dispatcher } = this.client.connectionsOf(namedHost(url, this.config));
     const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {

@@ -19,7 +19,7 @@ export const TICKET_KEY_FILE: StateFile<string | undefined> = keyFile('state/tic
 
 export const TICKET_KEYS_FILE: StateFile<readonly Key[]> = {
   path: 'state/ticket-keys.json',
-  // Strict, because a key with a misspelled `until` would count for ever.
+  // Strict, because a key with a misspelled `until` would never expire.
   schema: z.array(z.strictObject({ secret: keySchema, until: z.number().optional() })).min(1),
   initial: [],
 };
@@ -29,9 +29,9 @@ export const TICKET_KEYS_FILE: StateFile<readonly Key[]> = {
  * is encrypted, and valid for one path until it expires or the client's token is revoked.
  */
 export class Tickets {
-  /** How long a ticket is given out again, and how long a document with it is. Half of its lifetime is left then. */
+  /** How long a ticket is reused, and how long a document with it is cached. After both, half of its lifetime is left. */
   readonly reuseMs: number;
-  /** Clients download a module again when its URL has changed. */
+  /** Tickets are reused to keep URLs stable, because clients download a module again when its URL has changed. */
   private readonly issued: LRUCache<string, string>;
   /** The newest first. Empty until the first key is replaced. */
   private readonly rotated: State<readonly Key[]>;
