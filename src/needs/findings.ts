@@ -60,7 +60,7 @@ export class Findings {
     return [...this.neededBy.keys()].some((item) => item.startsWith(`${hostname}/`));
   }
 
-  /** @param root the directory or file that needs the item; empty for what operators list themselves */
+  /** @param root the directory or file that needs the item; empty for an entry of a list or an option */
   add(item: Item, root: string): void {
     const known = this.neededBy.get(item.fields.item);
     const roots = known ?? new Set();

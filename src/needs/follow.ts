@@ -112,7 +112,7 @@ export class Follower {
   }
 }
 
-/** Returns the new versions to fetch. Each edition of a CLI, such as `+ent`, is followed by itself. */
+/** Returns the new versions to fetch. Each edition of a CLI, such as `+ent`, is followed separately. */
 function selectWanted(address: string, news: News): Version[] {
   if (!Cli.at(address)) return selectSuccessors(news);
   const editions = new Set(news.stored.map(({ version }) => editionOf(version)));
@@ -136,7 +136,7 @@ function needsOf({ kind, address }: ListUse, version: Version, { versions, store
   return { [PLURALS[kind] satisfies keyof Needs]: [release], platforms };
 }
 
-/** A job that somebody has cancelled has not failed. */
+/** A cancelled job does not count as failed. */
 function hasFailed({ state, problems, items }: Job): boolean {
   return state === 'done' && (problems.length > 0 || items.some((item) => item.state === 'failed'));
 }

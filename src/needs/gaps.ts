@@ -27,7 +27,7 @@ export type Gaps = Infer<typeof gapsSchema>;
 
 /**
  * Finds what would fail if no upstream could be reached now.
- * @param options with a sealed view of the mirror, which asks no upstream
+ * @param options with a sealed view of the mirror, which sends no requests to upstreams
  * @throws the reason of the signal
  */
 export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps> {

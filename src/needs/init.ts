@@ -62,7 +62,7 @@ export class Init {
   private statePath: string | undefined;
   private readonly recorded: RecordedInit | undefined;
 
-  /** @param root the directory in which `init` runs; empty for what operators list themselves */
+  /** @param root the directory in which `init` runs; empty for an entry of a list or an option */
   constructor(
     private readonly context: InitContext,
     private readonly cli: CliName,

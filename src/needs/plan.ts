@@ -30,7 +30,7 @@ export interface Planning {
 }
 
 export interface PlanOptions extends Planning {
-  /** Who gets the answer. */
+  /** The client that the plan is made for. */
   readonly client: Client;
   readonly mirror: Mirror;
   readonly signal: AbortSignal;
@@ -65,7 +65,7 @@ export async function plan(needs: JobNeeds, options: PlanOptions, onItem: OnItem
   await planner.addSingleFiles(tree);
   for (const { path, entries, problems } of lists) {
     const file = path === undefined ? undefined : tree.find(posix.normalize(path));
-    if (file && opened.has(file)) continue; // no list: Terragrunt's `file()` reads it
+    if (file && opened.has(file)) continue; // it is not a warm list, but data that Terragrunt's `file()` reads
     findings.report(problems);
     await planner.addList(entries);
   }
@@ -159,7 +159,7 @@ class Planner {
     await this.programs.addWanted(tree);
   }
 
-  /** Adds what operators list themselves. */
+  /** Adds the providers, modules, CLIs and tools that are listed explicitly, in a warm list or in the request. */
   async addList(entries: readonly ListEntry[]): Promise<void> {
     const add: Record<ListKind, (source: string, constraints: string) => Promise<void>> = {
       providers: (source, constraints) => this.addListed('providers', source, constraints),
@@ -178,7 +178,7 @@ class Planner {
     }
   }
 
-  /** Adds what a job has kept of its request, and finishes. */
+  /** Adds the needs that an earlier run of the job has recorded, and returns the coverage. */
   async replay({ inits, programs, problems, notes }: Recording): Promise<Coverage> {
     const { context, findings } = this;
     findings.report(problems);
@@ -203,7 +203,7 @@ class Planner {
       findings.report([{ file: '.', message: 'no provider and no module is needed here: are these the right files?' }]);
     if (this.isClientUnknown && CLI_NAMES.every((cli) => findings.hasItemAt(DEFAULT_HOSTS[cli])))
       findings.notes.add(BOTH_CLIENTS);
-    // The answer names a CLI as a client only if it has no other: the configurations were not checked for that CLI.
+    // A CLI that is only installed counts as a client only if there is no other: no configuration was checked for it.
     const installed = CLI_NAMES.filter((cli) => programs.clis.has(CLI_OF_CLIENT[cli].name));
     if (this.clients.size === 0) for (const cli of installed) this.clients.add(cli);
     if (this.clients.size === 0) this.chooseClients([]);
@@ -226,7 +226,7 @@ class Planner {
     }
   }
 
-  /** Returns the clients to cover, and records them for the answer. @param told the clients that the files point to */
+  /** Returns the clients to cover, and records them for the result. @param told the clients that the files point to */
   private chooseClients(told: readonly CliName[]): readonly CliName[] {
     const { warm, upstreams } = this.options.config;
     const named = this.needs.client ?? warm.client;
@@ -240,7 +240,7 @@ class Planner {
 
 function registriesByName(config: Planning['config']): Map<string, string> {
   const { warm, upstreams, publicUrl } = config;
-  // With own namespaces, it depends on the namespace what a name of the mirror stands for.
+  // With own namespaces, the registry behind a name of the mirror depends on the namespace.
   const { hostname: own } = new OwnNamespaces(config);
   const names = ['', ...warm.mirrorNames, ...(own ? [own] : []), ...(publicUrl ? [new URL(publicUrl).host] : [])];
   return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : (own ?? upstreams.default)]));

@@ -58,7 +58,7 @@ export class Programs {
     private readonly client: Client,
   ) {}
 
-  /** Reads the version files and the configurations of tflint. Asks no upstream. */
+  /** Reads the version files and the configurations of tflint. Sends no requests to upstreams. */
   async read(tree: FileTree): Promise<void> {
     const { parser, findings } = this.context;
     for (const file of [...tree.directories.values()].flatMap((files) => filesOf(files, ...TOOL_FILE_KINDS))) {
@@ -84,7 +84,7 @@ export class Programs {
     this.roots.push(directory);
   }
 
-  /** Adds what the files that were read ask for. */
+  /** Adds the programs that the files from `read` require. */
   async addWanted(tree: FileTree): Promise<void> {
     const { findings } = this.context;
     const rootsByFile = await this.groupRoots();
@@ -132,7 +132,7 @@ export class Programs {
 
   /**
    * Adds the version of a program that a request chooses.
-   * @param file that asks for the program; empty for what operators list themselves
+   * @param file the file that requires the program; empty for an entry of a list or an option
    */
   private async add(program: Cli | Tool, { constraints, only, selection }: Request, file = ''): Promise<void> {
     const { parser, resolver, findings, recording } = this.context;
@@ -187,7 +187,7 @@ export class Programs {
     else this.context.findings.notes.add(TOFU_FOR_MISE); // asdf and tenv read `.tool-versions` too
   }
 
-  /** Reports what mise would not ask the mirror for, although the mirror has it. */
+  /** Reports a tool that mise would download or verify without the mirror, although the mirror has it. */
   private checkForMise({ name }: ToolEntry, program: Cli | Tool, file: string): void {
     const { findings } = this.context;
     const { miseVerifies } = this.config.tools;

@@ -7,7 +7,7 @@ import type { JobNeeds, RecordedInit, Recording } from './recorded.ts';
 const refuse = (): never => {
   throw new LarderError('UPSTREAM_UNREACHABLE', 'no upstream is asked while needs are recorded');
 };
-/** With it, a plan ends at each remote module, and so finds only what the request itself names. */
+/** A mirror that refuses everything. A plan then stops at each remote module, and finds only what the request names. */
 const NO_MIRROR: Mirror = {
   isSealed: () => false,
   openProvider: refuse,
@@ -19,7 +19,7 @@ const NO_MIRROR: Mirror = {
 
 const NOT_CHECKED = { path: 'request', text: '', error: 'a part of it was not checked; run larder warm again' };
 
-/** Returns what a job keeps of a request. Asks no upstream. @throws the reason of the signal */
+/** Returns the needs that a job stores in place of the files. Contacts no upstream. @throws the reason of the signal */
 export async function recordNeeds(needs: Needs, options: Omit<PlanOptions, 'mirror'>): Promise<JobNeeds> {
   const recording: Recording = { inits: [], programs: [], problems: [], notes: [] };
   const coverage = await plan(needs, { ...options, mirror: NO_MIRROR, recording }, () => {});
@@ -32,7 +32,7 @@ export async function recordNeeds(needs: Needs, options: Omit<PlanOptions, 'mirr
   return { platforms: coverage.platforms, client: needs.client, recorded, ...toLists(recorded) };
 }
 
-/** Returns the nearest request that 0.4 can run. */
+/** Converts a recording to the closest request that a replica of 0.4 can run. */
 function toLists({ inits, programs, problems }: Recording): Needs {
   const toEntry = (name: string, constraints: string): string => `${name} ${constraints}`.trim();
   const ofInits = (list: 'providers' | 'modules'): string[] => {

@@ -9,7 +9,7 @@ import type { Selection } from '../terraform/tools/entries.ts';
 /** What one run of `init` needs before it has fetched any module. Its constraints and those of its modules count together. */
 export interface RecordedInit {
   readonly client: CliName;
-  /** Empty for what operators list themselves. */
+  /** Empty for an entry of a list or an option. */
   readonly directory: string;
   readonly providers: { readonly source: string; readonly constraints: string }[];
   readonly modules: { readonly source: string; readonly constraints: string }[];
@@ -24,7 +24,7 @@ export interface RecordedProgram {
   readonly selection?: Selection | undefined;
 }
 
-/** A plan fills it while it reads the files. */
+/** The needs that a plan records while it reads the files. */
 export interface Recording {
   readonly inits: RecordedInit[];
   readonly programs: RecordedProgram[];
@@ -37,5 +37,5 @@ export interface JobNeeds extends Needs {
   readonly recorded?: Recording;
 }
 
-/** Ends the message about something that only the files can tell. */
+/** The end of an error message about something that cannot be known without the request's files. */
 export const WITHOUT_FILES = 'a job that is continued or retried no longer has its files; run larder warm again';

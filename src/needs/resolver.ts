@@ -39,7 +39,7 @@ interface Hashes {
   readonly published: readonly string[];
 }
 
-/** A sealed mirror has no version that fits. Its registry may have one. */
+/** A sealed mirror has no matching version. Its registry may have one. */
 export class NotCachedError extends LarderError {
   constructor(wanted: string) {
     const hint = 'the mirror is sealed, so run larder unseal first, or import it';
@@ -47,7 +47,7 @@ export class NotCachedError extends LarderError {
   }
 }
 
-/** Chooses versions as `init` does, and fetches modules. Asks the mirror each question once, and reads each package once. */
+/** Chooses versions as `init` does, and fetches modules. Caches each lookup, and reads each package once. */
 export class Resolver {
   private readonly offers = new Map<string, Promise<Fetched<Offer>>>();
   private readonly choices = new Map<string, Promise<Version>>();
@@ -74,7 +74,7 @@ export class Resolver {
    * @throws why no version can be chosen
    */
   async archives(provider: Program, constraints: readonly string[], needsChecksums = false): Promise<Item[]> {
-    // An opened provider has the deadline of one client's request, so it is opened again for each question.
+    // An opened provider has the deadline of one client's request, so it is opened again for each lookup.
     const open = () => this.mirror.openProvider(provider);
     const pick = (versions: Version[]): Version | undefined =>
       newestVersion(identifyProgram(provider), versions, constraints);
@@ -95,7 +95,7 @@ export class Resolver {
       fields: nameItem({ kind: 'provider', address: `${provider}`, version, platform }),
       find: async () => {
         const mirrored = this.mirror.openProvider(provider);
-        await mirrored.release(version, platform); // clients ask for the release before its archive
+        await mirrored.release(version, platform); // clients request the release before its archive
         return mirrored.findArchive(version, platform);
       },
     }));
