@@ -12,12 +12,12 @@ import { parseProviderSource } from './sources.ts';
 import { type Block, type Body, OVERRIDE } from './syntax/blocks.ts';
 import type { Parser } from './syntax/parser.ts';
 
-/** What one directory of a configuration needs by itself. */
+/** The providers and modules that one module requires directly. */
 interface Requirements {
   /** Without constraints any version will do. */
   readonly providers: { readonly provider: Provider; readonly constraints: string }[];
   readonly modules: ModuleCall[];
-  /** Whether it names a place for its state. */
+  /** Whether the module configures a backend for its state. */
   readonly hasBackend: boolean;
   /** The `path` of the backend `local`, as it is written. */
   readonly statePath: string | undefined;
@@ -46,7 +46,7 @@ interface ReadOptions {
 
 type Blocks = ReadonlyMap<string, Block & { readonly file: string }>;
 
-/** Reads a module. Each file and each block is read on its own: what cannot be read is a problem, the rest counts. */
+/** Reads a module. A file or a block that cannot be parsed is reported as a problem, and the others are still read. */
 export async function readModule(files: Directory, options: ReadOptions): Promise<Requirements> {
   const problems: Problem[] = [];
   const blocks = await mergeBlocks(files, options, problems);
@@ -76,7 +76,7 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
         const local = /[\w-]+/.exec(`${body['provider'] ?? name}`)?.[0] ?? name;
         const declaration = blocks.get(`declaration ${local}`);
         const constraints = await argument(body, 'version', '');
-        satisfies('0.0.0', constraints); // throws when they cannot be read
+        satisfies('0.0.0', constraints); // throws when the constraints cannot be parsed
         if (kind === 'use' && declaration && !constraints) continue;
         const provider = parseProviderSource(await argument(declaration?.body, 'source', local), options.cli);
         if (provider) requirements.providers.push({ provider, constraints });

@@ -7,7 +7,7 @@ export type Directory = ReadonlyMap<string, ConfigFile>;
 
 /** Files among which modules call each other by relative paths. */
 export interface Tree {
-  /** Of the package; empty for the files of a request. */
+  /** The name of the module package; empty for the files of a request. */
   readonly name: string;
   /** Whether the client keeps only one directory of the package, so that `resolve` throws for a path that leaves it. */
   readonly isPartOfPackage?: boolean | undefined;
@@ -38,7 +38,7 @@ export class FileTree implements Tree {
     for (const file of files) {
       const path = posix.normalize(file.path);
       if (file.link !== undefined) this.links.set(path, file.link);
-      else if (!path.split('/').includes('.terraform')) this.add(path, file); // what an earlier `init` has fetched
+      else if (!path.split('/').includes('.terraform')) this.add(path, file); // skips what an earlier `init` has fetched
     }
   }
 

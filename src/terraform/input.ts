@@ -7,15 +7,15 @@ import type { Infer } from '../schemas.ts';
 export interface ConfigFile {
   readonly path: string;
   readonly text: string;
-  /** Of a link to a directory: the real path of that directory. */
+  /** For a symlink to a directory: the real path of that directory. */
   readonly link?: string | undefined;
-  /** Of a file that a Terragrunt stack has copied: the path of the original, which is the one to change. */
+  /** For a file that a Terragrunt stack has copied: the path of the original, which is the one to change. */
   readonly origin?: string | undefined;
-  /** Why the sender could not read it. */
+  /** Why the sender could not read the file. */
   readonly error?: string | undefined;
 }
 
-/** Something that may hold a need and was not checked. */
+/** A file or a line that could not be checked, and that may require further providers or modules. */
 export const problemSchema = z.object({ file: z.string(), line: z.number().optional(), message: z.string() });
 export type Problem = Infer<typeof problemSchema>;
 

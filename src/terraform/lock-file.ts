@@ -9,7 +9,7 @@ export interface LockEntry {
   readonly version: Version;
   readonly constraints: string;
   readonly hashes: string[];
-  /** Where the list of hashes is in the text, from `[` to behind `]`. Without a list, both are the end of the last argument. */
+  /** The offsets of the list of hashes, from `[` to after `]`. Without a list, both are the end of the last argument. */
   readonly start: number;
   readonly end: number;
 }
@@ -19,21 +19,21 @@ const HEADER = /(?<![\w-])([\w-]+)\s+"([^"\n]*)"\s*\{/g;
 const ARGUMENT = /(?<![\w-])([\w-]+)\s*=\s*(?:"([^"\n]*)"|(\[[^[\]]*\]))/g;
 
 /**
- * Reads `.terraform.lock.hcl`. Each block is read on its own: what cannot be read is a problem, the rest counts. A text
- * in which nothing is a provider gives no entries.
+ * Parses `.terraform.lock.hcl` block by block. An invalid block is reported as a problem, and the others are returned. A
+ * text without any provider block gives no entries.
  */
 export function readLockFile(text: string): { entries: LockEntry[]; problems: { line: number; message: string }[] } {
   const entries = new Map<string, LockEntry>();
   const problems: { index: number; message: string }[] = [];
   const report = (index: number, message: string) => problems.push({ index, message });
-  /** Reports the first line of what should be blank. */
+  /** Reports a problem at the first non-blank line of a part that should be blank. */
   const expectBlank = (part: string, index: number) => {
     const [, space = '', rest] = /^(\s*)(\S.*)/.exec(part) ?? [];
     if (rest)
       report(index + space.length, `${JSON.stringify(rest.trim().slice(0, 100))} is not expected in a lock file`);
   };
 
-  // Comments become spaces, so that positions stay.
+  // Replace comments with spaces, so that offsets stay the same.
   const plain = text.replace(COMMENT, (all, quoted) => quoted ?? all.replace(/[^\n]/g, ' '));
   const headers = Array.from(plain.matchAll(HEADER));
   expectBlank(plain.slice(0, headers[0]?.index), 0);

@@ -1,4 +1,4 @@
-/** The request of `warm` and `gaps`, and the parts that their answers share. */
+/** The request of `warm` and `gaps`, and the parts that their responses share. */
 import * as z from 'zod';
 import { parsePlatform } from '../address/address.ts';
 import type { KindName, PLURALS } from '../address/pattern.ts';
@@ -28,7 +28,7 @@ const lists = {
 } satisfies Record<ListKind, unknown>;
 export const LIST_KINDS = Object.keys(lists) as readonly ListKind[];
 
-/** What operators want to have: what configurations need, and what they list themselves. */
+/** What to fetch or check: configuration files, and explicit lists of providers, modules, CLIs and tools. */
 export const needsSchema = z.strictObject({
   files: z.array(fileSchema).max(100_000).optional(),
   ...lists,

@@ -21,7 +21,7 @@ export interface ChosenFile extends ConfigFile {
   readonly isNamed?: boolean;
 }
 
-/** Returns whether a file that was found in a directory may say what is needed. */
+/** Returns whether a file that was found in a directory may name providers, modules or tools. */
 export function isWanted(path: string): boolean {
   return hasWantedName(path) && !path.split('/').slice(0, -1).some(isCache);
 }
@@ -42,7 +42,7 @@ export function withoutToolSecrets(file: ConfigFile): ConfigFile {
   return kind && TOOL_FILE_KINDS.includes(kind) ? withoutVersionSecrets(file) : file;
 }
 
-/** Leaves out all that the server would not read, because it may be secret: other files, the resources of states, and values. */
+/** Removes what the server does not read, as it may be secret: other files, resources in states, and variable values. */
 export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
   const hasUnits = chosen.some(({ path }) => kindOf(path) === 'unit' || kindOf(path) === 'stack');
   const variables = new Set(chosen.flatMap(({ text }) => text.match(/(?<=\bvar(?:\.|\[\\?"))[\p{L}\d_-]+/gu) ?? []));
@@ -66,7 +66,7 @@ export function prepareFiles(chosen: readonly ChosenFile[]): ConfigFile[] {
       case undefined:
         if (readers.some(({ text }) => mentions(text, file.path))) return [file];
         if (isWarmList(file)) return [withOnlyEntries(file)];
-        // With an error, a `file()` whose argument is computed does not take it for an empty file.
+        // The error keeps a `file()` call with a computed argument from treating this as an empty file.
         return [{ ...file, text: '', ...(hasUnits && { error: NOT_READ }) }];
       default:
         return [withoutToolSecrets(file)];

@@ -1,4 +1,4 @@
-/** What counts only where `init` runs: files of variables, the state and the lock file. */
+/** Reads the files that apply only to a root module: variable files, the state and the lock file. */
 import { Provider } from '../address/address.ts';
 import type { Program } from '../address/archive.ts';
 import { LarderError } from '../common/errors.ts';
@@ -48,7 +48,7 @@ export class RequiredProviders {
     });
   }
 
-  /** Holds the providers to their locked versions. Returns the entries that nothing requires. */
+  /** Pins the providers to their locked versions. Returns the lock entries that no module requires. */
   lock(file: ConfigFile | undefined): { unused: LockEntry[]; problems: Problem[] } {
     if (file && file.text.length > MAX_LOCK_LENGTH)
       return { unused: [], problems: [{ file: file.path, message: 'the file is over the limit of 1 MiB' }] };
@@ -67,7 +67,7 @@ export class RequiredProviders {
     return { unused, problems: problems.map((problem) => ({ file: file?.path ?? LOCK_FILE, ...problem })) };
   }
 
-  /** Returns what OpenTofu takes for a provider that Terraform has recorded, unless the configuration names that one. */
+  /** Returns the address that OpenTofu uses for a provider that Terraform recorded, unless the configuration names it. */
   private migrate(provider: Provider): Provider {
     const isForeign = this.cli === 'opentofu' && provider.hostname === DEFAULT_HOSTS.terraform;
     if (!isForeign || this.byAddress.has(`${provider}`)) return provider;

@@ -78,8 +78,8 @@ export async function findRoots(
 }
 
 /**
- * Lists the files that may hold a need, but belong to no root module.
- * @param note is told of a Terragrunt file that none of the units reads
+ * Reports the files that may require providers or modules, but belong to no root module.
+ * @param note is called for each Terragrunt file that none of the units reads
  */
 export function findUnread(
   tree: FileTree,
@@ -118,7 +118,7 @@ export function filesOf(files: Directory, ...kinds: (FileKind | undefined)[]): C
   return [...files.values()].filter(({ path }) => kinds.includes(kindOf(path)));
 }
 
-/** Returns the CLIs that the lock file, the names of files and the nearest version files tell of. */
+/** Returns the CLIs that the lock file, the names of files and the nearest version files point to. */
 function clientsOf(tree: FileTree, directory: string, unit: Unit | undefined, isChosen: IsChosen): CliName[] {
   if (unit?.cli) return [unit.cli];
   const files = tree.filesIn(directory);

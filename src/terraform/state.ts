@@ -2,10 +2,10 @@ import { LarderError } from '../common/errors.ts';
 
 /**
  * Lists the sources of the providers that a state has resources of. `init` installs them.
- * @throws INVALID_REQUEST, whose message has nothing of the text
+ * @throws INVALID_REQUEST, whose message quotes nothing from the state
  */
 export function providersInState(text: string): string[] {
-  if (text.trim() === '') return []; // what is left after a move to a backend
+  if (text.trim() === '') return []; // an empty file is left after a move to a backend
   const sources = parseResources(text).map((resource) => {
     const [, source] = /(?:^|\.)provider\["([^"]+)"\]/.exec(`${resource?.provider}`) ?? [];
     if (source === undefined) throw unreadable();

@@ -57,7 +57,7 @@ export function guessName(text: string): string {
   return BLOCK.test(text) ? 'main.tf' : 'list.txt';
 }
 
-/** Reads a list in YAML or JSON, or with one address on each line. What cannot be read is a problem; the rest counts. */
+/** Reads a list in YAML or JSON, or with one address on each line. Reports invalid entries, and keeps the others. */
 export function readWarmList(file: ConfigFile): WarmList {
   const list: WarmList = { entries: [], platforms: [], problems: [] };
   if (file.text.length > MAX_LENGTH) list.problems.push({ file: file.path, message: 'the file is larger than 1 MiB' });
