@@ -53,7 +53,7 @@ export class Server {
     });
   }
 
-  /** Returns a successful answer, whose body has to be read. @throws what the server says, UPSTREAM_UNREACHABLE */
+  /** Returns a successful response, whose body the caller must read. @throws the server's error, UPSTREAM_UNREACHABLE */
   async send(path: string, { method = 'GET', headers, body = null }: RequestOptions = {}) {
     const encoded = path.replace(/^[^?]*/, encodeURI); // a query is encoded already
     const response = await request(this.url + encoded, {
@@ -87,7 +87,7 @@ export class Server {
     throw explainRefusal(new LarderError(code, message), this.url, this.credential);
   }
 
-  /** Sends a value, if there is one, and returns the answer. */
+  /** Sends a request, with `value` as its JSON body if given, and returns the parsed JSON response. */
   async json<T>(path: string, method: Method = 'GET', value?: unknown, moreHeaders = {}): Promise<T> {
     const headers = { 'content-type': 'application/json', ...moreHeaders };
     const { body } = await this.send(path, {

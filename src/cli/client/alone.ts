@@ -1,4 +1,4 @@
-/** What commands do without `--server`. It is loaded only then, because it takes all of the mirror's code along. */
+/** Runs commands without `--server`. It is imported only then, because it loads all of the server's code. */
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -75,7 +75,7 @@ async function withApp<T>(
   return use(`http://127.0.0.1:${port}`, own).finally(() => app.close());
 }
 
-/** Starts no server, because the fault may keep one from starting. */
+/** Runs the checks of `doctor` without starting a server, because the fault may keep one from starting. */
 export async function diagnoseAlone(
   options: { readonly config?: string; readonly json?: true },
   environment: Environment,

@@ -11,10 +11,10 @@ import { createSecret } from '../../policy/identity/secrets.ts';
 import { printError } from '../output/print.ts';
 import type { Server } from './admin-client.ts';
 
-/** As long as the mirror keeps an attempt. */
+/** How long to wait for the browser. The mirror's sign-in attempt expires after the same time. */
 const WAIT_MS = 600_000;
 
-/** @param url the mirror's `publicUrl` @throws TOKEN_REFUSED, and what the server says */
+/** @param url the mirror's `publicUrl` @throws TOKEN_REFUSED, and the server's errors */
 export async function loginInBrowser(server: Server, url: string): Promise<{ token: string; expiresAt: string }> {
   const [state, verifier] = [createSecret(), createSecret()];
   const listener = createServer();
@@ -52,9 +52,9 @@ export async function loginInBrowser(server: Server, url: string): Promise<{ tok
   const answer = await within(WAIT_MS, arriving, tooLate).finally(() => {
     lines.close();
     listener.close();
-    setTimeout(() => listener.closeAllConnections(), 200).unref(); // browsers open some in advance
+    setTimeout(() => listener.closeAllConnections(), 200).unref(); // browsers open idle connections
   });
-  // A server that had sent the browser on to another mirror would get the code for that one (RFC 9207).
+  // Check the issuer, or a server could redirect the browser to another mirror and receive that one's code (RFC 9207).
   if (answer.get('iss') !== url)
     throw new LarderError('TOKEN_REFUSED', `the browser has signed in at another mirror than ${url}`);
 

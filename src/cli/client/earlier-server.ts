@@ -10,7 +10,7 @@ import type { Server } from './admin-client.ts';
 export type ItemVersion = Pick<ItemSubject, 'address' | 'version'>;
 
 /**
- * Reads the address and the version from the name of an item, because a server of 0.3 answers `gaps` with names alone.
+ * Reads the address and the version from the name of an item, because a server of 0.3 returns only names for `gaps`.
  * For an item without a version, `version` is the start of its constraints or its git ref, which fits no stored version.
  */
 export function parseItemName(item: string): ItemVersion {

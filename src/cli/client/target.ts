@@ -1,4 +1,4 @@
-/** Tells people which mirror or store a command works on, so that no answer is taken for that of another one. */
+/** Tells users which mirror or store a command works on, so that they do not mistake its output for another's. */
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -20,7 +20,7 @@ export function describeTarget(target: Target): string {
   return 'server' in target ? `the mirror at ${target.server}` : `the store in ${target.store}`;
 }
 
-/** Names the target on standard error. With `--json`, the answer names it instead. */
+/** Names the target on standard error. With `--json`, the JSON output names it instead. */
 export function announceTarget(target: Target, { json }: { readonly json?: true }): void {
   if (!json) printError([`larder: working on ${describeTarget(target)}`]);
 }
