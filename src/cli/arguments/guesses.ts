@@ -1,4 +1,4 @@
-/** Answers the command lines that people guess, where a similar spelling would suggest nothing or the wrong thing. */
+/** Gives hints for commands that users often guess, where the parser's own suggestion would be missing or wrong. */
 
 export const SETUP_LINE = 'curl -fsS URL/setup.sh | sh';
 

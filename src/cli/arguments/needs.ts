@@ -23,13 +23,13 @@ export interface NeedOptions {
 /** Needs whose options the server has not validated yet. */
 export type NeedsRequest = Omit<Needs, 'client'> & { readonly client?: string | undefined };
 
-/** The platform that this command runs on, in the names of Go. */
+/** The platform that this command runs on, with Go's names for the OS and the architecture. */
 const THIS_PLATFORM = `${process.platform}_${process.arch}`
   .replace('win32', 'windows')
   .replace('x64', 'amd64')
   .replace('ia32', '386');
 
-/** Adds the options of the commands that need to know what is needed. */
+/** Adds the options with which a command is told the providers, modules, CLIs and tools that are needed. */
 export function withNeeds(command: Command): Command {
   return withPlatforms(command, "warm.platforms, or else this machine's platform")
     .option('--provider <source>', 'a provider, such as "hashicorp/aws ~> 5.0" (repeatable)', collect)
@@ -73,13 +73,13 @@ export async function readNeeds(paths: string[], options: NeedOptions): Promise<
   return { files: prepareFiles(files), ...lists, platforms, ownPlatform: THIS_PLATFORM, client };
 }
 
-/** Says for whom an answer holds, such as `linux_amd64 with Terraform and OpenTofu`. */
+/** Describes the platforms and CLIs that a result covers, such as `linux_amd64 with Terraform and OpenTofu`. */
 export function describeCoverage({ clients, platforms }: Pick<Coverage, 'clients' | 'platforms'>): string {
   const names = clients.map((cli) => (cli === 'terraform' ? 'Terraform' : 'OpenTofu'));
   return `${platforms.join(', ')} with ${names.join(' and ')}`;
 }
 
-/** How many files are named that have the same problem. */
+/** How many files with the same problem are listed by name. */
 const LISTED_FILES = 5;
 
 export function describeUnchecked(problems: readonly Problem[]): string[][] {

@@ -2,7 +2,7 @@ import { shellWord } from '../../common/text.ts';
 import type { Proposal } from '../../policy/rules/other-registries.ts';
 import type { Server } from '../client/admin-client.ts';
 
-/** Asks which patterns leave other registries out. A server of 0.3 knows of none. */
+/** Requests the proposals for patterns that miss other registries. A server of 0.3 returns none. */
 export async function readProposals(server: Server, path: string, patterns: readonly string[]): Promise<Proposal[]> {
   const query = new URLSearchParams(patterns.map((pattern): [string, string] => ['pattern', pattern]));
   return (await server.json<{ proposals?: Proposal[] }>(`${path}?${query}`)).proposals ?? [];

@@ -8,9 +8,9 @@ import type { Problem } from '../../terraform/input.ts';
 const STRING_OR_COMMENT = /"(?:[^"\\\n]|\\.)*"|#.*|\/\/.*|\/\*[\s\S]*?\*\//g;
 
 /**
- * Finds whether Terragrunt on this machine would go past the mirror. Its provider cache ignores `host` blocks for modules
+ * Finds whether Terragrunt on this machine would bypass the mirror. Its provider cache ignores `host` blocks for modules
  * as soon as the CLI configuration has a mirror for providers. Only the command can see that, not the server.
- * @param files those that are checked for gaps
+ * @param files the files that are checked for gaps
  * @returns a problem when a variable turns the cache on, and else a note, because a flag can do so too
  */
 export async function findTerragruntBypass(
