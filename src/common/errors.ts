@@ -1,32 +1,32 @@
 import { describeConnectionError } from './connection-errors.ts';
 
 /**
- * Everything that can go wrong, by code. Absent, unreachable, refused and invalid are four different things: old
- * answers may stand in while an upstream is in trouble, but not for what does not exist or is wrong.
+ * All error codes. Not found, unreachable, refused and invalid are kept apart: a stale value may be served while an
+ * upstream is in trouble, but not for something that does not exist or is wrong.
  *
  * `http/errors.ts` maps each code to a status. Messages are shown to clients: never put a token, a query string or a
  * local path into one.
  */
 export type ErrorCode =
   | 'INVALID_ADDRESS' // a hostname, provider, version or platform that cannot exist
-  | 'INVALID_REQUEST' // a command, a setting or a request to the admin API that cannot be followed
-  | 'NOT_FOUND' // its registry says that it does not exist
+  | 'INVALID_REQUEST' // a command, a setting or a request to the admin API that is not valid
+  | 'NOT_FOUND' // the upstream says that the item does not exist
   | 'NOT_ALLOWED' // the registry or the address is not mirrored here
-  | 'BLOCKED' // an operator has blocked it
-  | 'NOT_MIRRORED' // a module that no mirror can hold, and clients may not be sent to it
-  | 'UPSTREAM_UNREACHABLE' // DNS, connection, TLS, timeout, 429, 5xx: may pass by itself
+  | 'BLOCKED' // an operator has blocked the item
+  | 'NOT_MIRRORED' // a module whose source cannot be mirrored, and clients may not be sent to that source
+  | 'UPSTREAM_UNREACHABLE' // DNS, connection, TLS, timeout, 429, 5xx: may be temporary
   | 'UPSTREAM_REFUSED' // 401 or 403: the credentials configured for the upstream are missing or wrong
-  | 'UPSTREAM_INVALID' // an answer that is not in the registry's protocol, such as a login page
+  | 'UPSTREAM_INVALID' // a response that violates the registry's protocol, such as a login page
   | 'INTEGRITY' // a digest, size or signature does not match; nothing is kept
-  | 'LOOP' // the mirror asked itself
+  | 'LOOP' // a request has come back to a mirror that it had already passed through
   | 'SEALED' // not stored, and the mirror is sealed
-  | 'SEALED_BY_CONFIGURATION' // it cannot be unsealed while it runs
+  | 'SEALED_BY_CONFIGURATION' // the settings seal the mirror, so it cannot be unsealed while it runs
   | 'UNAUTHENTICATED'
-  | 'TOKEN_REFUSED' // a token of this mirror or of a trusted issuer that does not count
+  | 'TOKEN_REFUSED' // a token of this mirror or of a trusted issuer that is not accepted, such as an expired one
   | 'FORBIDDEN'
   | 'STORAGE'; // the disk, the bucket or Redis failed
 
-/** The answer with which an upstream has failed a request. */
+/** An upstream's error response. */
 export interface FailedAnswer {
   readonly status: number;
   /** Set for the errors of another Larder, and of GitHub, that callers treat specially. */
@@ -39,7 +39,7 @@ export interface FailedAnswer {
     | undefined;
 }
 
-/** Why a host has given no answer. */
+/** Why a host has not responded. */
 export interface FailedConnection {
   /** The code of Node.js, such as `ECONNREFUSED`; for an error without one, its message. */
   readonly reason: string;
@@ -52,12 +52,12 @@ export interface FailedConnection {
 
 /**
  * What an error has beside its code and its message. Code decides by these fields, and not by the message or the cause,
- * so both can change. To wrap an error and keep its fields, pass it as the details of the new one.
+ * so those can change. To wrap an error and keep its fields, pass it as the details of the new one.
  */
 export interface ErrorDetails {
   /** What the reader can do about it. */
   readonly hint?: string | undefined;
-  /** Seconds that an upstream asked to wait. */
+  /** How many seconds the upstream has asked the mirror to wait. */
   readonly retryAfter?: number | undefined;
   readonly answer?: FailedAnswer | undefined;
   readonly connection?: FailedConnection | undefined;
@@ -69,7 +69,7 @@ export interface ErrorDetails {
   readonly isPartMissing?: boolean | undefined;
   /** Git cannot fetch this ref alone, or not without its history. A fetch of all branches and tags may succeed. */
   readonly needsFullFetch?: boolean | undefined;
-  /** With NOT_FOUND: it follows from a cached answer, which is soon asked for again, so it is not cached itself. */
+  /** With NOT_FOUND: the error is derived from a cached response that expires soon, so it is not cached itself. */
   readonly isDerived?: boolean | undefined;
   /** Only for the log. */
   readonly cause?: unknown;
@@ -124,7 +124,7 @@ export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, 'NOT_FOUND')) throw error;
 }
 
-/** Returns the message of an error, and what the reader can do about it. Puts Node's errors of connections into words. */
+/** Returns the message of an error with its hint. Describes Node.js's connection errors in plain words. */
 export function explain(error: unknown): string {
   const { message, hint } = error as LarderError;
   return hint ? `${message}; ${hint}` : (describeConnectionError(error) ?? message);
