@@ -50,7 +50,7 @@ interface CacheOptions {
   readonly deadlineMs: number;
   /** How long a client waits for a fetch before it gets a stale value. */
   readonly patienceMs: number;
-  /** A job prefers a fresh value to a quick one. It takes a stale value only if the host fails. */
+  /** A job takes a stale value only if the host is failing, or if the fetch fails or outlasts `deadlineMs`. */
   readonly isForJobs?: boolean;
   /** How long "not found" is cached. */
   readonly absentMs: number;
@@ -166,8 +166,8 @@ export class MetadataCache {
 
   /**
    * Fetches a value in the background before it expires. Has no deadline.
-   * @param needsConfirmation whether the new value names something, such as a new version, that only the upstream can
-   * deliver. The next client then fetches the value again, which shows whether the upstream is still up.
+   * @param needsConfirmation whether the new value adds something that must be downloaded, such as a version. If so, it is
+   * cached as stale, so the next client fetches it again and learns whether the upstream is still up.
    * @throws what `load` throws
    */
   async refresh<T>(key: string, load: Load<T>, needsConfirmation: (earlier: T, later: T) => boolean): Promise<void> {
@@ -229,7 +229,7 @@ export class MetadataCache {
     options: ReadOptions<T>,
   ): boolean {
     if (isUnconfirmed || options.isCurrent?.(value) === false) return false;
-    return Math.abs(Date.now() - fetchedAt) < this.maxAgeOf(value, freshMs, options); // the clock may have been ahead
+    return Math.abs(Date.now() - fetchedAt) < this.maxAgeOf(value, freshMs, options); // `fetchedAt` may be in the future
   }
 
   private maxAgeOf<T>(value: T, freshMs: number, { isComplete, isDoubtful }: ReadOptions<T>): number {
@@ -238,8 +238,8 @@ export class MetadataCache {
   }
 
   /**
-   * Returns the cached value, or else the fallback from the store, marked as stale. The cached value is used only in an
-   * outage, not if the fetch failed because the value does not exist, is refused or is corrupt.
+   * Returns the cached value, or else the fallback from the store, marked as stale. The cached value is skipped if it is
+   * incomplete or deleted upstream, or if the fetch has failed with NOT_FOUND, NOT_ALLOWED, BLOCKED or INTEGRITY.
    */
   private async findStale<T>(
     key: string,

@@ -15,7 +15,7 @@ const MIN_HASH_BYTES = 47;
 /** Where an artifact is in the store, and what the store says about it. */
 export interface Place {
   readonly path: string;
-  /** The path of the hash file. It is written after verification, so an artifact that is not newer is trusted. */
+  /** The path of the hash file. It is written after verification, so an artifact that is no newer than this file is trusted. */
   readonly hashPath: string;
   /** Returns the SHA-256 in the store's records, in hexadecimal. Asks no upstream. */
   recordedSha256(): Promise<string | undefined>;
@@ -172,7 +172,7 @@ export class StoredArtifacts {
     const verdict = { sha256, isIntact, dispute };
     this.verdicts.set(keyOf(path, stored), verdict);
     if (!isIntact) this.logger.warn('a stored file does not match its record', { path, hint: 'run larder verify' });
-    // Cached lists of versions assumed that a file is intact exactly if it has a hash file. Invalidate them if not.
+    // Cached lists of versions treat a file with a hash file as intact. Invalidate them if this check disagrees.
     if (isIntact !== hasHash) this.catalog.endWatches(splitPath(path)[0]);
     return verdict;
   }

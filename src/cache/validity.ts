@@ -1,6 +1,6 @@
 /**
  * Tells whether a cached response may still be sent. Each piece of code that contributes data to the response adds a
- * condition or an expiry time. The response is valid while all conditions are true and no time has passed.
+ * condition or an expiry time. The response is valid until the earliest expiry time, while all conditions are true.
  */
 export class Validity {
   private readonly conditions: (() => boolean)[] = [];
@@ -9,7 +9,7 @@ export class Validity {
 
   /**
    * @param condition is called for each request, so it must do no I/O
-   * @param renew reloads the data behind the condition, if the condition also turns false when that data expires
+   * @param renew reloads the condition's data. Pass it if the condition turns false just because that data has expired.
    */
   while(condition: () => boolean, renew?: () => Promise<unknown>): void {
     this.conditions.push(condition);

@@ -9,7 +9,7 @@ import { datesHint, fetchDates, hasDates } from '../upstream/registry/publicatio
 import type { Upstream } from '../upstream/upstream.ts';
 
 /**
- * If a host has a cooldown, adds a check that reports how it treats an address that is requested for the first time.
+ * If a host has a cooldown, adds a check that reports how the cooldown applies to an address at its first request.
  */
 export function withCooldown(
   examination: Examination,

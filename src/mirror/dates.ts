@@ -43,8 +43,8 @@ interface DatesQuery {
 
 /**
  * Returns publication dates. Known dates never expire. A version that was never looked up is looked up now. One that
- * had no date is retried in the background, unless the last lookup failed and the client cannot do without dates. Never
- * rejects: a failure is returned in `problem`.
+ * had no date is looked up again later. The client waits for that only if the last lookup failed and it needs dates.
+ * Never rejects: a failure is returned in `problem`.
  */
 export async function readDates(
   parts: DateParts,

@@ -85,8 +85,8 @@ export class FirstSeenRecords {
     for (const { version } of added) seen[version] = stored || unwritten ? Date.now() : 0;
     await this.write(record, { ...seen }, reading.record);
     const isOverLimit = !unwritten && this.unwritten.size > MAX_UNWRITTEN && this.unwritten.delete(record);
-    // If a record is stored, dropping the dates only makes versions look newer, which is safe. If none is, the next
-    // list would count as the first, and its versions as old.
+    // Dropping unwritten dates is safe if a record exists, because versions then only look newer. Without a record, the
+    // next list would count as the first and all its versions as old, so that is an error.
     if (isOverLimit && !stored) {
       const message = `the dates for the cooldown of ${directory} cannot be stored, and those of ${MAX_UNWRITTEN} other addresses already wait in memory`;
       throw new LarderError('STORAGE', message, { hint: 'see the log for why the store cannot be written' });

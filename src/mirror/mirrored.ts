@@ -323,7 +323,7 @@ export abstract class Mirrored<
    */
   private async fetchList(earlier: VersionList | undefined, isBackground = false): Promise<VersionList> {
     const list = await this.ask((origin) => origin.versions(earlier)).catch(async (error) => {
-      // A registry that gets the client's own token may only hide the address from this client.
+      // With a forwarded token, "not found" may only mean that this client cannot see the address.
       if (hasCode(error, 'NOT_FOUND') && !error.answer?.meaning && !this.upstream.forwardsToken)
         await this.updateWithdrawn(undefined, earlier);
       throw error;

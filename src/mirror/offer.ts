@@ -94,8 +94,8 @@ interface Hosts {
 }
 
 /**
- * Removes the `unstored` versions from an offer while the origin or its file host is unreachable. A host that is only
- * slow does not count. `validity` ends when an outage begins, so a shortened offer is never reused.
+ * Removes the `unstored` versions from an offer if the list host or the file host is silent or failing, or if the offer is
+ * stale for another reason than a slow host. A shortened offer is never reused, and a full one only until an outage begins.
  */
 export function leaveOutInOutage(
   offer: Fetched<Offer & News>,

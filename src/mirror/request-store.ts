@@ -43,8 +43,8 @@ export class RequestStore {
 
   /**
    * Waits for an operation on the store. If it fails, or the request has used up its time for the store, this sets
-   * `outage` and resolves to undefined, so that the caller can use the origin instead. Operators, maintenance and a
-   * sealed mirror wait and get the error: the first two report on the store, and the last has no origin to use.
+   * `outage` and resolves to undefined, so that the caller can use the origin instead. Operators and maintenance wait
+   * and get the error, because they report on the store. So does a sealed mirror, which cannot use the origin.
    */
   async withoutOutage<T>(reading: Promise<T>): Promise<T | undefined> {
     const { client, isSealed } = this.view;
