@@ -11,7 +11,7 @@ import { Repositories } from './repositories/repositories.ts';
 import { toolDetailsSchema } from './tools/details.ts';
 import { Tools } from './tools/tools.ts';
 
-/** In the order in which they are listed for people. */
+/** The kinds, in the order in which they are shown to users. */
 export const KIND_CLASSES: readonly KindClass[] = Object.values({
   provider: Providers,
   module: Modules,

@@ -26,7 +26,7 @@ import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { SecretPaths } from '../upstream/network/secret-paths.ts';
 import type { ModuleDetails } from './modules/details.ts';
 
-/** What the server offers to every kind. A kind passes on only what each of its classes names. */
+/** The dependencies that the server gives every kind. Each class of a kind declares the subset that it uses. */
 export interface SharedParts extends VersionParts, RegistryParts {
   readonly config: Config;
   readonly views: Views;
@@ -41,17 +41,17 @@ export interface SharedParts extends VersionParts, RegistryParts {
   readonly requireData: () => Promise<void>;
   /** Rejects if `limits.disk` leaves no room for so many bytes, even after evictions. */
   readonly requireRoom: (bytes: number) => Promise<unknown>;
-  /** Makes a cache that only this replica has. The timing is that of the shared one, except for what is given. */
+  /** Creates a cache that only this replica has. It has the timing of the shared cache, unless that is overridden. */
   readonly createLocalCache: (timing?: { deadlineMs: number; patienceMs: number }) => MetadataCache;
   readonly packer: Packer;
   /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
   readonly confirmPackage: (path: string) => Promise<void>;
   readonly secrets: SecretPaths;
-  /** Parses configuration files for a client that waits. */
+  /** The worker threads that parse configuration files while a client waits. */
   readonly parsers: Workers;
   /** Parses the files that clients send, in threads that no `init` waits for. */
   readonly backgroundParsers: Workers;
-  /** Computes the `h1:` hash of an open archive in a worker thread. Resolves to an empty text for what is no zip. */
+  /** Computes the `h1:` hash of an open archive in a worker thread. Resolves to '' if the file is not a zip. */
   readonly hashZip: (descriptor: number) => Promise<string>;
 }
 
@@ -67,12 +67,12 @@ export interface DoctorParts {
   readonly describeModule?: (module: Module, version: Version) => Promise<ModuleDetails>;
 }
 
-/** An artifact is `damaged` when it has other bytes than it should, and `unverified` when no valid hash file vouches for it. */
+/** An artifact is `damaged` when its bytes are wrong, and `unverified` when it has no valid hash file. */
 export type Damage = 'damaged' | 'unverified';
 
-/** What an artifact should be like. */
+/** What `verify` expects of an artifact. */
 export interface Expected {
-  /** In hexadecimal; undefined when the store does not tell. */
+  /** In hexadecimal; undefined when the store has no record of it. */
   readonly sha256: string | undefined;
   readonly isHashValid: boolean;
 }
@@ -82,7 +82,7 @@ export async function readExpectedFromHashFile(_file: StoredFile, hashFile: stri
   return { sha256: hashFile, isHashValid: hashFile !== undefined };
 }
 
-/** How a kind with versions is opened by the text of an address: for its pages, its dates, and to refresh its lists. */
+/** Opens the content of a kind with versions by its address, for the web UI, the dates and background refreshes. */
 export interface Versioned<M extends Mirrored = Mirrored> {
   /** Returns the address in its usual spelling; undefined when it is of another kind. @throws INVALID_ADDRESS */
   identify(text: string): string | undefined;
@@ -90,12 +90,12 @@ export interface Versioned<M extends Mirrored = Mirrored> {
   open(address: string, view: View): M;
 }
 
-/** One kind of content in a running server. Operations ask it, so that none of them has a branch for each kind. */
+/** One kind of content in a running server. Operations use this interface instead of a branch for each kind. */
 export interface Kind {
   readonly stored: StoredFiles;
   /** The files that were published here, which are kept apart from the cache, in `KindClass.ownLayout`. */
   readonly ownStored?: StoredFiles;
-  /** Recognize the requests of its protocols, for metrics and errors. */
+  /** The URL patterns that identify the requests of its protocols, for metrics and error responses. */
   readonly doors: readonly Door[];
   /** Undefined for a kind without versions. */
   readonly versioned: Versioned | undefined;
@@ -133,14 +133,14 @@ export interface KindClass {
   readonly layout: Layout;
   readonly ownLayout?: Layout;
   /**
-   * Lists the URLs that the settings put in the place of hosts that only this kind asks. Their paths are kept out of
+   * Lists the URLs that are configured to replace hosts that only this kind uses. Their paths are kept out of
    * messages, and the blocks of those that are Larders are followed.
    */
   listReplacementUrls?(config: Config, variables: NodeJS.ProcessEnv): ReplacementUrl[];
   /** Whether a target of `doctor` is for `examinations` alone. All others are read as addresses at registries. */
   ownsTarget?(target: string): boolean;
   /**
-   * Lists the checks of the hosts that only this kind asks.
+   * Lists the checks of the hosts that only this kind uses.
    * @param targets the addresses and URLs that the operator has named, of all kinds
    * @throws INVALID_ADDRESS
    */

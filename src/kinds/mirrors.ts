@@ -14,7 +14,7 @@ import type { MirroredTool } from './tools/mirrored-tool.ts';
 /** An opened address of any kind that has versions. */
 export type AnyMirrored = ReturnType<NonNullable<Kinds[keyof Kinds]['versioned']>['open']>;
 
-/** What one client can have, of all kinds. These methods, and those of what they return, throw the refusals of the policy. */
+/** One client's access to all kinds. These methods, and those of the returned objects, throw policy refusals. */
 export interface Mirror {
   /** Whether the lists of versions have only what is stored. */
   isSealed(): boolean;
@@ -42,13 +42,13 @@ export class Mirrors {
     return this.create(this.views.forJob(client));
   }
 
-  /** Returns what the client could have if the mirror were sealed. */
+  /** Returns the access that the client would have if the mirror were sealed. */
   sealedFor(client: Client): Mirror {
     return this.create(this.views.sealedFor(client));
   }
 
   /**
-   * Reads the address of anything that has versions. Later kinds are asked first, because providers and modules are
+   * Reads the address of anything that has versions. Later kinds are tried first, because providers and modules are
    * recognized by the number of their parts alone.
    * @throws INVALID_ADDRESS
    */

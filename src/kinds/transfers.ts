@@ -1,4 +1,4 @@
-/** The kinds as `export` and `import` see them. It is apart from `index.ts`, so that commands do not load the server. */
+/** The kinds as `export` and `import` see them. Separate from `index.ts`, so that commands do not load the server. */
 import type { KindName } from '../address/pattern.ts';
 import type { Transfer } from '../transfer/transfer.ts';
 import { moduleTransfer } from './modules/transfer.ts';

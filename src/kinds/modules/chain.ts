@@ -1,4 +1,4 @@
-/** What one Larder tells another about an own module, in the answers of the module registry protocol. Clients ignore it. */
+/** What one Larder tells another about an own module in module registry responses. Other clients ignore it. */
 import type { IncomingHttpHeaders } from 'node:http';
 import * as z from 'zod';
 import { LarderError } from '../../common/errors.ts';

@@ -42,7 +42,7 @@ export async function fetchModule(first: ModulePackage, options: FetchOptions): 
   let location = first;
   for (let pages = 0; pages <= MAX_PAGES; pages += 1) {
     const { source, subdir, needsToken } = location;
-    const onlySubdir = pages > 0; // when a web page has named the source, the CLIs install only its subdirectory
+    const onlySubdir = pages > 0; // if a web page named the source, the CLIs install only its subdirectory
     if ('git' in source) {
       const rightsFor = (url: URL): Rights => rightsOf(upstream, hosts, url);
       const trees = await fetchTrees(new URL(source.git), source.ref, { ...options, rightsFor });
@@ -70,7 +70,7 @@ export function nameOf(source: ModuleSource, secrets: SecretPaths): string {
 
 /**
  * Returns whether the modules of a registry may use a git host's credentials, and reach private addresses. Those of a
- * public registry get no credentials by default, because anybody can publish one and name any repository as its source.
+ * public registry get no credentials by default, because anyone can publish one and name any repository as its source.
  */
 export function rightsOf(
   { hostname, privateNetwork }: Pick<Upstream, 'hostname' | 'privateNetwork'>,

@@ -41,7 +41,7 @@ export function parseRecordName(name: string): Version | undefined {
   return name.endsWith(RECORD) && isVersion(version) ? version : undefined;
 }
 
-/** @param name of the package, as a record has it */
+/** @param name the package's name, as it appears in a record */
 export function packagePath(hostname: string, name: string): string {
   return `${ROOT}/${hostname}/${name}${PACKAGE}`;
 }

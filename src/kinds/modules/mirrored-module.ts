@@ -55,7 +55,7 @@ export interface ModuleParts extends VersionParts, StoredModuleParts {
 
 /**
  * A module, for one request. Clients download each version as a package: a tar.gz file that the mirror makes from the
- * module's source. The origin is not asked about a version whose package is stored.
+ * module's source. A version whose package is stored needs no request to the origin.
  *
  * Each version has a record that names its package, and two kinds of modules can name the same one. Modules at the same
  * revision of one git repository have a *shared* package. An address that differs from another only in the case of its
@@ -224,7 +224,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     }
   }
 
-  /** @param name the version or package that was asked for */
+  /** @param name the version or package that was requested */
   private async openPackage(path: string, name: string, upload?: Incoming): Promise<Download> {
     const place = this.stored.placeOf(path);
     if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
@@ -252,7 +252,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     await this.stored.importVersion(version, exported);
   }
 
-  /** Also learns from another Larder that the module is private, and then asks the policy about the client again. */
+  /** Also records if another Larder marks the module as private, and then checks the client's access again. */
   protected override async readList(
     suffices?: (versions: Version[]) => boolean,
     fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
@@ -355,9 +355,9 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   /**
-   * Returns the path of a version's package. Modules at one git revision share a package, so that the mirror fetches the
-   * repository once. That package is in the directory of the module that was asked for first. It has a record of its own,
-   * because the registry may name another source for that module by the time the package is made.
+   * Returns the path of a version's package. Modules at one git revision share a package, so that the mirror fetches
+   * the repository once. That package is in the directory of the module that was requested first. It has a record of
+   * its own, because the registry may name another source for that module by the time the package is made.
    */
   private async packageOf(version: Version, location: BoundLocation): Promise<string> {
     const source = 'source' in location && 'git' in location.source ? location.source : undefined;
@@ -377,7 +377,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return new LarderError('NOT_FOUND', `${this.address} has no package ${JSON.stringify(name.slice(0, 100))}`);
   }
 
-  /** Makes a package. Asks the registry again if its location has expired: some are valid for seconds only. */
+  /** Makes a package. Requests its location again if that has expired: some are valid for only seconds. */
   private packWithRetry(path: string, name: string, signal: AbortSignal | undefined): Promise<Incoming> {
     const pack = (freshMs?: number): Promise<Incoming> =>
       this.withNewDeadline(() => this.pack(path, name, signal, freshMs));
@@ -387,7 +387,6 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     });
   }
 
-  /** @param name the version or package that was asked for */
   private async pack(path: string, name: string, signal: AbortSignal | undefined, freshMs?: number) {
     if (isVersion(name)) await this.checkWithCooldown(name); // its record may be older than the cooldown
     const isShared = !isVersion(posix.basename(path));

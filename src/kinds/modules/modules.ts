@@ -40,13 +40,13 @@ import { StoredPackages } from './stored-packages.ts';
 import { moduleTransferRoutes } from './transfer-routes.ts';
 import { moduleUploadRoutes } from './upload-routes.ts';
 
-/** Of one cause, so that a repository whose tags were all moved, or a failed restore, does not fill `status`. */
+/** The limit for each type of warning, so that many moved tags or a failed restore do not flood `status`. */
 const MAX_WARNINGS = 20;
 
 /** The modules of registries, and the company's own ones. Each version is served as a package that the mirror makes from its source. */
 export class Modules implements Kind {
   static readonly layout = moduleLayout;
-  /** Only of own namespaces. Registries also have providers, so `doctor` checks them itself. */
+  /** Checks only own namespaces. Registries also have providers, so `doctor` checks them itself. */
   static readonly examinations = examineNamespaces;
 
   readonly doors: readonly Door[] = [{ label: 'modules', urls: urlsOfService('modules') }];

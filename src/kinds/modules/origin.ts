@@ -25,16 +25,16 @@ export interface ModuleOrigin extends Origin {
   /**
    * Puts the files at a location into the workspace of `Packer.pack`.
    * @param name the version or the shared package that they are for
-   * @throws NOT_FOUND when the location no longer holds
+   * @throws NOT_FOUND when the location is no longer valid
    */
   fetchFiles(location: ModulePackage & BoundLocation, workspace: Workspace, name: string): Promise<Layout>;
-  /** Returns what the page of a version shows about its origin. Asks no upstream. @throws STORAGE */
+  /** Returns what the page of a version shows about its origin. Calls no upstream. @throws STORAGE */
   describe?(version: Version): Promise<VersionFacts>;
-  /** Is told which versions a list leaves out. */
+  /** Is called with the versions that are withheld from a list. */
   noteWithheld?(withheld: readonly Withheld[]): void;
 }
 
-/** A module at its registry. */
+/** Fetches a module from its registry. */
 export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOrigin {
   readonly sharesPackages = true;
   private readonly gitHosts: Config['git'];

@@ -7,7 +7,7 @@ const COMMIT = /^[0-9a-f]{40,64}$/;
 /** A git tag, and the commit that it leads to. */
 export const taggedSchema = z.object({ tag: z.string(), commit: z.string().regex(COMMIT) });
 
-/** The binding of a version of an own module, as it goes with the package. Its directory is the package's `subdir`. */
+/** The binding of a version of an own module, as it is sent with the package. Its directory is the `subdir`. */
 export const carriedBindingSchema = taggedSchema.extend({ date: z.number() });
 export type CarriedBinding = z.infer<typeof carriedBindingSchema>;
 
@@ -19,7 +19,7 @@ export interface ModuleRelease {
   readonly location: BoundLocation;
   /** The path of its package below the registry's modules, such as `acme/net/aws/1.0.0`. */
   readonly package: string;
-  /** Whether a secret of a configured URL was taken out of the location. The registry is asked again for the files. */
+  /** Whether a secret of a configured URL was removed from the location. It is requested again for a download. */
   readonly isHidden?: boolean | undefined;
   /** Whether a record in a lower-case directory counts for every spelling of the address. */
   readonly anyCase?: boolean | undefined;
@@ -27,7 +27,7 @@ export interface ModuleRelease {
   readonly twinSha256?: string | undefined;
 }
 
-/** Checks only what every release has written, so that the records of all of them are read. */
+/** Checks only the fields that every release of Larder has written, so that all their records can be read. */
 export const moduleReleaseSchema = z.looseObject({
   location: z.looseObject({ binding: carriedBindingSchema.optional() }),
   package: z.string(),

@@ -23,13 +23,13 @@ export function moduleRegistry(open: OpenModule, access: Access): Router {
     sendJson(req, res, { modules, ...(module.isPrivate && PRIVATE_MARK) }, stale);
   });
 
-  // Trivy asks without a version, for the newest one.
+  // Trivy requests the newest version by leaving the version out.
   router.get<ModuleParams & Partial<WithVersion>>('{/:version}/download', async (req, res) => {
     const module = await open(res, moduleIn(req.params));
     const version = req.params.version ? parseVersion(req.params.version) : await newestVersion(module);
     const found = await module.locate(version);
     if ('elsewhere' in found) return void res.status(204).set('X-Terraform-Get', found.elsewhere).end();
-    // By address and version even when the package is shared, so that the rules for these apply to the link.
+    // The link has the address and version even for a shared package, so that their rules apply to the download.
     const path = `/registry/${module.address.hostname}/v1/modules/${module.address.path}/${version}/package.tar.gz`;
     const url = access.origin(req) + (await access.link(res, path));
     const subdir = found.subdir && `//${toHeader(found.subdir)}`;

@@ -17,7 +17,7 @@ export interface StoredModuleParts extends StoreParts {
 /** The record of a version whose package is stored, with the SHA-256 of that package. */
 export type StoredRelease = ModuleRelease & { readonly sha256: string };
 
-/** What the store has of one module, for one request. It applies no rule and asks no origin. */
+/** The stored records and packages of one module, for one request. Applies no rules and calls no origin. */
 export class StoredModule {
   private readonly directory: string;
 
@@ -59,7 +59,7 @@ export class StoredModule {
     );
   }
 
-  /** Moves the hash file of that package to `damaged/`. Without it the package is not served, and a download replaces it. */
+  /** Moves the hash file of a version's package to `damaged/`, so that it is not served until it is fetched again. */
   async distrust(version: Version): Promise<void> {
     const { catalog } = this.parts;
     const hashPath = this.hashPathOf(version);
@@ -89,12 +89,10 @@ export class StoredModule {
     return (await Promise.all(this.recordDirectories().map(read))).flat();
   }
 
-  /** Returns the path of a version's record. */
   recordOf(version: Version, directory: string = this.directory): string {
     return `${directory}/${recordName(version)}`;
   }
 
-  /** Returns where a package and its hash are stored. */
   placeOf(name: string): Place {
     const { catalog } = this.parts;
     const path = packagePath(this.address.hostname, name);

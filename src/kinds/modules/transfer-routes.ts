@@ -13,7 +13,7 @@ const PACKAGE_TYPE = 'application/gzip';
 
 export type ModuleTransferParts = TransferParts<Module, MirroredModule>;
 
-/** Carries versions and packages from one mirror to another. */
+/** The admin routes that export and import versions and packages. */
 export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
   const { open, openSealed } = parts;
   return [
@@ -25,7 +25,7 @@ export function moduleTransferRoutes(parts: ModuleTransferParts): Route[] {
       export: async (params) => {
         const module = open(moduleIn(params));
         const location = await module.locate(parseVersion(params.version));
-        // The record of any other module stays as it was, so that `--since` does not carry it again.
+        // The records of other modules get no new field, so that `--since` does not export them again.
         return module.isPrivate || location.binding ? { ...location, isPrivate: module.isPrivate } : location;
       },
       import: (params, record) => open(moduleIn(params)).importVersion(parseVersion(params.version), record),

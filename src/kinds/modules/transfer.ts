@@ -20,8 +20,8 @@ import type { ExportedVersion } from './record.ts';
 import { exportedVersionSchema, isPrivateVersion } from './record.ts';
 
 /**
- * The file that an export has for a private version. The commands of 0.3 and 0.4 would drop the fields that they do not
- * know, and hand the module to a mirror that serves it to everybody. They refuse this form, and go on with the rest.
+ * An export's record of a private version. The commands of 0.3 and 0.4 would drop unknown fields, and pass the module
+ * to a mirror that serves it to anonymous clients. They refuse this form, and continue with the other items.
  */
 const privateRecordSchema = z.object({ private: exportedVersionSchema });
 
@@ -116,9 +116,9 @@ async function importVersion(path: string, importer: Importer, named: Set<string
 }
 
 /**
- * Asks the mirror whether it takes a version. An earlier release cannot be asked: 0.3 serves every module to anonymous
+ * Checks whether the mirror accepts a version. Earlier releases lack that route: 0.3 serves every module to anonymous
  * clients, and 0.4 knows an own module only by its binding.
- * @throws NOT_ALLOWED when the mirror would not keep the module private; INTEGRITY when it has the version from another commit
+ * @throws NOT_ALLOWED when the mirror would not keep the module private; INTEGRITY when it has another commit
  */
 async function checkVersion(
   server: AdminApi,

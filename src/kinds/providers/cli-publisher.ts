@@ -14,7 +14,6 @@ import { type ArchiveRequest, digestsIn, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 
 interface Site {
-  /** Returns the URL of the list of versions. */
   readonly list: (name: string) => string;
   /** Returns the URL below which each version has a directory. */
   readonly files: (name: string) => string;
@@ -133,7 +132,7 @@ export class CliPublisher implements ProviderOrigin {
     return { packages, shasums, signature, signatures, protocols: [], signingKeys: { gpg_public_keys: [] } };
   }
 
-  /** Asks the publisher. The list and the files that it names must exist, so a 404 becomes UPSTREAM_INVALID. */
+  /** Sends a request to the publisher. The list and its files must exist, so a 404 becomes UPSTREAM_INVALID. */
   private ask<T>(question: () => Promise<T>, hintFor404?: string): Promise<T> {
     return question().catch((error) => {
       throw hasCode(error, 'NOT_FOUND')

@@ -20,7 +20,7 @@ export function createZipLimits(): (size: number) => void {
 
 /**
  * Computes the `h1:` hash of a zip as Go's `dirhash.HashZip` does: the SHA-256 of one line for each entry, directories
- * included, sorted by the entry's name. Returns an empty text when the file cannot be read as a zip. Reads all of it,
+ * included, sorted by the entry's name. Returns an empty string when the file cannot be read as a zip. Reads all of it,
  * so it runs in a worker thread.
  * @param file a path or a descriptor
  * @param directories false leaves the entries of directories out, as the hash of the unpacked files does

@@ -14,7 +14,7 @@ export function legacyNames(open: OpenProvider, suggest: Suggest): Router {
   router.get<{ hostname: string; type: string }>('/versions', async (req, res) => {
     const missing = Provider.parse(req.params.hostname, 'hashicorp', req.params.type);
     const { path } = (await open(res, await suggest(clientOf(res), missing))).address;
-    // Not `sendJson`, whose answers are reused for clients that may not have this provider.
+    // Not `sendJson`, whose cached responses would also go to clients that may not access this provider.
     res.json({ id: path, versions: [] });
   });
 

@@ -16,7 +16,7 @@ export interface SuggestionParts extends RegistryParts {
 
 /**
  * Returns the provider that a type without a namespace stands for, such as `integrations/github` for `github`. The CLIs
- * ask for it in the namespace `-` when `hashicorp/TYPE` does not exist, and print it after "Did you intend to use".
+ * request it in the namespace `-` when `hashicorp/TYPE` does not exist, and print it after "Did you intend to use".
  * @param missing the provider that the client did not find
  * @throws NOT_FOUND, also when the client may not have the provider that the registry names
  */

@@ -2,7 +2,7 @@ import type { Build } from '../../address/format.ts';
 import type { Release } from './release.ts';
 
 /**
- * Returns what to keep when a release is seen again. A later answer may add to what is known, such as a platform or a
+ * Returns what to keep when a release is seen again. A later response may add to what is known, such as a platform or a
  * new signature, but takes nothing away.
  * @returns `changed`: the platforms that were published again with other bytes, or withdrawn
  */
@@ -13,7 +13,7 @@ export function mergeRelease(known: Release, later: Release): { release: Release
   const isUnanswered = (platform: Build): boolean => !later.packages[platform] && !!later.unanswered?.[platform];
   const changed = Object.entries(known.packages)
     .filter(([platform]) => !isUnanswered(platform))
-    .filter(([platform]) => !lacksShasums || later.packages[platform]) // without SHA256SUMS, an answer lacks most platforms
+    .filter(([platform]) => !lacksShasums || later.packages[platform]) // without SHA256SUMS, most platforms are missing
     .filter(([platform, { sha256 }]) => later.packages[platform]?.sha256 !== sha256)
     .map(([platform]) => platform);
   if (isPoorer || changed.length > 0 || Object.keys(known.packages).some(isUnanswered))

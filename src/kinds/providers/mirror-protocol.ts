@@ -37,7 +37,7 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
       sendJson(req, res, { archives: Object.fromEntries(await Promise.all(archives)) }, stale);
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND', 'NOT_ALLOWED')) throw error;
-      res.locals.mirrored?.validity.until(0); // the version may appear at any time, so this answer is not cached
+      res.locals.mirrored?.validity.until(0); // the version may appear at any time, so this is not cached
       sendJson(req, res, { archives: {} }); // clients then try their next source, whereas 404 would end their `init`
     }
   });

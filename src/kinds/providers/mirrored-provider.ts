@@ -33,7 +33,7 @@ export type ArchiveFile = Readonly<{ build: Build; sha256: string; size: number 
 const COMPARE_MS = 3_000;
 
 export interface ProviderParts extends VersionParts, RecordParts {
-  /** The releases that clients will probably ask for next. */
+  /** The prefetched releases that clients will probably request next. */
   readonly nextReleases: HeadStarts<Release>;
   readonly ownNamespaces: OwnNamespaces;
 }
@@ -53,7 +53,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     return describeRelease(this.upstream, release, (await this.hashes(version)).value);
   }
 
-  /** Also begins to fetch the release of the newest version, which the client will probably ask for next. */
+  /** Also begins to fetch the release of the newest version, which the client will probably request next. */
   override async offer(): Promise<Fetched<Offer & News>> {
     const answer = await super.offer();
     if (!answer.stale && !this.view.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
@@ -61,8 +61,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /**
-   * Returns the versions of an offer that clients with `host` blocks cannot install, also those that an outer mirror names.
-   * A version that the origin lists gets its SHA256SUMS when a client asks for it, unless the origin is in trouble.
+   * Returns the offered versions that clients with `host` blocks cannot install, also those that an outer mirror names.
+   * A version that the origin lists gets its SHA256SUMS when a client requests it, unless the origin is in trouble.
    */
   async selectWithoutChecksums({ value: offer, stale }: Fetched<Offer>): Promise<Version[]> {
     const named = readWithheld(`${this.address}`, offer).filter(({ refusal }) =>
@@ -192,7 +192,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /**
-   * Returns an archive, which is fetched when it is first opened. Does not ask the registry about a stored one.
+   * Returns an archive, which is fetched when it is first opened. A stored archive needs no request to the registry.
    * @param upload the bytes of an imported archive, which are used instead of a download
    * @throws NOT_FOUND
    */
@@ -239,7 +239,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /**
-   * Records a release that another mirror has exported, unless the origin answers. An import only adds to a record.
+   * Records a release that another mirror has exported, unless the origin responds. An import only adds to a record.
    * @throws INTEGRITY when its digests or its signature do not match
    */
   async importRelease(version: Version, release: Release): Promise<void> {
@@ -253,7 +253,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     await this.records.import(version, { ...release, packages });
   }
 
-  /** Also learns from another Larder that the provider is private, and then asks the policy about the client again. */
+  /** Also records if another Larder marks the provider as private, and then checks the client's access again. */
   protected override async readList(
     suffices?: (versions: Version[]) => boolean,
     fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
@@ -295,8 +295,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     return Boolean(await unlessLate(this.startedAt + COMPARE_MS - performance.now(), finding));
   }
 
-  /** Reads the hash file of an archive. Returns undefined for a damaged one, or clients would write it into their lock files. */
-  /** Returns the `h1:` hash that the mirror has computed from a stored archive. */
+  /** Returns the `h1:` hash of a stored archive. Ignores a damaged hash file, which must not reach lock files. */
   async readH1(version: Version, build: Build): Promise<string | undefined> {
     const text = await this.parts.catalog.readText(this.records.placeOfArchive(version, build).hashPath);
     return /^h1:[A-Za-z0-9+/]{43}=$/.exec(text?.trim() ?? '')?.[0];

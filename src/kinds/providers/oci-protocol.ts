@@ -26,8 +26,8 @@ type Entry = readonly [path: string, text: string];
 
 /**
  * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
- * registry's archives. After the tag, clients ask for manifests and layers by digest, perhaps at another replica. So each
- * digest has a file in the store that says what it stands for.
+ * registry's archives. After the tag, clients request manifests and layers by digest, perhaps at another replica. So
+ * each digest has a file in the store that says what it stands for.
  * @see https://opentofu.org/docs/cli/oci_registries/provider-mirror/
  */
 export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): Router {

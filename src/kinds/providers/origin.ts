@@ -13,7 +13,7 @@ import type { Release } from './release.ts';
 export interface ProviderOrigin extends Origin {
   /** Returns a release whose digests and signature are verified. @throws NOT_FOUND, INTEGRITY */
   release(listed: ListedVersion): Promise<Release>;
-  /** Verifies a release that another mirror has exported, without asking the origin. @throws INTEGRITY */
+  /** Verifies a release that another mirror has exported, without calling the origin. @throws INTEGRITY */
   verifyImported(version: Version, release: Release): Promise<void>;
   openArchive(listed: ListedVersion, build: Build, request: ArchiveRequest): Promise<Incoming>;
   /** Returns the size of an archive in bytes, without downloading it. */

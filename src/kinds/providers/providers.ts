@@ -46,7 +46,7 @@ import { setupProviders } from './setup-protocol.ts';
 import { providerTransferRoutes } from './transfer-routes.ts';
 import { providerUploadRoutes } from './upload-routes.ts';
 
-/** Releases that are fetched ahead are kept this long, because `init` reads dozens of lists before its first release. */
+/** Prefetched releases are kept this long, because `init` reads dozens of lists before its first release. */
 const NEXT_RELEASES = { holdMs: 20_000, limit: 64 };
 /** The User-Agent of an inner mirror that would hand a private provider to its anonymous clients. */
 const LARDER_BEFORE_06 = /^Larder\/0\.[0-5]\./;
@@ -84,7 +84,7 @@ export class Providers implements Kind {
     open: (address, view) => this.open(parseProgram(address), view),
   };
   private readonly parts: SharedParts & ProviderParts;
-  /** Those with a protocol. `terraform` and `tofu` always have one, which says so when they are not mirrored. */
+  /** The CLIs that have routes. `terraform` and `tofu` always do, so that clients learn when they are not mirrored. */
   private readonly clis: readonly Cli[];
 
   constructor(parts: SharedParts) {

@@ -15,7 +15,7 @@ import { type Release, releaseSchema } from './release.ts';
 export interface RecordParts extends FirstReleaseParts {
   /** A local directory for temporary files. */
   readonly scratch: string;
-  /** Computes the `h1:` hash of an open archive. Resolves to an empty text for what is no zip. */
+  /** Computes the `h1:` hash of an open archive. Resolves to '' if the file is not a zip. */
   readonly hashZip: (descriptor: number) => Promise<string>;
 }
 
@@ -49,7 +49,7 @@ export class ProviderRecords extends FirstReleases<Release> {
   }
 }
 
-/** Computes the `h1:` hash from a local copy, because the store may be a bucket. Returns an empty text for what is no zip. */
+/** Computes the `h1:` hash from a local copy, because the store may be a bucket. Returns '' if it is not a zip. */
 async function hashStoredZip({ files, scratch, hashZip }: RecordParts, path: string): Promise<string> {
   const stored = await files.open(path);
   if (!stored) return '';

@@ -31,7 +31,7 @@ export function providerRegistry(open: OpenProvider, access: Access): Router {
     const lacking = await provider.selectWithoutChecksums(offer);
     // An inner mirror needs all versions for its `network_mirror` clients. The CLIs show no warning with an empty list.
     const listsAll = isFromLarder(req) || lacking.length === offer.value.versions.length;
-    if (lacking.length > 0) provider.validity.until(0); // the response depends on who asks
+    if (lacking.length > 0) provider.validity.until(0); // the response depends on the client
     const versions = offer.value.versions
       .filter(({ version }) => listsAll || !lacking.includes(version))
       .map(({ version, protocols, platforms }) => ({ version, protocols, platforms: platforms.map(split) }));

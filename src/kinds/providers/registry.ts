@@ -104,7 +104,7 @@ export class ProviderRegistry {
     });
   }
 
-  /** Starts the download of an archive. Asks the registry for its URL again if that has expired. */
+  /** Starts the download of an archive. Requests its URL from the registry again if that has expired. */
   async openArchive(provider: Provider, listed: ListedVersion, platform: Platform, request: ArchiveRequest) {
     const { offset, signal, waitMs } = request;
     const message = `the registry takes too long to answer for ${provider} ${listed.version}`;
@@ -121,7 +121,7 @@ export class ProviderRegistry {
     });
   }
 
-  /** Asks the host of an archive for its size in bytes. */
+  /** Requests the size of an archive in bytes from its host. */
   async archiveSize(provider: Provider, listed: ListedVersion, platform: Platform): Promise<number> {
     const { url, needsToken } = this.archiveOf(await this.package(provider, listed, platform, RECENT_MS));
     return this.client.getSize(this.upstream, url, needsToken);
@@ -298,7 +298,7 @@ const packageDocument = z.object({
     .catch(undefined),
 });
 
-/** A registry's answer for one platform, with the URL of that answer, against which its relative URLs are resolved. */
+/** A registry's response for one platform, and its URL, against which the relative URLs in it are resolved. */
 type PackageDocument = z.infer<typeof packageDocument> & { readonly platform: Platform; readonly url: URL };
 
 /**

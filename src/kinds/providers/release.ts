@@ -5,7 +5,7 @@ const checksumsSchema = z.object({
   shasums: z.string(),
   /** Base64; missing when the release is not signed. */
   signature: z.string().optional(),
-  /** `signing_keys` of the registry's answer, passed on unchanged. */
+  /** `signing_keys` of the registry's response, passed on unchanged. */
   signingKeys: z.object({ gpg_public_keys: z.array(z.looseObject({ ascii_armor: z.string() })) }),
 });
 export type Checksums = z.infer<typeof checksumsSchema>;
@@ -34,7 +34,7 @@ export const releaseSchema = z.object({
   protocols: z.array(z.string()),
   /** The error messages for platforms whose package document could not be read. */
   unanswered: z.record(z.string(), z.string()).optional(),
-  /** `packages` of the registry's answer, passed on unchanged. */
+  /** `packages` of the registry's response, passed on unchanged. */
   registryHashes: z.unknown().optional(),
 });
 export type Release = z.infer<typeof releaseSchema>;

@@ -154,7 +154,6 @@ async function storeArchive(
   return { h1, sha256: archive.sha256 };
 }
 
-/** Returns the lines for one provider. */
 async function describeEntry(
   entry: LockEntry,
   platform: Platform,

@@ -19,7 +19,6 @@ const PROVIDER = '/files/providers/:hostname/:namespace/:type';
 
 export type ProviderTransferParts = TransferParts<Program, MirroredProvider>;
 
-/** The routes for `export` and `import`. */
 export function providerTransferRoutes(parts: ProviderTransferParts, namespaces: ProviderNamespaces): Route[] {
   const { open, openSealed } = parts;
   const requirePrivacy = (provider: Program, exported: ExportedRelease): void => {

@@ -112,7 +112,7 @@ async function exportVersion(
   return outcomes.includes('stored') ? 'stored' : 'present';
 }
 
-/** Writes the documents of the network mirror protocol, which a web server answers to clients. */
+/** Writes the documents of the network mirror protocol, which a web server can serve to clients. */
 async function writeMirrorFiles(
   program: Program,
   version: Version,

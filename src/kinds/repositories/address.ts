@@ -3,7 +3,7 @@ import type { Config } from '../../settings/schema.ts';
 import { settingsOf } from '../../upstream/git/remote.ts';
 
 const MAX_PATH_LENGTH = 200;
-/** Of the name of a clone or a bundle, without its ending. File systems allow 255 bytes. */
+/** The limit for the file name of a clone or a bundle, without its extension. File systems allow 255 bytes. */
 const MAX_NAME_BYTES = 240;
 /**
  * A host may read these as separators or decode them once more, and so serve a repository that the policy forbids. No

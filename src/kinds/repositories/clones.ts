@@ -27,7 +27,7 @@ const MARK_EVERY_MS = 3_600_000;
 
 /** The bundle that a local clone was last read from or written to. */
 const noteSchema = z.object({
-  /** Its recorded SHA-256 and its size. */
+  /** The bundle's recorded SHA-256 and its size. */
   bundle: z.string(),
   /** The fingerprint of its refs. */
   refs: z.string(),
@@ -117,7 +117,7 @@ export class Clones {
     return note.refs === fingerprint(await listRefs(this.directoryOf(address)));
   }
 
-  /** Lets a function fetch into the clone, and stores the result. Clients can have it even if the store fails. */
+  /** Runs a fetch into the clone, and stores the result. Clients can use the clone even if storing fails. */
   change(address: string, fetch: (directory: string) => Promise<unknown>): Promise<void> {
     return this.inTurn(address, async () => {
       await this.edit(address, fetch);
@@ -212,7 +212,7 @@ export class Clones {
     });
   }
 
-  /** Does the work of `restore`. Asks the store itself, which another replica may have changed a moment ago. */
+  /** Does the work of `restore`. Reads the store directly, which another replica may have changed a moment ago. */
   private async load(address: string): Promise<void> {
     const { catalog } = this.store;
     const [path, directory] = [bundlePath(address), this.directoryOf(address)];
@@ -241,7 +241,7 @@ export class Clones {
     });
   }
 
-  /** Does the work of `save`. Takes in what another replica has stored meanwhile, so that nothing of that is lost. */
+  /** Does the work of `save`. First merges what another replica has stored meanwhile, so that nothing is lost. */
   private async write(address: string): Promise<void> {
     if (await this.isSaved(address)) return;
     await this.withLease(address, async (confirm) => {

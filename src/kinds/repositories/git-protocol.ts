@@ -12,7 +12,7 @@ import type { MirroredRepository } from './mirrored-repository.ts';
 
 type Params = { hostname: string; path: string[] };
 
-/** How many git processes answer at the same time. Other clients wait. */
+/** How many git processes serve clients at the same time. Further clients wait. */
 const MAX_PROCESSES = 32;
 /** How long a client may read nothing. Node.js may take twice as long to notice. */
 const STALLED_MS = 30_000;
@@ -28,7 +28,7 @@ export function repositoryIn({ hostname, path }: Params): URL {
 
 /**
  * Adds a hint about `setup.sh --direct` to the errors that a private repository causes. NOT_FOUND is among them,
- * because git hosts answer so for a repository that the caller may not see.
+ * because git hosts report that for a repository that the caller may not see.
  */
 function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
   if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_ALLOWED', 'NOT_FOUND')) return error;
@@ -96,7 +96,7 @@ export function git(openFor: (client: Client, url: URL) => MirroredRepository, a
     const repository = open(res, req.params);
     const { data: pointer } = pointerSchema.safeParse({ oid: req.params.oid, size: Number(req.params.size) });
     if (!pointer) throw new LarderError('INVALID_ADDRESS', 'no Git LFS file can have this name');
-    await repository.requireLargeFiles([pointer]); // another replica may have answered the batch
+    await repository.requireLargeFiles([pointer]); // another replica may have handled the batch request
     res.type('application/octet-stream').set({ 'Cache-Control': 'private', ETag: `"${pointer.oid}"` });
     if (req.fresh) return void res.status(304).end();
     if (req.method === 'HEAD') return void res.end();

@@ -21,7 +21,6 @@ export function bundlePath(address: string): string {
   return `${ROOT}/${address}${BUNDLE}`;
 }
 
-/** The inverse of `bundlePath`. */
 export function addressOfBundle(path: string): string {
   return path.slice(ROOT.length + 1, -BUNDLE.length);
 }

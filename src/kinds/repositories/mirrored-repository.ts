@@ -31,7 +31,7 @@ export interface Checkout extends Omit<Download, 'open'> {
 }
 
 export interface RepositoryParts extends FetchParts {
-  /** When each clone was brought up to date. In memory, because each replica has its own clones. */
+  /** Caches when each clone was last fetched. It is only in memory, because each replica has its own clones. */
   readonly refreshed: MetadataCache;
   readonly packer: Packer;
   readonly freshness: Config['freshness'];
@@ -39,11 +39,11 @@ export interface RepositoryParts extends FetchParts {
   readonly logger: Logger;
 }
 
-/** A git repository of a configured host, from that host and the store. */
+/** A git repository of a configured host. Its local clone is updated from that host and from the store. */
 export class MirroredRepository {
   /** Such as `github.com/acme/net`. */
   readonly address: string;
-  /** With the protocol that the settings of its host choose. */
+  /** The URL to fetch from: ssh or HTTPS, according to the settings of its host. */
   readonly url: URL;
   private readonly directory: string;
 
@@ -68,8 +68,8 @@ export class MirroredRepository {
   }
 
   /**
-   * Fetches what is new, unless the clone is fresh and has all the names. Callers share one fetch. An old clone stands
-   * in while the host or the store is in trouble.
+   * Fetches what is new, unless the clone is fresh and has all the names. Callers share one fetch. A stale clone is
+   * served while the host or the store is in trouble.
    * @param names branches, tags or commits that are wanted
    * @throws as `Remote.run`, INTEGRITY
    */
@@ -86,7 +86,7 @@ export class MirroredRepository {
     }
     // A fetch from a silent host must end soon, or it would keep the next one waiting when the host is back.
     const firstAnswerMs = isComplete ? SILENT_GIT_MS : undefined;
-    // A refusal is cached, too, so that the host is not asked for each request.
+    // A refusal is cached too, so that not every client request reaches the host.
     const load = (): Promise<unknown> =>
       this.fetch((remote, directory) => fetchAll(remote, directory, firstAnswerMs)).catch((error: Error) => {
         logger.warn('a repository could not be fetched', { repository: this.address, error });
@@ -103,7 +103,7 @@ export class MirroredRepository {
     });
     if (isComplete || (await this.has(names))) return;
     if (error) throw error;
-    // A submodule may name a commit that is in no branch or tag. Git asks for one at a time.
+    // A submodule may name a commit that is in no branch or tag. Git requests one at a time.
     const [commit] = (await this.listMissing(names)).filter((name) => COMMIT.test(name));
     const args = [
       'fetch',
@@ -116,12 +116,11 @@ export class MirroredRepository {
     if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
   }
 
-  /** A URL of the host that is asked for the repository. */
+  /** The URL at which the repository is actually fetched, which identifies its host for health checks. */
   get host(): URL {
     return targetOf(this.parts.gitHosts, this.url, { withheld: undefined });
   }
 
-  /** Whether this replica has a clone. */
   hasClone(): boolean {
     return existsSync(this.directory);
   }
@@ -143,7 +142,7 @@ export class MirroredRepository {
     return tags;
   }
 
-  /** Returns a commit, which need not be in a branch or tag. Asks the host only if the store lacks it. @throws as `update` */
+  /** Returns a commit, even one outside any branch or tag. Fetches only if the store lacks it. @throws as `update` */
   async findRevision(commit: string): Promise<Revision | undefined> {
     await this.restore();
     if (!(await this.has([commit]))) {
@@ -153,7 +152,7 @@ export class MirroredRepository {
     return { directory: this.directory, commit, requireLargeFiles: (pointers) => this.requireLargeFiles(pointers) };
   }
 
-  /** Returns how each commit spells a directory; undefined where it has none in any case of its letters. */
+  /** Returns each directory as its commit spells it, ignoring case; undefined where the commit lacks it. */
   findDirectories(wanted: readonly DirectoryAt[]): Promise<(string | undefined)[]> {
     return findDirectories(this.directory, wanted);
   }
@@ -170,19 +169,19 @@ export class MirroredRepository {
     return names.filter((_, index) => !found[index]);
   }
 
-  /** Returns git's answer to a request. Without a body, lists the refs or capabilities. */
+  /** Returns git's response to a request. Without a body, lists the refs or capabilities. */
   async *answer(body: Buffer | undefined, protocol: string): AsyncIterable<Buffer> {
     await this.checkMoves();
     this.parts.clones.markUsed(this.address).catch(() => {}); // the disk may be full
     yield* this.uploadPack(body, protocol);
   }
 
-  /** Replaces a damaged bundle without asking the host. @throws as `Clones.repair` */
+  /** Replaces a damaged bundle without contacting the host. @throws as `Clones.repair` */
   repair(): Promise<void> {
     return this.parts.clones.repair(this.address);
   }
 
-  /** Asks the host for everything and stores it, however fresh the clone is. @throws as `update` */
+  /** Fetches everything from the host and stores it, however fresh the clone is. @throws as `update` */
   async fetchAgain(): Promise<void> {
     if (this.view.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed');
     await this.fetch(fetchAll);

@@ -34,7 +34,7 @@ import { repositoryTransferRoutes } from './transfer-routes.ts';
 const FETCH_PATIENCE_MS = 10_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
-/** Each bundle is an address of its own, and a directory has several. */
+/** Counts bundles instead of directories, because each bundle is a repository and a directory may have several. */
 class StoredBundles extends StoredFiles {
   override async countIn(_directory: string, { artifacts }: Summary): Promise<number> {
     return artifacts;
@@ -105,7 +105,7 @@ export class Repositories implements Kind {
     try {
       await repository.repair();
     } catch (withoutHost) {
-      await this.parts.catalog.remove(hashPath); // so that neither an export nor an import takes the bundle for intact
+      await this.parts.catalog.remove(hashPath); // so that exports and imports do not treat the bundle as intact
       await repository.fetchAgain().catch((error) => {
         const advice = `to import it, export ${address} without --since at a mirror that has it`;
         throw new Error(`${explain(error)}; ${explain(withoutHost)}; ${advice}`);

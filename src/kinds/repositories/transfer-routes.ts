@@ -9,7 +9,7 @@ import type { MirroredRepository } from './mirrored-repository.ts';
 
 const BUNDLE = '/files/repositories/:hostname/*path.bundle';
 
-/** Carries git repositories from one mirror to another. @param openSealed asks no upstream */
+/** The admin routes that export and import git repositories. @param openSealed contacts no upstream */
 export function repositoryTransferRoutes(openSealed: (url: URL) => MirroredRepository, clones: Clones): Route[] {
   // An address writes a space as `%20`, which clients encode once more.
   const open = ({ hostname, path }: { hostname: string; path: string[] }): MirroredRepository =>

@@ -57,7 +57,7 @@ async function importBundle(path: string, importer: Importer): Promise<TransferS
   return tag && tag === (await importer.findTag(target)) ? 'present' : 'stored';
 }
 
-/** Lists the names and the objects of the refs in a git bundle. They stand in its first lines. */
+/** Lists the names and the objects of the refs in a git bundle. They are in its first lines. */
 async function readBundleRefs(file: string): Promise<string[]> {
   const input = createReadStream(file);
   const names = new Set<string>();
@@ -67,8 +67,7 @@ async function readBundleRefs(file: string): Promise<string[]> {
       const [, object, name] = /^(\w+) (refs\/\S+)$/.exec(line) ?? [];
       if (!object || !name) continue;
       names.add(object);
-      // Names of branches are left out, because a mirror that also asks the git host drops those that were deleted
-      // there.
+      // Branch names are left out, because a mirror that also fetches from the git host drops deleted branches.
       if (!name.startsWith('refs/heads/')) names.add(name);
     }
   } finally {

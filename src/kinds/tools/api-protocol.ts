@@ -14,7 +14,7 @@ const DEFAULT_PAGE_SIZE = 30;
 const MAX_PAGE_SIZE = 100;
 
 type WithTag = ToolParams & { tag: string };
-/** A list of releases knows only the names of their files. */
+/** Only the names of the files are required, because a list of releases has no sizes or digests. */
 type Described = Pick<Release, 'tag' | 'publishedAt' | 'isPrerelease' | 'isWithdrawn'> & {
   readonly files: readonly (Partial<ReleaseFile> & { name: string })[];
 };
@@ -48,7 +48,7 @@ export function releaseApi(open: OpenTool, access: Access, filesAt: 'mirror' | '
   router.get<ToolParams>('/', async (req, res) => {
     const tool = toolIn(req.params);
     const mirrored = await open(res, tool);
-    // Inner mirrors apply their own rules to the new addresses, so they learn of these even if this mirror refuses them.
+    // Downstream mirrors apply their own rules to the new addresses, so report them even if this mirror refuses them.
     const movedTo = await mirrored.listMoves();
     sendJson(req, res, { name: tool.name, full_name: tool.path, private: mirrored.isPrivate, moved_to: movedTo });
   });
@@ -89,10 +89,10 @@ export function releaseApi(open: OpenTool, access: Access, filesAt: 'mirror' | '
   return router;
 }
 
-/** The versions of a product of HashiCorp as tags of GitHub, which is where mise looks for them. */
+/** Serves the versions of a HashiCorp product as GitHub tags, which is where mise looks for them. */
 export function productApi(open: (res: Response) => Promise<Pick<Mirrored, 'offer'>>): Router {
   const router = Router();
-  // A release needs a date, which the publisher's list does not have. mise asks for the tags when it finds no release.
+  // Releases need dates, which HashiCorp's list lacks. mise falls back to the tags when there is no release.
   router.get('/releases', (_req, res) => void res.json([]));
   // All versions are on one page, because mise reads no other.
   router.get('/tags', async (req, res) => {

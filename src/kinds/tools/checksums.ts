@@ -10,19 +10,19 @@ import { type Signer, verifySignature } from '../../upstream/registry/signature.
 import { isChecksumFile } from './file-names.ts';
 import type { Release, ReleaseFile } from './release.ts';
 
-/** What vouches for a file, the best first: signed checksums, checksums, GitHub's digest of the upload, or nothing. */
+/** The ways to verify a file, the strongest first: signed checksums, checksums, GitHub's digest, or nothing. */
 export const PROOFS = ['signature', 'checksums', 'digest', 'none'] as const;
 export type Proof = (typeof PROOFS)[number];
 
-/** Of a checksum file or a signature. A larger one is an ordinary file. */
+/** The size limit for a checksum file or a signature. A larger one is treated as an ordinary file. */
 const MAX_DOCUMENT_BYTES = 256 * 1024;
 const MAX_DOCUMENTS = 64;
-/** `.sig` may also be by cosign, so each is tried. */
+/** A `.sig` file may be a cosign signature instead, so every ending is tried. */
 const OPENPGP_ENDINGS = ['.gpgsig', '.sig', '.asc', '.gpg'];
 const ARMORED_KEY = /-----BEGIN PGP PUBLIC KEY BLOCK-----.*?-----END PGP PUBLIC KEY BLOCK-----/gs;
 const KEY_HINT = 'key in tools.releases has to name a file of `gpg --armor --export`';
 
-/** By the hash of the key, the checksums and the signature. Each download asks. */
+/** Caches verified signatures, which each download needs. The key is a hash of the keys, checksums and signature. */
 const signers = new LRUCache<string, Signer>(upTo(1_000));
 
 /** The checksum files of a release, verified as the settings demand. */
@@ -33,7 +33,7 @@ export class Checksums {
     private readonly checks: ToolChecks,
     private readonly lists: ReadonlyMap<string, ReadonlyMap<string, string>>,
     readonly signer: Signer | undefined,
-    /** The checksum files that are past a limit. */
+    /** The checksum files that were skipped because they are too large or too many. */
     private readonly unread: readonly string[],
   ) {}
 
@@ -53,12 +53,11 @@ export class Checksums {
       throw new LarderError('INTEGRITY', `${subject} has no ${checks.checksums ?? 'checksum file'}`, { hint });
     }
     const { signed = all, signer } = checks.key ? await selectSigned(subject, all, files, checks.key) : {};
-    // Reversed, so that the line that came first counts.
+    // Reversed, so that the first line for a file name wins.
     const lists = new Map(signed.map((list) => [list.name, new Map(parseChecksums(list).reverse())]));
     return new Checksums(subject, checks, lists, signer, unread);
   }
 
-  /** Returns the SHA-256 that is listed for a file. */
   find(name: string): string | undefined {
     return [...this.lists.values()].find((digests) => digests.has(name))?.get(name);
   }
@@ -80,12 +79,12 @@ export class Checksums {
 
   /** Says why no checksum is known for a file. */
   explainMissing(name: string): string {
-    // `other.zip.sha256` cannot list it.
+    // Skip checksum files such as `other.zip.sha256`, which describe only one other file.
     const list = this.unread.find((list) => list.startsWith(`${name}.`) || !/\.sha256$/i.test(list));
     return list ? pastLimit(list) : 'its release has no checksum for it';
   }
 
-  /** Returns INTEGRITY for a file that has less proof than the settings demand. */
+  /** Returns an INTEGRITY error for a file that is less well verified than the settings demand. */
   refusal({ name }: ReleaseFile, proof: Proof): LarderError | undefined {
     const { key, checksums } = this.checks;
     if (!(key || checksums) || proof === 'signature' || proof === 'checksums') return undefined;
@@ -112,7 +111,7 @@ export function contentOf({ content = '' }: ReleaseFile): Buffer {
   return Buffer.from(content, 'base64');
 }
 
-/** Returns the keys in a file. It may have several, such as those before and after a change. @throws INTEGRITY */
+/** Returns the keys in a file. It may have several, such as the old and new key of a rotation. @throws INTEGRITY */
 async function readKeys(file: string): Promise<string[]> {
   const bytes = await readFile(file).catch((cause) => {
     throw new LarderError('INTEGRITY', 'the key cannot be read', { hint: KEY_HINT, cause });
@@ -122,7 +121,7 @@ async function readKeys(file: string): Promise<string[]> {
   throw new LarderError('INTEGRITY', 'the key is no public OpenPGP key in ASCII armor', { hint: KEY_HINT });
 }
 
-/** Blames the key file instead of the release. @throws INTEGRITY */
+/** Checks that the keys can be parsed, so that a damaged key is not reported as a bad release. @throws INTEGRITY */
 async function refuseDamaged(keys: readonly string[]): Promise<void> {
   const openpgp = await import('openpgp'); // loaded late, for a faster start
   await Promise.all(keys.map((armoredKeys) => openpgp.readKeys({ armoredKeys }))).catch((cause) => {

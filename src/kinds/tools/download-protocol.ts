@@ -8,13 +8,13 @@ import { downloadPath, type OpenTool, type ToolParams, toolIn, versionIn } from 
 
 const STALE = '110 - "Response is Stale"';
 
-/** Release files in the layout of github.com, with a list for tenv and a line for scripts. */
+/** Serves release files in the layout of github.com, a version list for tenv, and a one-line lookup for scripts. */
 export function releaseDownloads(open: OpenTool, access: Access): Router {
   const router = Router({ mergeParams: true });
 
   router.get<ToolParams>('/releases/download', async (req, res) => {
     const { value, stale } = await (await open(res, toolIn(req.params))).listReleases();
-    // tenv takes the first number in each link for a version, and cannot be told of a prerelease with a plain number.
+    // tenv reads the first number in each link as a version, so it cannot recognize a prerelease without a suffix.
     const links = value
       .filter(({ version, isPrerelease }) => !isPrerelease || version.includes('-'))
       .map(({ published: tag }) => `<a href="${tag}/">${tag}</a><br>\n`);

@@ -1,10 +1,10 @@
-/** What the name of a release file tells. Publishers follow no standard, so this goes by the usual spellings. */
+/** Derives platforms and file types from the names of release files. There is no standard, only usual spellings. */
 import type { Platform } from '../../address/address.ts';
 
-/** Also short enough for a file name in the store. GitHub replaces most other characters when a file is uploaded. */
+/** The valid names, which also fit a file name in the store. GitHub replaces most other characters on upload. */
 export const FILE_NAME = /^[a-z0-9][\w.+-]{0,159}$/i;
 
-/** The name that Go gives each, and its spellings. The first that fits counts. */
+/** Go's name for each system or architecture, and a pattern for its spellings. The first match wins. */
 type Spellings = readonly (readonly [name: string, form: RegExp])[];
 
 const SYSTEMS: Spellings = [

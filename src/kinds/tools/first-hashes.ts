@@ -1,4 +1,4 @@
-/** The SHA-256 of the first bytes of each file for which nobody has published one. Only a purge removes it. */
+/** Records the SHA-256 from the first download of a file without a published checksum. Only a purge removes it. */
 import type { Tool } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
 import type { ArtifactCache } from '../../cache/artifact-cache.ts';
@@ -23,8 +23,8 @@ export interface Arrived {
 }
 
 /**
- * Returns undefined for a file that has never arrived. Restores a missing or damaged hash from the hash file of the
- * stored file.
+ * Returns undefined for a file that has never been fetched or imported. Restores a missing or damaged hash from the
+ * hash file of the stored file.
  * @throws INTEGRITY, STORAGE
  */
 export async function readFirstHash(
@@ -57,7 +57,7 @@ export async function findFirstHash(
   return (await store.catalog.find(firstHashPath(tool, version, name))) && readFirstHash(store, tool, version, name);
 }
 
-/** Records the hash of a file, unless another replica was first. @throws INTEGRITY for other bytes; STORAGE */
+/** Records a file's hash, unless another replica already has. @throws INTEGRITY if the hashes differ; STORAGE */
 export async function keepFirstHash(
   { catalog, files }: Store,
   tool: Tool,

@@ -9,18 +9,18 @@ export const API_HOST = 'api.github.com';
 
 type Answer = Awaited<ReturnType<UpstreamClient['call']>>;
 
-/** GitHub, or the Larder that is asked in its place. */
+/** The API and the file host of GitHub, or of another Larder that is configured in its place. */
 export class GitHub {
   /** Without a slash at the end. */
   readonly apiUrl: string;
-  /** Stands for `https://github.com`. */
+  /** `https://github.com`, or its equivalent at the other Larder. */
   readonly filesUrl: string;
   readonly isLarder: boolean;
   /** The name of the setting that the token comes from; undefined without a token. */
   readonly credential: string | undefined;
-  /** For the documents of the API. */
+  /** The upstream for API requests. */
   readonly api: Upstream;
-  /** For release files, whether they come from the API or not. */
+  /** The upstream for downloads of release files, also those that go through the API. */
   readonly files: Upstream;
 
   constructor(
@@ -52,7 +52,7 @@ export class GitHub {
     this.files = { ...common, accept: 'application/octet-stream' };
   }
 
-  /** Whether only 60 requests an hour are answered. Without a token, "not modified" counts as a request too. */
+  /** Whether GitHub's anonymous limit of 60 requests an hour applies. Even a 304 response counts against it. */
   get isRationed(): boolean {
     return !this.isLarder && !this.credential;
   }
@@ -63,7 +63,7 @@ export class GitHub {
   }
 }
 
-/** Returns GitHub as the upstream of tools, or the Larder that is asked in its place. */
+/** Returns the upstream for tools: GitHub, or another Larder that is configured in its place. */
 export function githubUpstream(settings: Config['tools']['github']): Upstream {
   const { url, ca } = settings;
   return {
@@ -72,7 +72,7 @@ export function githubUpstream(settings: Config['tools']['github']): Upstream {
     loginSetting: 'tools.github.token',
     forwardsToken: false,
     certificates: () => readCertificates('tools.github', { ca }),
-    privateNetwork: url !== undefined, // an operator has named it
+    privateNetwork: url !== undefined, // an operator has configured the URL
     signatures: 'verify',
     url,
   };

@@ -6,7 +6,7 @@ import { FILE_NAME, platformOf } from './file-names.ts';
 
 const ROOT = 'tools';
 const RECORD = 'release.json';
-/** Replicas before 0.4 take any name that ends in `.zip` or `.tar.gz` for a provider or a module. */
+/** Replicas before 0.4 mistake any name that ends in `.zip` or `.tar.gz` for a provider or a module. */
 const ARTIFACT = '.asset';
 const FIRST_HASH = '.first';
 const MOVES = 'moved.json';

@@ -24,21 +24,21 @@ import { type RecordParts, ReleaseRecords } from './records.ts';
 import { type ListedRelease, mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
 import type { ReleaseList } from './release-list.ts';
 
-/** For so long after its publication, a release that lacks a file may still get it. */
+/** For this long after a release is published, its publisher may still be uploading files. */
 const UPLOADS_MS = 86_400_000;
 
 export interface ToolParts extends VersionParts, RecordParts {
-  /** How old a list has to be before it is refreshed ahead, in milliseconds. */
+  /** The minimum age of a list before it is refreshed in the background, in milliseconds. */
   readonly refreshAfterMs: number;
 }
 
 export interface ToolFile extends Download {
   readonly proof: Proof;
-  /** Of a checksum file or a signature. */
+  /** Set only for a checksum file or a signature. */
   readonly content?: Buffer;
 }
 
-/** A tool: the releases of a GitHub repository, with their files as they were first. */
+/** A tool: the releases of a GitHub repository. Each file keeps the content that the mirror saw first. */
 export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   protected readonly listsBlocked = false;
   private readonly records = new ReleaseRecords(this.parts, this.store, this.address);
@@ -53,7 +53,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
     const answer = await super.versions(suffices);
     const withdrawn = await this.listWithdrawn(answer.value.withdrawn);
-    // A stored release from a later page must not pass for the newest of its line.
+    // With only the first page, a stored release from a later page could be mistaken for the newest of its series.
     const hidden = this.hasMorePages ? [...withdrawn, ...answer.value.unlisted] : withdrawn;
     const isOffered = ({ version }: ListedVersion): boolean => !hidden.includes(version);
     const versions = answer.value.versions.filter(isOffered);
@@ -69,7 +69,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return (await readMoves(this.parts.catalog, this.address)).movedTo;
   }
 
-  /** Does what `offer` does, with the newest version first. While the mirror is sealed, names only stored files. */
+  /** Like `offer`, but with the newest version first. While the mirror is sealed, lists only stored files. */
   async listReleases(): Promise<Fetched<ListedRelease[]>> {
     const answer = await this.offer();
     const releases = answer.value.versions as readonly ListedRelease[]; // as the origin and `listStored` make them
@@ -79,7 +79,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   /**
    * Returns the newest version that is no prerelease, by its number or by its mark at GitHub.
    * @param prefix such as `1.2`
-   * @param platform that it has to have a program for
+   * @param platform if given, the release must have a program for it
    * @throws NOT_FOUND
    */
   findLatest(prefix?: string, platform?: Platform): Promise<ListedRelease> {
@@ -132,8 +132,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Returns what GitHub says about a version, with each file as it was first.
-   * @param suffices tells whether the release has what the caller wants; a new one that has not is soon asked for again
+   * Returns the release of a version. If a file has been replaced at GitHub, describes the original one.
+   * @param suffices whether the release has what the caller wants; if not, a recent release is soon fetched again
    * @throws NOT_FOUND, INTEGRITY, a refusal of the policy
    */
   async release(version: Version, suffices?: (release: Release) => boolean): Promise<Fetched<Release>> {
@@ -142,7 +142,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Lists all files that clients need on a platform: the one to install from, others of the program, and the checksums.
+   * Lists the files for a platform: the preferred download, the program in other formats, and the checksum files.
    * @throws NOT_FOUND when the version has no program for the platform; as `release`
    */
   async filesFor(version: Version, platform: Platform): Promise<string[]> {
@@ -164,7 +164,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Returns the name of the file to install from. Prefers one that is stored, so that it can be had without GitHub.
+   * Returns the name of the file to install from. Prefers a stored file, which needs no request to GitHub.
    * @throws as `filesFor`; SEALED
    */
   async findProgram(version: Version, platform: Platform): Promise<string> {
@@ -175,8 +175,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Returns a file of a release, which is fetched when it is first opened. Does not ask GitHub about a stored one.
-   * @param upload its bytes, so that GitHub need not be asked for them
+   * Returns a file of a release, which is fetched when it is first opened. A stored file needs no request to GitHub.
+   * @param upload the bytes of an imported file, which are used instead of a download
    * @throws NOT_FOUND, INTEGRITY, a refusal of the policy
    */
   async findFile(version: Version, name: string, upload?: Incoming): Promise<ToolFile> {
@@ -204,7 +204,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * For `verify`: returns the SHA-256 that a stored file should have. Asks GitHub only for a record that cannot be read.
+   * For `verify`: returns the SHA-256 that a stored file should have. Calls GitHub only if the record is unreadable.
    * @throws INTEGRITY when the records of the file disagree; STORAGE
    */
   async findExpectedSha256(version: Version, name: string, actual: string): Promise<string | undefined> {
@@ -226,7 +226,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return sha256;
   }
 
-  /** No rule applies to maintenance, but GitHub is never asked for what is not listed. @throws NOT_ALLOWED */
+  /** Maintenance skips the policy, but must not fetch what `tools.releases` does not list. @throws NOT_ALLOWED */
   refuseIfUnlisted(version: Version): void {
     if (!this.parts.tools.includes(`${this.address}`, version))
       throw new LarderError('NOT_ALLOWED', `${this.address} ${version} is no longer in tools.releases`);
@@ -251,7 +251,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Records a release from an export, unless GitHub can be asked about it. Files that are recorded already stay.
+   * Records a release from an export, unless GitHub can provide it. Files that are already recorded do not change.
    * @throws INTEGRITY when it lacks the checksums or the signature that the settings demand; NOT_ALLOWED
    */
   async importRelease(version: Version, release: Release): Promise<void> {
@@ -271,7 +271,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return (await this.openFirstPage())?.findListedAt() ?? super.findListedAt();
   }
 
-  /** Waits until the list is nearly too old. Without a token it is fresh for longer than the refresher assumes. */
+  /** Refreshes the list only shortly before it expires. Without a token, that is later than the caller assumes. */
   override async refreshList(): Promise<void> {
     if (Math.abs(Date.now() - (await this.findListedAt())) < this.parts.refreshAfterMs) return;
     await ((await this.openFirstPage())?.refreshList() ?? super.refreshList());
@@ -298,7 +298,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return { canBeBackdated: false, hint: 'larder doctor checks GitHub', fetch };
   }
 
-  /** Notes a move of the repository before the answer is cached, so that no request gets the answer without the new rules. */
+  /** Records a move of the repository before the response is cached, so that its new rules apply to every client. */
   protected override async ask<T>(question: (origin: ToolAtGitHub) => Promise<T>): Promise<T> {
     try {
       return await super.ask(question);
@@ -311,7 +311,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const answer = await super.readList(suffices);
     const { movedTo, hasMorePages = false } = answer.value as ReleaseList;
     this.hasMorePages = hasMorePages;
-    // The only page of a repository is also its full list.
+    // If the repository has only one page, cache that page as the full list too.
     if (this.origin.isFirstPageOnly && !hasMorePages && !answer.stale) this.view.metadata.put(super.listKey, answer);
     await this.applyMoves(movedTo);
     return answer;
@@ -355,8 +355,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /**
-   * Applies the rules of the addresses that the repository has moved to, and the blocks of those that it has moved from.
-   * @param cached the addresses in a cached answer, which are used when the store fails
+   * Applies the rules of the repository's new addresses, and the blocks of its old ones.
+   * @param cached the addresses in a cached response, which are used when the store fails
    * @throws a refusal of the policy; INTEGRITY
    */
   private async applyMoves(cached: readonly string[] = []): Promise<void> {
@@ -364,7 +364,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     this.rules.follow(moves?.movedTo ?? cached, moves?.movedFrom);
   }
 
-  /** @param cached the withdrawn versions in the cached list, in case their note could not be written or cannot be read */
+  /** @param cached the withdrawn versions in the cached list, in case `withdrawn.json` cannot be written or read */
   private async listWithdrawn(cached: readonly Version[] | undefined): Promise<Version[]> {
     const noted = await this.store.withoutOutage(readWithdrawn(this.parts.catalog, this.directory)).catch((error) => {
       if (!cached || !hasCode(error, 'INTEGRITY')) throw error;
@@ -401,7 +401,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
         const movedTo = [...this.rules.movedTo, ...this.origin.movedTo];
         return movedTo.length > 0 ? { ...release, movedTo } : release;
       },
-      // An old release counts as complete, or requests for a file that it never had would use up GitHub's rate limit.
+      // An old release counts as complete. Otherwise requests for a missing file would use up GitHub's rate limit.
       isComplete: (release) =>
         suffices?.(release) !== false || Date.now() - Date.parse(release.publishedAt) > UPLOADS_MS,
     });
@@ -409,7 +409,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const value = await this.records.mergeWithRecord(version, answer.value, mergeRelease);
     this.refuseIfUndeclared(version, value);
     const movedTo = this.rules.movedTo.size > 0 ? [...this.rules.movedTo] : undefined;
-    // A version is served by its name whether it is withdrawn or not, so a damaged note must not prevent that.
+    // An exact version is served even if it is withdrawn, so a damaged `withdrawn.json` must not fail the request.
     const isWithdrawn = (await this.listWithdrawn([])).includes(version) || undefined;
     return { ...answer, value: { ...value, movedTo, isWithdrawn } };
   }
@@ -425,7 +425,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const markWithdrawn = () => this.store.withoutOutage(noteWithdrawn(this.parts.catalog, this.directory, [version]));
     const release = await this.ask((origin) => origin.release(guess, checks)).catch(async (error) => {
       if (!hasCode(error, 'NOT_FOUND')) throw error;
-      // Other clients may wait for this answer, so the rules of this one are applied later.
+      // Other clients may share this fetch, so the rules for the current client are applied later.
       const { value, stale } = await super.readList((versions) => versions.includes(version));
       const tag = value.versions.find((listed) => listed.version === version)?.published;
       if (tag !== undefined && tag !== guess) return this.ask((origin) => origin.release(tag, checks));
@@ -436,7 +436,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     return release;
   }
 
-  /** Refuses a release of a private repository while the settings would give it to everybody. @throws NOT_ALLOWED */
+  /** Refuses a private repository's release unless the settings mark the tool as private. @throws NOT_ALLOWED */
   private refuseIfUndeclared(version: Version, { isPrivate }: Release): void {
     if (!isPrivate || this.isPrivate) return;
     const hint = 'set private: true for it in tools.releases; if it is public now, purge it';
@@ -444,7 +444,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 }
 
-/** A record has all files of its release, so even a sealed mirror knows which do not exist. */
+/** Ignores a SEALED error: a record lists all files of its release, so a sealed mirror knows which do not exist. */
 function unlessSealed(stale: LarderError | undefined): LarderError | undefined {
   return stale?.code === 'SEALED' ? undefined : stale;
 }

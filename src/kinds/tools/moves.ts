@@ -1,5 +1,5 @@
 /**
- * Notes the addresses that a repository has moved to, after GitHub has answered for it under another name. The rules of
+ * Records the addresses that a repository has moved to, when a response of GitHub has another name for it. The rules of
  * those addresses apply to it too. Each new address gets a note of the old one, whose blocks apply to it. A note stays
  * until its tool is purged.
  */
@@ -16,7 +16,7 @@ export const movesSchema = z.array(z.string().regex(/^github\.com\/[\w-]{1,100}\
 const noteSchema = z.object({ movedTo: movesSchema, movedFrom: movesSchema.default([]) });
 export type Moves = z.infer<typeof noteSchema>;
 
-/** Returns the address of a repository that GitHub calls `OWNER/NAME`, unless that is the tool's own. */
+/** Returns the address for GitHub's `OWNER/NAME` of a repository, or nothing if it is the tool's own address. */
 export function movesOf(tool: Tool, fullName: unknown): string[] {
   const { data = [] } = movesSchema.safeParse([`${TOOL_HOST}/${fullName}`.toLowerCase()]);
   return data.filter((address) => address !== `${tool}`);
@@ -33,14 +33,14 @@ export async function readMoves(catalog: Catalog, tool: Tool): Promise<Moves> {
   throw new LarderError('INTEGRITY', `${path} is damaged, so the other names of ${tool} are not known`, { hint });
 }
 
-/** Notes that a tool has moved to these addresses. @throws INTEGRITY, STORAGE */
+/** Records that a tool has moved to these addresses. @throws INTEGRITY, STORAGE */
 export async function noteMoves(catalog: Catalog, tool: Tool, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) return;
   await addToNote(catalog, tool, 'movedTo', addresses);
   for (const moved of addresses.flatMap(parseIfTool)) await addToNote(catalog, moved, 'movedFrom', [`${tool}`]);
 }
 
-/** GitHub allows names that no tool can have, such as `.github`. No client can ask for those. */
+/** GitHub allows names that no tool can have, such as `.github`. Clients cannot request those, so skip them. */
 function parseIfTool(address: string): Tool[] {
   try {
     return [Tool.parse(address)];

@@ -13,17 +13,17 @@ import { movesOf, movesSchema } from './moves.ts';
 import type { Release, ReleaseFile } from './release.ts';
 import { fetchReleases, parseRelease, type ReleaseList } from './release-list.ts';
 
-/** How old the answer may be that a repository is public. */
+/** How long GitHub's response about whether a repository is public is cached. */
 const VISIBILITY_MS = 60_000;
 
-/** A tool at GitHub. */
+/** Fetches the releases and files of one tool from GitHub. */
 export class ToolAtGitHub implements Origin {
   /** The dates are part of the list, so `MirroredTool` reads them from its cache. */
   readonly dates = undefined;
-  /** The new addresses of the repository that GitHub's answers to this origin have named. */
+  /** The new addresses of the repository that this object has seen in GitHub's responses. */
   readonly movedTo = new Set<string>();
 
-  /** @param isPrivate whether the settings say so */
+  /** @param isPrivate whether the settings mark the tool as private */
   constructor(
     private readonly github: GitHub,
     private readonly tool: Tool,
@@ -32,7 +32,7 @@ export class ToolAtGitHub implements Origin {
     readonly isFirstPageOnly = false,
   ) {}
 
-  /** Returns an origin whose list ends after the first page. There is none for a Larder, whose pages cost nothing. */
+  /** Returns an origin that lists only the first page; undefined for another Larder, which has no rate limit. */
   forFirstPage(): ToolAtGitHub | undefined {
     if (this.github.isLarder || this.isFirstPageOnly) return undefined;
     return new ToolAtGitHub(this.github, this.tool, this.isPrivate, this.timing, true);
@@ -69,11 +69,11 @@ export class ToolAtGitHub implements Origin {
    */
   async selectWithdrawn(unlisted: readonly ListedVersion[], list: ReleaseList | undefined): Promise<Version[]> {
     const { isLarder } = this.github;
-    // GitHub answers alike for a deleted repository, and for a private one that the token can no longer read.
+    // GitHub returns 404 both for a deleted repository and for a private one that the token can no longer read.
     if (!list && this.isPrivate && !isLarder) return [];
     const oldest = list?.isCut && !isLarder ? list.versions.at(-1)?.version : undefined;
     const missing = unlisted.filter(({ version }) => !oldest || compareVersions(version, oldest) > 0);
-    // A release may be on a later page. Another Larder also leaves one out for its own rules, its seal or an outage.
+    // A missing release may be on a later page. Another Larder also omits releases when sealed, or by its own rules.
     const isCertain = !isLarder && !list?.hasMorePages;
     const verdicts = await Promise.all(missing.map(({ published }) => isCertain || this.isWithdrawn(published)));
     return missing.filter((_, index) => verdicts[index]).map(({ version }) => version);
@@ -116,7 +116,7 @@ export class ToolAtGitHub implements Origin {
     throw github.client.invalid(this.upstream, `${url.host} did not answer with the release ${tag} of ${tool.path}`);
   }
 
-  /** Asks about one release that a list lacks. */
+  /** Requests a release that is missing from a list, to find out whether it has been withdrawn. */
   private isWithdrawn(tag: string): Promise<boolean> {
     return this.readTagged(tag).then(
       ({ isWithdrawn }) => isWithdrawn === true,
@@ -124,7 +124,7 @@ export class ToolAtGitHub implements Origin {
     );
   }
 
-  /** Asks about the repository, and adds to `movedTo` what the answer tells. */
+  /** Sends a request about the repository, and adds any new address in the response to `movedTo`. */
   private async followMoves<T extends Pick<ReleaseList, 'movedTo'> | Pick<Release, 'movedTo'>>(
     question: () => Promise<T>,
   ): Promise<T> {
@@ -139,7 +139,7 @@ export class ToolAtGitHub implements Origin {
     return answer;
   }
 
-  /** Asks another Larder where the repository has moved to. Unlike GitHub's, its URLs keep the name that was asked for. */
+  /** Reads the repository's new addresses from another Larder. Unlike GitHub's, its URLs keep the requested name. */
   private async readMovesAtLarder(): Promise<void> {
     const { github, tool } = this;
     if (!github.isLarder) return;
@@ -150,7 +150,7 @@ export class ToolAtGitHub implements Origin {
   private async withContent(tag: string, file: ReleaseFile): Promise<ReleaseFile> {
     const { client, files } = this.github;
     const reading = this.askForFile(tag, file, (url, sendsToken) => client.getFile(files, url, sendsToken));
-    // The release names this file, so a 404 must not pass for a release without checksums, or for no release.
+    // The release lists this file, so a 404 must not be mistaken for missing checksums or a missing release.
     const bytes = await reading.catch((error) => {
       throw hasCode(error, 'NOT_FOUND') ? client.invalid(files, error.message) : error;
     });
@@ -176,8 +176,8 @@ export class ToolAtGitHub implements Origin {
   }
 
   /**
-   * Refuses a private repository unless the settings call it private. With a pattern such as `acme/*`, the token would
-   * otherwise show it to everybody. Also notes the name that the repository has now.
+   * Refuses a private repository unless the settings mark it as private. With a pattern such as `acme/*`, the token
+   * would otherwise expose it to all clients. Also records the repository's current name.
    * @throws NOT_FOUND, the same as for a repository that does not exist
    */
   private async checkVisibility(): Promise<void> {
@@ -191,7 +191,7 @@ export class ToolAtGitHub implements Origin {
     for (const address of movesOf(tool, json['full_name'])) this.movedTo.add(address);
   }
 
-  /** Another Larder says itself why it lacks a repository. */
+  /** Replaces GitHub's 404 with a more helpful error. The 404 of another Larder already gives the reason. */
   private rethrow(error: unknown): never {
     throw hasCode(error, 'NOT_FOUND') && !this.github.isLarder ? this.noRepository() : error;
   }

@@ -38,7 +38,7 @@ export function findCliOrTool(name: string, config: Pick<Config, 'clis' | 'tools
 
 /**
  * Returns the refusal for a client that has named a private tool without its owner, and may not read it. Unlike the
- * policy's refusal, this one does not tell the address.
+ * policy's refusal, this one does not reveal the address.
  * @param program what `findCliOrTool` has found for the name
  */
 export function explainHiddenOwner(

@@ -20,7 +20,7 @@ interface Verdict {
   readonly refusal: LarderError | undefined;
 }
 
-/** What the store has recorded about the releases of one tool, so that each file stays as it was first. Asks no upstream. */
+/** The stored records of one tool's releases, which pin each file to its original content. Calls no upstream. */
 export class ReleaseRecords extends FirstReleases<Release> {
   constructor(
     protected override readonly parts: RecordParts,
@@ -43,7 +43,7 @@ export class ReleaseRecords extends FirstReleases<Release> {
   }
 
   /**
-   * Returns what is recorded for a file: a published SHA-256, or else that of its first bytes.
+   * Returns the recorded SHA-256 of a file: the published one, or else the one from its first download.
    * @throws INTEGRITY when it has both, and they differ; STORAGE
    */
   async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
@@ -91,7 +91,7 @@ export class ReleaseRecords extends FirstReleases<Release> {
     };
   }
 
-  /** Is called for each file that has arrived. @throws INTEGRITY, STORAGE */
+  /** Records the hash of a fetched or imported file, and warns if it has no checksum. @throws INTEGRITY, STORAGE */
   async accept(version: Version, file: ReleaseFile, checksums: Checksums, arrived: Arrived): Promise<void> {
     if (!file.sha256) await keepFirstHash(this.parts, this.tool, version, file, arrived);
     const proof = checksums.proofOf(file, arrived.sha256);
@@ -106,7 +106,7 @@ export class ReleaseRecords extends FirstReleases<Release> {
     return Checksums.read(`${this.tool} ${version}`, release, checks);
   }
 
-  /** Verifies a release, gives its new files the SHA-256 of its checksums, and joins it with the first one. */
+  /** Verifies a release, takes the SHA-256 of new files from its checksums, and merges it with the recorded one. */
   private async merge(version: Version, first: Release | undefined, answer: Release): Promise<Merged<Release>> {
     const { movedTo: _moves, isWithdrawn: _withdrawn, ...later } = answer;
     const checksums = await this.readChecksums(version, first ? mergeRelease(first, later).release : later);

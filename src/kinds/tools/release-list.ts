@@ -26,7 +26,7 @@ export interface ReleaseList extends VersionList {
   readonly pageSize?: number;
   /** Whether there may be older releases than GitHub lists. */
   readonly isCut?: boolean;
-  /** Set if only the first page was asked for, and GitHub has more. */
+  /** Set if only the first page was requested, and GitHub has more. */
   readonly hasMorePages?: true;
   readonly movedTo?: readonly string[];
 }
@@ -43,7 +43,7 @@ const asset = z.object({
   created_at: time.optional(),
   url: z.string().optional(),
 });
-/** A draft, which only a token shows, does not fit. */
+/** Drafts, which GitHub lists only for requests with a token, do not match this schema. */
 const published = z.object({
   url: z.string().optional(),
   tag_name: z.string(),
@@ -55,7 +55,7 @@ const published = z.object({
 });
 type Published = z.infer<typeof published>;
 
-/** Reads the answer about one tag. Returns undefined for anything but a published release. */
+/** Parses the response for one tag. Returns undefined for anything but a published release. */
 export function parseRelease(tool: Tool, json: unknown, isPrivate: boolean): Release | undefined {
   const { data } = published.safeParse(json);
   if (!data) return undefined;
@@ -69,7 +69,7 @@ export function parseRelease(tool: Tool, json: unknown, isPrivate: boolean): Rel
 
 /**
  * Lists the releases that have a version and files. Usually that takes one conditional request.
- * @param patienceMs how long the first large page may take before a smaller one is asked for too
+ * @param patienceMs how long the first large page may take before a smaller one is requested too
  */
 export async function fetchReleases(
   github: GitHub,
@@ -78,7 +78,7 @@ export async function fetchReleases(
   { patienceMs, isFirstPageOnly }: { patienceMs: number; isFirstPageOnly: boolean },
 ): Promise<ReleaseList> {
   const isRecent = earlier?.pageSize && Math.abs(Date.now() - (earlier.completeAt ?? 0)) < READ_ALL_EVERY_MS;
-  // The pages of another Larder cost nothing, and its rules may change any of them.
+  // Read all pages of another Larder every time: it has no rate limit, and its rules may change any page.
   const known = isRecent && !github.isLarder ? earlier : undefined;
   const ask = async (pageSize: number): Promise<FirstPage> => {
     const url = pageUrl(github, tool, pageSize, 1);
@@ -91,7 +91,7 @@ export async function fetchReleases(
   const large = ask(LARGE_PAGE);
   let small: Promise<FirstPage> | undefined;
   try {
-    // Small pages take four times as many requests, so without a token they wait until a large one has failed.
+    // Small pages take four times as many requests, so without a token they are used only after a large one fails.
     const prompt = await (github.isRationed ? large : unlessLate(patienceMs, large));
     if (prompt) return await read(prompt);
     small = ask(SMALL_PAGE);
@@ -108,7 +108,7 @@ function isTooSlow(error: unknown): boolean {
   return error.connection?.isTimeout === true || error.answer?.status === 502 || error.answer?.status === 504;
 }
 
-/** @param known a recent list, which has the releases behind the first page */
+/** @param known a recent list, from which the releases after the first page are reused */
 async function readPages(
   github: GitHub,
   tool: Tool,
@@ -144,7 +144,7 @@ function pageUrl(github: GitHub, tool: Tool, pageSize: number, page: number): UR
   return new URL(`${github.apiUrl}/repos/${tool.path}/releases?per_page=${pageSize}&page=${page}`);
 }
 
-/** The URLs in a release have the name that its repository has now, whichever name was asked for. */
+/** The URLs in a release have the repository's current name, even if the request used an old name. */
 function movesIn(tool: Tool, { url, assets }: Published): string[] {
   const [, fullName] = /\/repos\/([^/]+\/[^/]+)\/releases\//.exec(url ?? assets[0]?.url ?? '') ?? [];
   return movesOf(tool, fullName);
@@ -173,7 +173,7 @@ function selectListed(tool: Tool, releases: readonly Published[]): ListedRelease
   });
 }
 
-/** Keeps one release for each version: that with `v` in its tag, which is also asked for first. */
+/** Keeps one release for each version. Prefers the tag with a `v`, which `askForRelease` also tries first. */
 function distinct(releases: readonly ListedRelease[]): ListedRelease[] {
   const byVersion = new Map<string, ListedRelease>();
   for (const release of releases) {
@@ -184,7 +184,7 @@ function distinct(releases: readonly ListedRelease[]): ListedRelease[] {
   return [...byVersion.values()];
 }
 
-/** A file that is put into an old release makes it new, or a cooldown would not hold that file back. */
+/** Returns the date of the release or of its newest file, so that a cooldown also applies to files added later. */
 function dateOf({ published_at, assets }: Published): string {
   return new Date(Math.max(published_at, ...assets.map(({ created_at = 0 }) => created_at))).toISOString();
 }

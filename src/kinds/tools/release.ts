@@ -7,19 +7,19 @@ const releaseFile = z.object({
   name: z.string().regex(FILE_NAME),
   /** In bytes. */
   size: z.number().int().positive(),
-  /** GitHub's, by which the files of a private repository are fetched. */
+  /** GitHub's asset ID, which is needed to download the files of a private repository. */
   id: z.number().int().optional(),
   /** From the release's checksums, or else GitHub's digest. Missing when there was neither at first. */
   sha256: z
     .string()
     .regex(/^[0-9a-f]{64}$/)
     .optional(),
-  /** Of a checksum file or one of its signatures, in Base64. These are in the record, so they are never evicted. */
+  /** The Base64 content of a checksum file or a signature. It is part of the record, so it is never evicted. */
   content: z.base64().optional(),
 });
 export type ReleaseFile = z.infer<typeof releaseFile>;
 
-/** The record of one version: what GitHub said first about each file. */
+/** The record of one version. It describes each file as the mirror first saw it at GitHub. */
 export const releaseSchema = z.object({
   tag: z.string(),
   /** When the release or its latest file was published. */
@@ -28,7 +28,7 @@ export const releaseSchema = z.object({
   isPrerelease: z.boolean(),
   isPrivate: z.boolean(),
   files: z.array(releaseFile),
-  /** `movedTo` and `isWithdrawn` are for answers and exports. The store has them in `moved.json` and `withdrawn.json`. */
+  /** `movedTo` and `isWithdrawn` are for responses and exports. The store has `moved.json` and `withdrawn.json`. */
   movedTo: movesSchema.optional(),
   isWithdrawn: z.literal(true).optional(),
 });
@@ -41,7 +41,7 @@ export interface ListedRelease extends ListedVersion, Pick<Release, 'publishedAt
 }
 
 /**
- * Keeps each file as it was first, and adds new ones. A file that is replaced is either a mistake or an attack.
+ * Keeps the original entry of each file, and adds new files. A replaced file is either a mistake or an attack.
  * @returns also the names of the files that have other bytes now
  */
 export function mergeRelease(first: Release, later: Release): { release: Release; changed: string[] } {

@@ -31,14 +31,14 @@ type OpenProgram = (program: Cli | Tool) => Pick<Mirrored, 'offer'>;
 
 /**
  * `POST /setup/tools?format=NAME` reads one file for `--install` of the set-up scripts, and chooses the versions. NAME is
- * that of the file, or `argument` for `TOOL@VERSION`. The answer has these lines, in which only the last field has spaces:
+ * that of the file, or `argument` for `TOOL@VERSION`. The response has these lines, where only the last field has spaces:
  *
  *     cli PROGRAM VERSION
  *     tool PROGRAM VERSION ADDRESS
  *     plugin PATH VERSION ADDRESS    PATH is below tflint's directory of plugins
  *     plugin-dir DIRECTORY           as tflint's configuration has it
  *     note ID TEXT                   about what is not installed
- *     error ID TEXT                  ID is the PROGRAM or the PATH, so that a file that goes first can override it
+ *     error ID TEXT                  ID is the PROGRAM or the PATH, so that an earlier file can override it
  */
 export function setupTools(
   { config, policy, backgroundParsers }: SetupParts,
@@ -87,7 +87,7 @@ function refuseIfUnreadable({ problems: [problem], entries }: ToolFile): void {
 }
 
 /**
- * Returns the line of the answer for one entry.
+ * Returns the line of the response for one entry.
  * @param program undefined when it is not mirrored here
  * @param isRequired whether that is an error
  */
@@ -118,7 +118,7 @@ async function describeEntry(
   }
 }
 
-/** Asks for no list when the version is exact. @throws NOT_FOUND, or why the only versions that fit are withheld */
+/** Needs no list for an exact version. @throws NOT_FOUND, or the reason why all matching versions are withheld */
 async function chooseVersion(
   program: Cli | Tool,
   constraints: string,

@@ -28,7 +28,7 @@ import type { OpenTool } from './params.ts';
 import { setupTools } from './setup-protocol.ts';
 import { toolTransferRoutes } from './transfer-routes.ts';
 
-/** Without a token, lists are fresh for so many times `freshness.versions`. By default a tool then takes 2 of 60 requests an hour. */
+/** Multiplies `freshness.versions` if there is no token. By default a tool then uses 2 of the 60 hourly requests. */
 const RATIONED_FRESHNESS = 6;
 
 /** The release files of the GitHub repositories that an operator has listed. */
@@ -37,7 +37,7 @@ export class Tools implements Kind {
   static readonly examinations = examineGitHub;
   static readonly ownsTarget = isToolAddress;
 
-  /** Only a Larder can stand in for GitHub. */
+  /** `tools.github.url` always names another Larder, because nothing else can replace GitHub. */
   static listReplacementUrls({ tools: { github } }: Config): ReplacementUrl[] {
     const { url } = github;
     return url ? [{ hostname: TOOL_HOST, url, outer: { root: url, upstream: githubUpstream(github) } }] : [];

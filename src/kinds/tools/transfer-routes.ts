@@ -11,7 +11,7 @@ import { releaseSchema } from './release.ts';
 const TOOL = `/files/tools/${TOOL_HOST}/:owner/:name` as const;
 const FILE_TYPE = 'application/octet-stream';
 
-/** Carries releases and their files from one mirror to another. */
+/** The admin routes that export and import releases and their files. */
 export function toolTransferRoutes({ open, openSealed, files }: TransferParts<Tool, MirroredTool>): Route[] {
   return [
     ...recordRoutes({

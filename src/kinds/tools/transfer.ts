@@ -96,7 +96,7 @@ async function importFile(path: string, importer: Importer): Promise<TransferSta
   importer.targets.set(path, target);
   const isPresent = await importer.hasSame(target, sha256);
   if (importer.isDryRun) return isPresent ? 'present' : 'stored';
-  // A withdrawal or a move may be news to a mirror that has the file.
+  // A mirror that has the file may not know yet that the release was withdrawn or the repository has moved.
   if (!isPresent || release.isWithdrawn || release.movedTo) await server.json(`${ROUTES}/${record}`, 'PUT', release);
   if (isPresent) return 'present';
   await importer.upload(path, target);

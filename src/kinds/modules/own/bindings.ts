@@ -14,16 +14,16 @@ const DAMAGED_HINT =
   'correct or restore the file. If you remove it instead, each version is bound to the commit that its tag has then';
 
 const bindingSchema = taggedSchema.extend({
-  /** Of the module in the repository; empty for its top. */
+  /** The module's directory in the repository; empty for the root. */
   directory: z.string(),
-  /** Of the tag, in milliseconds since the epoch. */
+  /** The date of the tag, in milliseconds since the epoch. */
   date: z.number(),
   /** The tags of this version that were last seen at another commit. */
   conflicts: z.array(taggedSchema).optional(),
 });
 const boundSchema = z.record(z.string(), bindingSchema);
 
-/** What a version of an own module consists of, for good. */
+/** The commit and directory that a version of an own module is permanently bound to. */
 type Binding = z.infer<typeof bindingSchema>;
 /** The bindings of one module. */
 export type Bound = Readonly<Record<Version, Binding>>;
@@ -33,7 +33,7 @@ export type Candidate = Omit<Binding, 'conflicts'> & { readonly version: Version
 
 /**
  * Binds the versions that are not bound yet, and notes which tags disagree with a binding. Of `1.0.0` and `v1.0.0`, the
- * second one counts.
+ * second tag wins.
  * @param candidates all tags that the module has now
  */
 export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
@@ -52,7 +52,6 @@ export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
   return result;
 }
 
-/** Abbreviates a commit for messages. */
 export function shortCommit(commit: string): string {
   return commit.slice(0, 12);
 }
@@ -66,7 +65,6 @@ export function isSameFiles(one: FilesInGit, other: FilesInGit): boolean {
   return one.commit === other.commit && one.directory === other.directory;
 }
 
-/** Names a directory at a commit for messages. */
 export function describeFiles({ commit, directory }: FilesInGit): string {
   return `${shortCommit(commit)} ${directory}`.trim();
 }
@@ -88,7 +86,7 @@ export function describeConflicts(address: string, version: Version, binding: Bi
  * damaged never counts as empty.
  */
 export class Bindings {
-  /** What `readAll` has read, by file. */
+  /** The results of the last `readAll`, by file. */
   private known = new Map<string, { stamp: string; bound: Bound }>();
 
   /** @param listEarlier returns the names that a namespace has had before, the latest first */
@@ -108,7 +106,7 @@ export class Bindings {
     return {};
   }
 
-  /** Changes the bindings that are stored now, while no other replica does. Returns the new ones. */
+  /** Changes the stored bindings, under a lock that excludes other replicas. Returns the new bindings. */
   async update(module: string, change: (bound: Bound) => Bound): Promise<Bound> {
     const file = bindingsPath(module);
     const inherited = await this.read(module);
@@ -127,7 +125,7 @@ export class Bindings {
     );
   }
 
-  /** Returns the bindings of all modules, and why the others cannot be read. Reads only the files that have changed. */
+  /** Returns all readable bindings by module, and the errors of the others. Reads only the files that have changed. */
   async readAll(): Promise<{ modules: Map<string, Bound>; failures: unknown[] }> {
     const [modules, failures] = [new Map<string, Bound>(), [] as unknown[]];
     const known: Bindings['known'] = new Map();

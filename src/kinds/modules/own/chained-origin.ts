@@ -36,7 +36,7 @@ export class ModuleAtLarder extends ModuleAtRegistry {
     return location;
   }
 
-  /** Asks for the commit again, because the location may be older than a `purge --rebind` at the other Larder. */
+  /** Requests the commit again, because the location may be older than a `purge --rebind` at the other Larder. */
   override async fetchFiles(
     location: ModulePackage & BoundLocation,
     workspace: Workspace,

@@ -17,14 +17,14 @@ const NESTED_MODULE = /^\/modules\//;
 const NOT_INSTALLED = /\/(?:examples?|tests?|\.[^/]+)(?:\/|$)/;
 
 interface Source extends Commit {
-  /** Of the module; empty for the whole repository. */
+  /** The module's directory; empty for the whole repository. */
   readonly directory: string;
   /** The setting `include`: further paths for the package. */
   readonly include: readonly string[];
   readonly workers: Workers;
-  /** Gets the paths outside the module that only its nested modules call or read, if there are any. */
+  /** Is called with the paths outside the module that only its nested modules call or read, if there are any. */
   readonly onExtraDirectories: (directories: string[]) => void;
-  /** Gets the paths that the module names and the package lacks, if there are any. */
+  /** Is called with the paths that the module refers to and the package lacks, if there are any. */
   readonly onOmissions: (omissions: Omission[]) => void;
 }
 
@@ -99,7 +99,7 @@ class Selection {
   private async addModule(directory: string, caller: string, isNeeded: boolean): Promise<boolean> {
     const { checkout, top } = this;
     if (this.modules.has(directory)) return true;
-    // A directory above its caller also holds what is beside the caller, up to the whole monorepo.
+    // Take only the configuration files of a parent directory, because it may contain the whole monorepo.
     const isAbove = !isWithin(top, directory) && (isWithin(directory, caller) || isWithin(directory, top));
     await checkout.add([directory], isAbove ? 'configuration' : 'directory');
     if (!checkout.has(directory)) return false;
@@ -172,7 +172,7 @@ async function readReferences(
 ): Promise<References> {
   for (const file of files) {
     await parser.parseFile(file).catch((error) => {
-      // A package is kept for good, so a parser that is only past a limit must not make it smaller.
+      // A package is permanent, so a parser that hits a limit must fail the packing instead of leaving files out.
       if (hasCode(error, 'INVALID_REQUEST') || signal.aborted) throw new RangeError(`${file.path}: ${explain(error)}`);
       const { line, message } = problemOf(file.path, error);
       report(`${file.path}${line ? `:${line}` : ''}: ${message}`);

@@ -2,7 +2,7 @@ import type { Releases } from './releases.ts';
 
 const SHOWN_VERSIONS = 5;
 
-/** Says which versions were found, and until when they are held back. It is apart so that commands load no schema. */
+/** Says which versions were found, and until when they are held back. In its own file, so commands load no schema. */
 export function describeReleases({ address, versions, held, refusal }: Releases): string {
   if (refusal) return refusal;
   const shorten = (items: readonly string[]): string => {

@@ -51,7 +51,7 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
   });
 }
 
-/** Has a check for each named module that has a cooldown, or else for the namespace if it has one. */
+/** Returns a check for each named module that has a cooldown, or else for the namespace if it has one. */
 function listCooldownChecks(parts: DoctorParts, namespace: string, named: readonly Module[]): Step[] {
   const { ages } = readRules(parts.config);
   const hasCooldown = (address: string): boolean =>
@@ -71,7 +71,7 @@ async function checkCooldown({ store, listOffered }: DoctorParts, module: Module
   return releases.held.length > 0 || releases.refusal ? { warning: found } : `${found}; none is held back now`;
 }
 
-/** Has a check for each named module of a monorepo. Any other package has its whole repository. */
+/** Returns a check for each named module of a monorepo. Any other package contains its whole repository. */
 function listPackageChecks(parts: DoctorParts, { settings }: Templates, named: readonly Module[]): Step[] {
   if (!settings.directory) return [];
   return named.map((module) => [`package of ${module.path}`, () => checkPackage(parts, module)]);
@@ -100,7 +100,7 @@ async function checkModule(parts: DoctorParts, templates: Templates, module: Mod
   return checkTags(parts, templates, templates.repositoryOf(module), module);
 }
 
-/** Asks the git host for its tags, and stores nothing. @param module by default all modules of a monorepo */
+/** Lists the tags at the git host, and stores nothing. @param module by default all modules of a monorepo */
 async function checkTags(parts: DoctorParts, templates: Templates, repository: URL, module?: Module): Outcome {
   const { config, client } = parts;
   const url = repositoryUrl(config.git, repository);
@@ -111,10 +111,10 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
   return readTags(url, options, templates, module).finally(() => rm(scratch, { recursive: true, force: true }));
 }
 
-/** Counts the tags that fit. With `directory`, fetches the commit of the highest version and looks for it there. */
+/** Counts the matching tags. If `directory` is set, checks that the commit of the highest version has it. */
 async function readTags(url: URL, options: RemoteOptions, templates: Templates, module?: Module): Outcome {
   const remote = new Remote(url, options);
-  // This check must show that git itself works, and `listRefs` can answer without running it.
+  // This check must show that git itself works, and `listRefs` may succeed without running it.
   const listed = await remote.run(options.scratch, 'ls-remote', '--tags', 'origin');
   const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
   const fitting = tags.flatMap((tag) => {

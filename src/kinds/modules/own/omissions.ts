@@ -16,7 +16,7 @@ const omissionSchema = z.object({
   /** Where the path is named; not set for a path of the setting `include`. */
   file: z.string().optional(),
   line: z.number().optional(),
-  /** From the top of the repository. */
+  /** Relative to the root of the repository. */
   path: z.string(),
   reason: z.enum(['missing', 'outside', 'top', 'computed']),
 });

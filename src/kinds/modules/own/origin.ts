@@ -38,7 +38,7 @@ export interface GitOriginParts {
   readonly workers: Workers;
   readonly timing: Timing;
   readonly logger: Logger;
-  /** The versions of which the log has said that they are held back. */
+  /** The versions that have already been logged as held back. */
   readonly loggedAsHeld: LRUCache<string, true>;
 }
 
@@ -137,7 +137,7 @@ export class ModuleInGit implements ModuleOrigin {
         hint: 'push it again, or accept its tag with larder purge --rebind',
       });
     }
-    // Whoever can push may name any repository as a submodule, so it gets what a private registry's module would.
+    // Anyone with push access can name any repository as a submodule, so use the rights of a private registry.
     const rightsFor = (url: URL): Rights =>
       rightsOf({ hostname: module.hostname, privateNetwork: Object.hasOwn(hosts, url.host) }, hosts, url);
     const openSubmodule = (url: URL, ref: string | undefined): Promise<Revision> =>
@@ -211,7 +211,7 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   /**
-   * Git hosts also answer "not found" for a repository that the token may not read. So that answer counts as NOT_FOUND
+   * Git hosts also report "not found" for a repository that the token may not read. So that error counts as NOT_FOUND
    * only for a module that has a repository of its own and no bound version. Otherwise it is UPSTREAM_REFUSED.
    */
   private async readTags(newerThan: number, bound: Bound): Promise<TagList> {

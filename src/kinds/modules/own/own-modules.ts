@@ -29,7 +29,6 @@ interface NewestTag {
 export class OwnModules {
   private readonly templates: ReadonlyMap<string, Templates>;
   private readonly originParts: GitOriginParts;
-  /** By namespace. */
   private readonly monorepos = new Map<string, MonorepoModules>();
 
   /** @param hostname in the addresses of the modules */
@@ -55,7 +54,7 @@ export class OwnModules {
     };
   }
 
-  /** Drops the cached "not found" answers after each refresh request at any replica, because a module may have got its first tag. */
+  /** Clears cached "not found" results after a refresh request at any replica: a module may have its first tag now. */
   start(background: Background): void {
     const { refreshes } = this.originParts;
     let isSame = refreshes.watch();

@@ -15,7 +15,7 @@ import {
 } from '../../../upstream/git/tree-files.ts';
 
 const SUBMODULE = '160000';
-/** Of the configuration files in one directory. */
+/** The size limit for all configuration files of one directory together. */
 const MAX_BYTES = 64 * 2 ** 20;
 
 export interface Commit {
@@ -35,7 +35,7 @@ export type Extent = 'file' | 'configuration' | 'directory' | 'all';
 
 type PathFilter = (path: string) => boolean;
 
-/** A path that has to be checked out. */
+/** A request to check out a path. */
 interface Wish {
   readonly path: string;
   readonly extent: Extent;
@@ -85,7 +85,7 @@ export class PartialCheckout {
     }
   }
 
-  /** Whether a path that has been added is a file, or a directory that is not empty. */
+  /** Whether an added path is a file or a non-empty directory. */
   has(path: string): boolean {
     const place = this.resolve(path);
     return place !== undefined && (this.children.has(place) || this.findFile(path) !== undefined);
@@ -144,7 +144,7 @@ export class PartialCheckout {
     return target === undefined || hops >= MAX_HOPS ? undefined : this.resolve(target, hops + 1);
   }
 
-  /** Returns whether the wish is new. */
+  /** Records that a path is wanted with an extent. Returns false if that was already recorded. */
   private note({ path, extent }: Wish): boolean {
     const extents = remember(this.extents, path, () => new Set());
     if (extents.has(extent)) return false;
@@ -153,7 +153,7 @@ export class PartialCheckout {
     return true;
   }
 
-  /** Notes the submodules that wishes lead through or have in them. Returns whether one of them is new. */
+  /** Records the submodules above and inside the wanted paths. Returns whether one of them is new. */
   private reachSubmodules(wishes: readonly Wish[]): boolean {
     const before = this.submodules.size;
     for (const { path, extent } of wishes) {
@@ -210,7 +210,7 @@ export class PartialCheckout {
     );
   }
 
-  /** Returns what else a wish needs because of links. The packer leaves out the links whose targets are not checked out. */
+  /** Returns the link targets that a wanted path needs. The packer omits links whose targets are not checked out. */
   private followLinks({ path, extent, hops }: Wish): Wish[] {
     const follow = (link: string, rest: string, extent: Extent): Wish[] => {
       const target = this.findTarget(link, rest);
@@ -232,7 +232,7 @@ export class PartialCheckout {
   private findTarget(link: string, rest: string): string | undefined {
     const text = this.links.get(link) ?? '';
     const target = joinPath(link, '..', text, rest);
-    // A link to a directory above itself is a circle, and would take in everything beside the module.
+    // A link to one of its own parent directories is a cycle, and would pull in everything beside the module.
     return text.startsWith('/') || isWithin('..', target) || isWithin(target, link) ? undefined : target;
   }
 }

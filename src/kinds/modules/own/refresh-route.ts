@@ -23,7 +23,7 @@ const AT_ONCE = 8;
 const WEBHOOK_HEADER = /^x-(?:(?:gitlab|github|gitea|forgejo)-event|event-key|gitlab-token)$/;
 
 const withUrls = z.looseObject({ clone_url: z.string().optional(), git_http_url: z.string().optional() });
-/** What matters in the webhooks of GitHub, GitLab, Gitea and Forgejo. Any other body counts as none. */
+/** The relevant fields of the webhooks of GitHub, GitLab, Gitea and Forgejo. Any other body is ignored. */
 const eventSchema = z
   .looseObject({
     ref: z.string().optional(),
@@ -56,7 +56,7 @@ interface RefreshParts {
   readonly isSealed: () => boolean;
   /** Lists the versions of a module into the cache. */
   readonly list: (module: Module) => Promise<unknown>;
-  /** Lists them with all rules applied. */
+  /** Lists the versions of a module with all rules applied. */
   readonly listOffered: (module: Module) => Promise<{ value: Offer }>;
   readonly timing: Timing;
 }
@@ -102,7 +102,7 @@ export function refreshRoute(parts: RefreshParts): Route {
         const reported = all.filter(isReported);
         return { ...outcome, ...(reported.length > 0 && { modules: reported }) };
       } catch (error) {
-        // GitLab turns a webhook off after a few errors, and then it stays off when the freeze or the outage is over.
+        // GitLab disables a webhook after a few errors, and it stays disabled after the seal or the outage has ended.
         if (!(error instanceof LarderError) || !isWebhook(req, body)) throw error;
         const failure = explain(error);
         addToAudit(res, { failure });
@@ -189,7 +189,7 @@ async function refresh(
   return { repositories: repositories.length, isDone, modules: releases, ...(warnings.length > 0 && { warnings }) };
 }
 
-/** @param address may have `*`, which only a `*` of the client's patterns fits */
+/** @param address may contain `*`, which is matched only by a `*` in the client's patterns */
 function mayRefresh({ isAdmin, refreshAddresses = [] }: Client, address: string): boolean {
   return (isAdmin ? EVERYTHING : refreshAddresses).some((pattern) => pattern.matches(address));
 }

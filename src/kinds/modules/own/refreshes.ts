@@ -4,7 +4,7 @@ import type { StateStore } from '../../../storage/state-store.ts';
 
 /** Stands for all repositories. */
 const ALL = '*';
-/** The file stays this small. What is dropped from it counts as a request for all repositories. */
+/** The limit of entries in the file. Beyond it, they are replaced by one request for all repositories. */
 const MAX_REPOSITORIES = 1_000;
 
 /** The number of the last refresh request, by the address of a repository. */
@@ -46,7 +46,7 @@ export class Refreshes {
   /** @param repositories by default all @throws STORAGE */
   async request(repositories: readonly string[] = [ALL]): Promise<void> {
     await this.state.update((requests) => {
-      // From the clock, so that the numbers still grow after the file was removed.
+      // Based on the clock, so that the numbers keep growing even if the file was removed.
       const number = Math.max(Date.now(), ...Object.values(requests).map((earlier) => earlier + 1));
       const all = { ...requests, ...Object.fromEntries(repositories.map((repository) => [repository, number])) };
       return repositories.includes(ALL) || Object.keys(all).length > MAX_REPOSITORIES ? { [ALL]: number } : all;

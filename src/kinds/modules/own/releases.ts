@@ -17,7 +17,7 @@ export const releasesSchema = z.object({
 });
 export type Releases = Infer<typeof releasesSchema>;
 
-/** Returns the versions that are only too new, the newest first. */
+/** Returns the versions that are withheld by a cooldown, the newest first. */
 export function selectHeld(withheld: readonly Withheld[]): Releases['held'] {
   return withheld
     .flatMap(({ version, refusal }) =>

@@ -26,7 +26,6 @@ export class TagList {
     readonly refresh: number,
   ) {}
 
-  /** Returns the tags of a module. */
   of(templates: Templates, names: Names): readonly VersionTag[] {
     return this.byModule(templates).get(templates.keyOf(names)) ?? [];
   }
@@ -63,8 +62,8 @@ export class TagLists {
   private readonly fetches = new LRUCache<string, Fetch>(upTo(2_000));
 
   /**
-   * @param freshMs how long a fetch is used at most
-   * @param refusedMs how long a refusal is used at most
+   * @param freshMs how long the tags of a fetch are cached
+   * @param refusedMs how long a refusal of the git host is cached
    */
   constructor(
     private readonly refreshes: Pick<Refreshes, 'lastFor'>,
@@ -98,7 +97,7 @@ export class TagLists {
 
   private isUsable({ state, asOf }: Fetch, repository: Repository, newerThan: number): boolean {
     const ageMs = Math.abs(Date.now() - asOf); // the clock may have been ahead
-    // Git hosts lock an account out that keeps sending a wrong token.
+    // Do not retry at once, because git hosts lock out an account that keeps sending a wrong token.
     if (state === 'refused') return ageMs < Math.min(this.freshMs, this.refusedMs);
     if (state === 'done') return ageMs < this.freshMs && asOf > newerThan && repository.hasClone();
     return state === 'running';

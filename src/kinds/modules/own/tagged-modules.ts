@@ -1,4 +1,4 @@
-/** Finds own modules in the tags of their repositories, so that the search lists them before anybody downloads them. */
+/** Finds own modules in the tags of their repositories, so that the search lists them before their first download. */
 
 import { posix } from 'node:path';
 import { newestRelease, type Version } from '../../../address/version.ts';

@@ -45,7 +45,7 @@ export class Templates {
     this.directoryExpression = compile(settings.directory.replace(DIRECTORY_ENDS, ''));
   }
 
-  /** Of the git host, with its port. */
+  /** The hostname of the git host, with its port. */
   get host(): string {
     return parseHostname(this.repository.split('/')[0] ?? '');
   }
@@ -114,7 +114,7 @@ export class Templates {
     return version === undefined ? undefined : { ...names, version };
   }
 
-  /** Returns a text that is the same for a module and for its tags. */
+  /** Returns the key that a module shares with its tags, by which the tags are grouped. */
   keyOf(names: Partial<Names>): string {
     const { tag } = this.settings;
     return [tag.includes('{name}') && names.name, tag.includes('{system}') && names.system].join('/').toLowerCase();
@@ -189,7 +189,7 @@ function fill(template: string, names: Names): string {
   return template.replace(PLACEHOLDER, (text, name: Placeholder) => (name === 'version' ? text : names[name]));
 }
 
-/** Returns the expression for all that a template can become. No text of a request is ever part of one. */
+/** Returns a regular expression for every expansion of a template. It never contains text from a request. */
 function compile(template: string): RegExp {
   const seen = new Set<string>();
   // The pieces are literal text and names of placeholders, in turn.

@@ -14,12 +14,12 @@ import type { MirroredModule } from '../mirrored-module.ts';
 import { readDirectory } from './package-directory.ts';
 import { readmeSchema } from './readme.ts';
 
-/** For a whole directory, with the wait for a worker thread. */
+/** The deadline for parsing a whole directory, including the wait for a worker thread. */
 const DEADLINE_MS = 25_000;
 const FILE_DEADLINE_MS = 10_000;
-/** A file may have missed its deadline only because the machine was busy. */
+/** How long a result with problems is cached. A file may have timed out only because the machine was busy. */
 const KEEP_PROBLEMS_MS = 60_000;
-/** Of a file of an example, in characters. */
+/** The longest file of an example that is shown, in characters. */
 const LONGEST_SHOWN = 256 * 1024;
 
 export const contentsQuerySchema = z.object({

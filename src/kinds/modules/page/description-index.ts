@@ -11,7 +11,7 @@ const DESCRIPTIONS_WAIT_MS = 1_000;
 const RETRY_AFTER_MS = 300_000;
 const SAVE_EVERY = 200;
 
-/** The version of a module that describes it. */
+/** The version of a module from which its description is read. */
 export interface Described {
   readonly address: string;
   readonly version: Version;
@@ -28,7 +28,7 @@ const indexSchema = z.array(z.tuple([z.string(), z.string()]));
 export class DescriptionIndex {
   /** By `keyOf`. A module without a description has an empty one. */
   private readonly descriptions = new Map<string, string>();
-  /** By `keyOf`, and by `performance.now()`. */
+  /** When reading a description last failed, by `performance.now()`. The keys are from `keyOf`. */
   private readonly failedAt = new Map<string, number>();
   private updating: Promise<void> | undefined;
   /** When the last update began, by `performance.now()`. */
@@ -76,7 +76,7 @@ export class DescriptionIndex {
     return this.updating;
   }
 
-  /** Saves what has been read. */
+  /** Stops a running update, and waits briefly for it to save its results. */
   async close(): Promise<void> {
     this.isClosed = true;
     await unlessLate(DESCRIPTIONS_WAIT_MS, Promise.resolve(this.updating));

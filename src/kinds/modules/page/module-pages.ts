@@ -34,7 +34,7 @@ export function createModulePages(parts: PageParts): ModulePages {
 }
 
 /**
- * Reads the description of a module from its stored package. Asks no registry, and does not count as a use, which would
+ * Reads the description of a module from its stored package. Calls no registry, and does not count as a use, which would
  * keep the package from being evicted.
  * @throws SEALED or NOT_FOUND when the package is gone; STORAGE
  */

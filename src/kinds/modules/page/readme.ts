@@ -29,7 +29,7 @@ export function isReadme(name: string): boolean {
   return name.toLowerCase() === 'readme.md';
 }
 
-/** Handles a README in a scan. @param size in bytes */
+/** The `Scan.visit` for a README: passes its text to `keep`, or a note if it is too large. @param size in bytes */
 export function receiveReadme(size: number, keep: (readme: Readme) => void): ReturnType<Scan['visit']> {
   if (size <= LARGEST_BYTES) return (content) => keep({ readme: decodeText(content) });
   keep({ note: 'The README is too large to be shown.' });
