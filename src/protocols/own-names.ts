@@ -6,15 +6,15 @@ import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { canonicalHostname } from '../settings/normalize.ts';
 
 /**
- * Leads a request for a registry API under one of the mirror's own hostnames to the registry that its namespace stands
- * for. That is the default registry, unless the namespace is an own one.
+ * Routes a registry request for one of the mirror's own hostnames to the registry that serves its namespace. That is
+ * the default registry, unless it is an own namespace.
  */
 export function routeOwnNames(namespaces: OwnNamespaces): RequestHandler {
   return (req, _res, next) => {
     const [, hostname, path] = /^\/registry\/([^/]+)\/(v[12]\/.*)/s.exec(req.url) ?? [];
     if (!hostname || !path || !namespaces.isOwnName(canonicalHostname(decode(hostname)))) return next();
     const [, service, namespace = ''] = readSegments(path);
-    // An own provider has one address, which is in every state. Under another name of the mirror it is not found.
+    // An own provider has one address, because state files record it. It is not found under other hostnames.
     const hasOwnProviders = namespaces.providers.all.some((own) => own.namespace === namespace.toLowerCase());
     if (hasOwnProviders && service?.toLowerCase() === 'providers') return next();
     const target = namespaces.hostnameOf(namespace);

@@ -14,14 +14,14 @@ import { hostOf, portOf } from '../upstream/network/proxy.ts';
 // The middleware calls this deprecated function, for which Node.js 22 and later write a warning into the log.
 Object.assign(util, { _extend: Object.assign });
 
-/** The headers of an answer that are passed on. Others, such as Set-Cookie, would let a registry affect the web UI. */
+/** The response headers that are passed on. Others, such as Set-Cookie, would let a registry affect the web UI. */
 const PASSED_ON = ['content-type', 'content-encoding', 'content-length', 'etag', 'link', 'location', 'retry-after'];
-/** The largest answer that is read into memory to remove secrets from it. */
+/** The largest response that is read into memory to remove secrets from it. */
 const MAX_BYTES = 16 * 1024 * 1024;
 
 /**
  * Relays the response of an upstream, whatever its status. Follows no redirect. A rate limit is the client's to handle,
- * and pauses nobody else: registries often limit their search more tightly than the requests that the mirror needs.
+ * and pauses no other client: registries often limit their search more tightly than the requests that the mirror needs.
  * @throws UPSTREAM_UNREACHABLE
  */
 export async function passOn(req: Request, res: Response, prepared: PreparedRequest): Promise<void> {
@@ -38,7 +38,7 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
       agent,
       headers: { ...headers, host: url.host, ...(hasSecrets && { 'accept-encoding': 'identity' }) },
       selfHandleResponse: true,
-      ejectPlugins: true, // the default plugins would answer errors as plain text
+      ejectPlugins: true, // the default plugins would send errors as plain text
       plugins: [proxyEventsPlugin],
       on: {
         proxyReq: (sent) => {
@@ -68,7 +68,7 @@ async function relay(answer: IncomingMessage, res: Response): Promise<void> {
   await pipeline(answer, copyHead(answer, res));
 }
 
-/** Relays the answer of a host that may repeat the secret path of its URL, as in the link to a next page. */
+/** Relays the response of a host that may repeat the secret path of its URL, as in the link to a next page. */
 async function relayWithoutSecrets(
   answer: IncomingMessage,
   res: Response,

@@ -26,7 +26,7 @@ export function listProtocols(parts: ProtocolParts): Record<string, Router> {
   };
 }
 
-/** Serves all protocols: behind download links, at their own paths, and one registry at the root. */
+/** Serves all protocols: behind download links, at their own paths, and for one registry at the root. */
 export function protocols(parts: ProtocolParts): Router {
   const { access, upstreams, ownNamespaces, defaultRegistry } = parts;
   const all = Router();

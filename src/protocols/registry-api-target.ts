@@ -27,7 +27,7 @@ export interface ApiTarget {
 }
 
 /**
- * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. The answer to a
+ * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. The response for a
  * path that names no address may be about any address. So such a path needs a client that may read the whole registry,
  * and is sent with the mirror's credentials only if the whole registry is mirrored.
  * @throws NOT_FOUND, or a refusal of the policy

@@ -17,7 +17,7 @@ export function registryApis(parts: RegistryApiParts, access: Access): Router {
 
   router.get<Params>('/.well-known/terraform.json', (req, res) => {
     const base = `${access.origin(req)}/registry/${parseHostname(req.params.hostname)}/v1`;
-    // Not `sendJson`, whose answers are reused: loops are detected only for requests that are routed.
+    // Not `sendJson`, whose responses are cached: loops are detected only for requests that reach the router.
     res.json({ 'modules.v1': `${base}/modules/`, 'providers.v1': `${base}/providers/`, ...access.services(req) });
   });
 

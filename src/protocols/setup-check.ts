@@ -10,9 +10,9 @@ import type { Policy } from '../policy/rules/policy.ts';
 type Params = { hostname?: string; number: string };
 
 /**
- * Confirms to the set-up scripts that a client's request has arrived. They let a client ask for the provider, module or
- * repository `nNUMBER`, and look in its output for the only version that this has here: `1.MARK.NUMBER`, or
- * `0.MARK.NUMBER` when the client's token does not count. So any replica can answer, and nothing is stored or fetched.
+ * Lets the set-up scripts confirm that a client's request reaches the mirror. They make the client request the
+ * provider, module or repository `nNUMBER`, and look in its output for the only version: `1.MARK.NUMBER`, or
+ * `0.MARK.NUMBER` if the client's token is not accepted. Any replica can respond, and nothing is stored or fetched.
  */
 export function setupCheck(policy: Policy, access: Access): Router {
   const router = Router();
@@ -46,7 +46,7 @@ export function setupCheck(policy: Policy, access: Access): Router {
     res.json([{ tag_name: versionFor(req, res), ...release }]);
   });
 
-  // The clients go on to download that version. This is no failure that an operator should see.
+  // The clients then try to download that version. Handle it here, so that operators do not see a failure.
   router.get(`/providers/:hostname/${name}/:file`, (_req, res) => void res.json({ archives: {} }));
   router.get(`/registry/:hostname/v1/:kind/${name}/*rest`, (_req, res) => void res.status(404).end());
   return router;

@@ -6,7 +6,7 @@ import { admitToSetup, sendLines } from '../http/setup.ts';
 import type { SharedParts } from '../kinds/kind.ts';
 import { discoveryUrl } from '../upstream/registry/discovery.ts';
 
-/** A registry is asked once in this time, however many jobs start. */
+/** Each registry is checked at most once in this time, however many CI jobs start. */
 const REMEMBER_MS = 60_000;
 
 export type UnreachableParts = Pick<SharedParts, 'config' | 'policy' | 'upstreams' | 'upstreamClient' | 'views'>;
@@ -19,7 +19,7 @@ export function setupUnreachable({ config, policy, upstreams, upstreamClient, vi
   const isReachable = async (hostname: string): Promise<boolean> => {
     const upstream = upstreams.get(hostname);
     const url = discoveryUrl(upstream);
-    // Without service discovery there is no document to ask for, and a slow registry would miss the deadline.
+    // Without service discovery there is no document to request, and a slow registry would miss the deadline.
     if (upstream.services || upstreamClient.health.of(() => [url]).findTrouble()?.kind === 'slow') return true;
     return upstreamClient.hasJson(upstream, url, AbortSignal.timeout(config.limits.metadataDeadline)).catch(
       (error) => Boolean(upstream.forwardsToken) && hasCode(error, 'UPSTREAM_REFUSED'), // it wants a client's token
