@@ -3,7 +3,7 @@ import { LarderError } from './errors.ts';
 /** Rejects with what `tooLate` returns unless the promise settles in time. @param ms may be negative */
 export function within<T>(ms: number, promise: Promise<T>, tooLate: () => Error): Promise<T> {
   return new Promise((resolve, reject) => {
-    // An answer that arrived while the process was busy is read after the timer and before the immediate.
+    // `setImmediate` lets Node.js first read a response that arrived while the process was busy.
     const timer = setTimeout(() => setImmediate(() => reject(tooLate())), Math.max(0, ms));
     promise.then(resolve, reject).finally(() => clearTimeout(timer));
   });
@@ -35,7 +35,7 @@ export function joinWork<T>(work: Promise<T>, startOwn: () => Promise<T>): Promi
   );
 }
 
-/** Lets callers share work: whoever asks for a key while its work is under way gets the result of that run. */
+/** Lets callers share work: a call for a key whose work is already running gets the result of that run. */
 export class SingleFlight<T> {
   private readonly running = new Map<string, Promise<T>>();
 
@@ -63,7 +63,7 @@ export class Turns {
 
 /**
  * Returns a function whose result always comes from a run of `work` that began after the call, because a run that is
- * under way may miss what has just changed. Runs never overlap, and all who call during one run share the next.
+ * under way may miss what has just changed. Runs never overlap, and all calls during one run share the next one.
  */
 export function nextRunOf<T>(work: () => Promise<T>): () => Promise<T> {
   let current: Promise<unknown> = Promise.resolve();

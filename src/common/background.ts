@@ -3,7 +3,7 @@ import { explain } from './errors.ts';
 import type { Logger } from './logger.ts';
 import { TIMING, type Timing } from './timing.ts';
 
-/** How long `close` waits for runs that do not heed their signal. */
+/** How long `close` waits for runs that ignore their abort signal. */
 const CLOSE_WAIT_MS = 2_000;
 
 /** Runs all periodic work of one Larder. */
@@ -13,7 +13,7 @@ export class Background {
   private readonly running = new Set<Promise<void>>();
   private readonly failed = new Map<string, string>();
 
-  /** @param timing has the pauses of the tasks that tests wait for */
+  /** @param timing the intervals of the tasks, which tests shorten */
   constructor(
     private readonly logger: Pick<Logger, 'info' | 'warn'>,
     readonly timing: Timing = TIMING,

@@ -1,4 +1,4 @@
-/** Says in plain words what Node.js, OpenSSL and undici report about a failed connection by a code. */
+/** Translates the connection error codes of Node.js, OpenSSL and undici into plain words. */
 
 const STEPS = {
   connect: 'while connecting',
@@ -12,7 +12,7 @@ export type ConnectionStep = keyof typeof STEPS;
 const UNKNOWN_AUTHORITY = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED|^CERT_UNTRUSTED/;
 const TIMEOUT = /^(?:ETIMEDOUT|UND_ERR_\w+_TIMEOUT|ERR_\w+_TIMEOUT)$/;
 
-/** What may happen at any step. */
+/** Errors that may happen at any step of a connection. */
 const EVENTS = [
   [/^ECONNRESET$/, 'the connection was reset'],
   [
@@ -22,7 +22,7 @@ const EVENTS = [
   [TIMEOUT, 'timeout'],
 ] as const;
 
-/** What tells its step by itself. The first that matches counts. */
+/** Errors that imply their step, so the message need not name it. The first match wins. */
 const CONDITIONS = [
   [/^(?:ENOTFOUND|EAI_NODATA|EAI_NONAME)$/, 'DNS does not know the name'],
   [/^EAI_/, 'DNS has failed to look the name up'],
@@ -40,7 +40,7 @@ const CONDITIONS = [
   [/^HPE_/, 'its answer is not valid HTTP'],
 ] as const;
 
-/** These codes are also those of files, so they count only for the system call `connect`. */
+/** File operations use these codes too, so they count only for the system call `connect`. */
 const REFUSALS_OF_THIS_MACHINE = [
   [/^(?:EACCES|EPERM)$/, 'this machine does not allow the connection'],
   [/^(?:EMFILE|ENFILE|EADDRNOTAVAIL|ENOBUFS)$/, 'this machine cannot open another connection to the address'],
@@ -48,13 +48,13 @@ const REFUSALS_OF_THIS_MACHINE = [
 
 const steps = new WeakMap<object, ConnectionStep>();
 
-/** Notes at which step a connection has failed, unless that is known. Returns the error. */
+/** Records at which step a connection has failed, unless the error already has a step. Returns the error. */
 export function atStep<E>(step: ConnectionStep, error: E): E {
   if (error instanceof Object && !steps.has(error)) steps.set(error, step);
   return error;
 }
 
-/** Returns what has happened and when, followed by the code. Returns undefined for an error that is not of a connection. */
+/** Describes what failed and at which step, followed by the code. Returns undefined if it is no connection error. */
 export function describeConnectionError(error: unknown): string | undefined {
   if (!(error instanceof Object) || 'path' in error) return undefined; // a file on a network mount has the same codes
   const { code, name, syscall, cause } = error as NodeJS.ErrnoException;

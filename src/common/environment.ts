@@ -6,10 +6,10 @@ import { TIMING, type Timing } from './timing.ts';
 export interface Environment {
   /** The release of Larder, such as `0.4.0`. */
   readonly version: string;
-  /** They name the egress proxy, the trusted CAs and the home directory. */
+  /** The environment variables, which name the egress proxy, the trusted CAs and the home directory. */
   readonly variables: NodeJS.ProcessEnv;
   readonly log: NodeJS.WritableStream & { readonly isTTY?: boolean };
-  /** Has the built files that are loaded by path: `worker.js`, the web UI and the set-up scripts. */
+  /** The directory of the built files that are loaded by path: `worker.js`, the web UI and the set-up scripts. */
   readonly programDirectory: string;
   readonly timing: Timing;
   /** Replaces `new Piscina`. Tests share their worker threads, because a thread takes 0.5 s to load the HCL parser. */

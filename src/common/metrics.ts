@@ -39,7 +39,7 @@ class PeriodCounts {
 
 /**
  * The Prometheus metrics of one Larder. The label `host` is always a configured registry, also for the hosts of its
- * files, so that an upstream's answers cannot add labels.
+ * files, so that an upstream's responses cannot add labels.
  */
 export class Metrics {
   readonly registry = new Registry();
@@ -171,7 +171,7 @@ export class Metrics {
     name: 'larder_packages_in_progress',
     help: 'This counts the module packages that are being fetched or packed.',
   });
-  /** By the name of the task. */
+  /** The gauges of the tasks that wait for a worker thread, by the name of the task. */
   readonly waitingTasks: Partial<Record<string, Gauge>> = {
     repack: this.gauge({
       name: 'larder_packages_waiting',
@@ -296,7 +296,7 @@ export class Metrics {
     this.bucketRequests.inc({ operation: 'write', outcome: 'error' }, 0);
   }
 
-  /** Counts a request when its answer ends. @param door the label of its protocol */
+  /** Counts a request when its response ends. @param door the label of its protocol */
   countRequest({ socket }: IncomingMessage, res: CountedResponse, door: string): void {
     const before = socket.bytesWritten;
     const stopTimer = this.requestSeconds.startTimer({ door });
@@ -309,7 +309,7 @@ export class Metrics {
     });
   }
 
-  /** Counts answers with the same protocol and outcome. @param bytes their total size */
+  /** Counts responses with the same protocol and outcome. @param bytes their total size */
   countAnswers(answers: number, door: string, outcome: string, bytes: number): void {
     this.requests.inc({ door, outcome }, answers);
     this.servedBytes.inc(bytes);
@@ -330,7 +330,7 @@ export class Metrics {
     this.days.add('fetched', bytes);
   }
 
-  /** Counts a download that begins or ends waiting for its turn. */
+  /** Counts a download that enters or leaves the queue. */
   countWaiting(host: string, change: 1 | -1): void {
     this.waitingRequests.inc({ host }, change);
     this.waitingDownloads.inc(change);

@@ -8,12 +8,12 @@ export function decodeText(bytes: Uint8Array): string {
 
 /** Control characters, line separators, and the marks that reverse the direction of text. */
 const CONTROLS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
-/** Up to the first character of what CI systems obey in a log: `::error::` at the start, `##[group]` or `##vso[` anywhere. */
+/** Matches the start of a CI log command: `::error::` at the start of a line, `##[group]` or `##vso[` anywhere. */
 const CI_COMMANDS = /^\s*:(?=:)|#(?=#\w{0,20}\[)/g;
 
 /**
- * Returns a line that terminals and CI systems only show. What they would obey is written like `\u001b`, so a line of
- * JSON keeps its meaning.
+ * Escapes the control characters and CI log commands in a line, so that they are shown and not executed. The escapes
+ * look like `\u001b`, so a line of JSON keeps its meaning.
  */
 export function printable(line: string): string {
   const escapeLast = (found: string): string => {
@@ -28,7 +28,7 @@ export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : quoteForSh(text);
 }
 
-/** Returns a string for a POSIX shell in which no character has a meaning. */
+/** Quotes a string for a POSIX shell, so that every character is literal. */
 export function quoteForSh(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -15,7 +15,7 @@ export interface Timing {
   readonly listingMs: number;
   /** The pause between two writes of the usage, traffic and failure counts to the store. */
   readonly countsMs: number;
-  /** A host that takes longer for a document is slow. No client waits longer for something that is cached. */
+  /** A host that takes longer to send metadata is slow. No client waits longer if a stale value is cached. */
   readonly slowMs: number;
   /** When a download has had no response for this long, its host is probed. Some hosts first fetch the file themselves. */
   readonly suspectMs: number;
@@ -23,15 +23,15 @@ export interface Timing {
   readonly unavailableMs: number;
   /** For this long, GitHub may refuse a token that it has just issued to an App. */
   readonly newTokenMs: number;
-  /** How long one request waits for the store in all. The upstream needs the rest of the client's time. */
+  /** How long one request waits for the store in total. The rest of the client's timeout is left for the upstream. */
   readonly storeMs: number;
-  /** The deadline for a document of a registry or of GitHub. Clients give up earlier, and get it at their next try. */
+  /** The deadline for a metadata request to an upstream. Clients give up earlier, and get the result on a retry. */
   readonly documentMs: number;
   /** The pause between two probes of a host in trouble. */
   readonly probeMs: number;
   /**
-   * How old a cached answer may be that lacks what a client wants. It is not 0, or each request for an unknown version
-   * would reach the registry.
+   * How long a cached response is fresh if it lacks what a client wants. It is not 0, or each request for an unknown
+   * version would reach the registry.
    */
   readonly incompleteMs: number;
   /** The pause before a failed request is sent again. It doubles with each attempt. */
