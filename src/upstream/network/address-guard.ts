@@ -13,7 +13,7 @@ export function checkAddress(url: URL): void {
   if (isIP(address) && !isPublic(address)) throw refusal(url.hostname, address);
 }
 
-/** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID when one is private and may not be */
+/** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID for a private address, unless `mayBePrivate` */
 export async function lookUp(url: URL, mayBePrivate: boolean): Promise<LookupAddress[]> {
   const addresses = await lookUpName(hostOf(url));
   if (mayBePrivate) return addresses;

@@ -21,9 +21,9 @@ const IDLE_MS = 4_000;
 
 interface ConnectionsOptions {
   readonly certificates?: Partial<Certificates>;
-  /** Whether hosts may be at private addresses. A proxy always may. */
+  /** Whether hosts may have private addresses. A proxy is always allowed to. */
   readonly privateNetwork: boolean;
-  /** For each step: connecting, the proxy's answer, the TLS handshake. */
+  /** The timeout for each step: connecting, the proxy's response, the TLS handshake. */
   readonly timeoutMs: number;
 }
 
@@ -131,7 +131,7 @@ export class Connections {
   }
 }
 
-/** Notes on each error of a socket which step it has reached. Node.js reports a reset alike at all steps. */
+/** Records the current step on each error of a socket, because Node.js reports the same reset at all steps. */
 export function watchSteps<S extends Duplex>(socket: S, first: ConnectionStep): S {
   let step = first;
   socket.once('connect', () => {

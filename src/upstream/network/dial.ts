@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 const NEXT_ATTEMPT_MS = 250;
 
 /**
- * Connects to the address that answers first (RFC 8305). Node.js gives each attempt up when it begins the next one, so
- * a slow handshake never wins against a dead address that follows it. Here the attempts go on side by side.
+ * Connects to the address that accepts first (RFC 8305). Node.js aborts each attempt when it begins the next one, so
+ * a slow handshake never wins against a dead address that follows it. Here the attempts run in parallel.
  */
 export function dial(addresses: readonly LookupAddress[], port: number, signal: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {

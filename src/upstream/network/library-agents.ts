@@ -18,7 +18,7 @@ interface AgentHooks {
 /**
  * Creates the agents for a library that sends its requests with `node:http`, to hosts that an operator has named. They
  * follow the egress proxy and the trusted authorities, as the requests to upstreams do.
- * @param timeoutMs for connecting to the proxy, and for its answer
+ * @param timeoutMs for connecting to the proxy, and for its response
  */
 export function createLibraryAgents(
   network: Network,

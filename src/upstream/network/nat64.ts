@@ -1,4 +1,4 @@
-/** On an IPv6-only network, DNS64 answers for an IPv4 host with an IPv6 address that has the IPv4 address in it. */
+/** On an IPv6-only network, DNS64 resolves an IPv4 host to an IPv6 address that embeds the IPv4 address. */
 import ipaddr from 'ipaddr.js';
 import { type AddressRange, type Ip, isInRange, parseAddressRange, parseIp } from '../../address/ip.ts';
 import { unlessLate } from '../../common/async.ts';
@@ -15,12 +15,12 @@ let ownPrefixes: readonly AddressRange[] = [];
 let probedAt = Number.NEGATIVE_INFINITY;
 let firstProbe: Promise<unknown> | undefined;
 
-/** Asks DNS for the NAT64 prefixes of this network, once a minute at most. Without an answer, the known ones stay. */
+/** Looks up the NAT64 prefixes of this network, at most once a minute. If that fails, the known ones are kept. */
 export async function learnPrefixes(): Promise<void> {
   if (performance.now() - probedAt > PROBE_EVERY_MS) {
     probedAt = performance.now();
     const probing = probe().catch(() => {});
-    // Only the first answer is waited for: a closed network may leave the question unanswered each time.
+    // Wait only for the first lookup, because in an isolated network every lookup may time out.
     firstProbe ??= unlessLate(PROBE_MS, probing);
   }
   await firstProbe;

@@ -19,7 +19,7 @@ export function proxyFor(url: URL, env: NodeJS.ProcessEnv): URL | undefined {
   const exceptions = read('NO_PROXY').match(/[^\s,]+/g) ?? [];
   if (exceptions.some((exception) => covers(exception, url))) return undefined;
   const proxy = URL.parse(text.includes('://') ? text.replace(/^socks:/, 'socks5:') : `http://${text}`);
-  // With an @ behind the host, the host is the start of a login, and messages would show it.
+  // An @ after the host means that part of the login was parsed as the host, and messages would reveal it.
   const isCutOff = proxy && `${proxy.pathname}${proxy.search}${proxy.hash}`.includes('@');
   if (proxy?.hostname && proxy.protocol in DEFAULT_PORTS && !isCutOff) return proxy;
   throw new LarderError('UPSTREAM_UNREACHABLE', `${url.host} cannot be reached: ${variable} does not name a proxy`, {

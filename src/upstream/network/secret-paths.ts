@@ -13,7 +13,7 @@ const USUAL_WORDS = new Set([
 ]);
 
 interface Rule {
-  /** Undefined for what is a secret at any host. */
+  /** The host that the rule applies to; undefined if it applies to all hosts. */
   readonly host: string | undefined;
   readonly pattern: RegExp;
   readonly replacement: string;
@@ -25,7 +25,7 @@ export class SecretPaths {
 
   /**
    * Replaces what may be secret in the configured URLs.
-   * @param host whose path or answer the text is; undefined when it may be about any
+   * @param host the host whose path or response the text is; undefined if it may be any host
    */
   hide(text: string, host?: string): string {
     return this.rules
@@ -46,7 +46,7 @@ export class SecretPaths {
 
 /**
  * Finds what may be secret in the URLs of the configuration.
- * @param replacementUrls the URLs that kinds ask in place of hosts of their own
+ * @param replacementUrls the URLs that are configured to replace the hosts of a kind, such as GitHub
  */
 export function findSecretPaths(
   { upstreams, clis, git, access }: Config,
@@ -84,7 +84,7 @@ function ruleForPath(url: URL, isUsual: (part: string) => boolean): Rule[] {
   return [{ host: url.host, pattern: patternOf(parts.join('/'), '(?![\\w.-])'), replacement }];
 }
 
-/** Lists what is hidden wherever it stands: parts that are no plain word, and the password in a part that is Base64. */
+/** Lists the strings to hide in any text: path parts that are not plain words, and passwords in Base64 parts. */
 function listTokens(parts: readonly string[]): string[] {
   const passwords = parts.flatMap(
     (part) => /^[ -9;-~]+:([ -~]{6,})$/.exec(`${Buffer.from(part, 'base64')}`)?.[1] ?? [],

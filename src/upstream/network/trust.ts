@@ -23,7 +23,7 @@ const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 
  */
 const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448';
 
-/** By the hash of their certificates. Creating one blocks for about 50 ms. */
+/** Caches TLS contexts by the hash of their certificates, because creating one blocks for about 50 ms. */
 const contexts = new LRUCache<string, SecureContext>({ max: 100 });
 
 /** Returns the TLS settings of a client that trusts these CAs. @param own its client certificate and key */

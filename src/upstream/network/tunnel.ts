@@ -25,7 +25,7 @@ export async function openTunnel(socket: Socket, proxy: URL, url: URL, timeoutMs
   const login = loginIn(proxy);
   const headers = { host, connection: 'keep-alive', ...(login && { 'proxy-authorization': login }) };
   const sent = request({ method: 'CONNECT', path: host, headers, createConnection: () => socket }).end();
-  sent.on('error', () => {}); // after the deadline
+  sent.on('error', () => {}); // ignores errors that come after the deadline
   const [{ statusCode }] = await once(sent, 'connect', { signal: AbortSignal.timeout(timeoutMs) });
   if (statusCode !== 200) throw new Error(`it answered ${statusCode}`);
 }

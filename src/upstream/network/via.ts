@@ -15,7 +15,7 @@ export class Via {
   private readonly ownHop = `1.1 larder-${randomBytes(8).toString('hex')}`;
   private readonly earlierHops = new AsyncLocalStorage<readonly string[]>();
 
-  /** Returns the header for a request to an upstream: the mirrors that wait for its answer, this one last. */
+  /** Returns the header for a request to an upstream: the mirrors that wait for its response, this one last. */
   header(): string {
     return [...(this.earlierHops.getStore() ?? []), this.ownHop].join(', ');
   }
@@ -28,12 +28,12 @@ export class Via {
     const hops: string[] = header?.match(HOP) ?? [];
     if (hops.includes(this.ownHop) || hops.length > MAX_HOPS)
       throw new LarderError('LOOP', 'this request has already passed this mirror', { hint: LOOP_HINT });
-    // The first `run` makes every promise slower on Node.js 20, so only mirrors of mirrors pay for it.
+    // The first `run` slows every promise on Node.js 20, so it is called only for requests from other mirrors.
     if (hops.length === 0) handle();
     else this.earlierHops.run(hops, handle);
   }
 
-  /** Ends that cost for the process. */
+  /** Disables the async context, which ends its slowdown of promises. */
   close(): void {
     this.earlierHops.disable();
   }
