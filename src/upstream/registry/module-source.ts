@@ -26,7 +26,7 @@ export type ModuleLocation = ModulePackage | { readonly elsewhere: string };
 
 const ELSEWHERE = /^(?:(?:s3|gcs|hg)::|(?:s3|gcs|oci):\/\/|[\w.-]+\.(?:amazonaws|googleapis)\.com\/)/i;
 const GIT_HOSTS = /^(?:github\.com|gitlab\.com|bitbucket\.org)\/[^/]+\/[^/]/;
-/** By the number of hexadecimal digits. */
+/** The hash algorithms by the number of hexadecimal digits in their digests. */
 const HASHES: Record<number, string> = { 32: 'md5', 40: 'sha1', 64: 'sha256', 128: 'sha512' };
 
 /**
@@ -64,7 +64,7 @@ export function parseLocation(text: string, base: URL): ModuleLocation {
     if (url.protocol === 'https:') url.username = '';
     return { source: { git: url.href, ref }, subdir };
   }
-  // Without HTTPS, somebody could replace the files for all clients. A registry without HTTPS has the same problem.
+  // Without HTTPS, an attacker could replace the files for all clients. Allow that only if the registry lacks it too.
   if (!['https:', base.protocol].includes(url.protocol)) throw refuse(`with ${url.protocol} instead of https`);
   const digest = parameter('checksum')?.toLowerCase();
   const checksum = digest?.replace(/^[0-9a-f]+$/, `${HASHES[digest.length]}:$&`);

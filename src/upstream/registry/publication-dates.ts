@@ -14,7 +14,7 @@ export type Dates = Record<Version, number>;
 const TERRAFORM = 'registry.terraform.io';
 const OPENTOFU = 'registry.opentofu.org';
 
-/** Returns whether the registry is asked for dates. A mirror that stands in for it may still have none. */
+/** Returns whether dates are requested for the registry. A mirror that is used in its place may still have none. */
 export function hasDates({ hostname, dates }: Upstream): boolean {
   return dates !== false && (hostname === TERRAFORM || hostname === OPENTOFU);
 }
@@ -30,8 +30,8 @@ export function datesHint({ hostname }: Upstream): string {
 }
 
 /**
- * Asks a registry that `hasDates`. Versions for which it has no date are left out.
- * @returns undefined when another mirror is asked in its place, and has no dates at all
+ * Fetches the dates from a registry that `hasDates`. Versions for which it has no date are left out.
+ * @returns undefined when another mirror is used in its place, and has no dates at all
  * @throws what the client throws
  */
 export async function fetchDates(

@@ -1,15 +1,15 @@
 import type { Key, Subkey } from 'openpgp';
 import { LarderError } from '../../common/errors.ts';
 
-/** Of a signature, and of the keys together. Both come from a publisher, and are read in the main thread. */
+/** The size limit for a signature, and for all keys together. Both are untrusted, and parsed in the main thread. */
 const MAX_BYTES = 2 ** 20;
-/** Each hashes all of SHA256SUMS. A release has one or two. */
+/** The limit of signatures in a file, because verifying each one hashes all of SHA256SUMS. One or two are usual. */
 const MAX_SIGNATURES = 8;
 
 /** The primary key behind a signature. */
 export interface Signer {
   readonly fingerprint: string;
-  /** What the key's owner has written into it. */
+  /** The key's user ID, which its owner has chosen freely. */
   readonly name: string;
 }
 

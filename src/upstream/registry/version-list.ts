@@ -7,7 +7,7 @@ import { hasCode } from '../../common/errors.ts';
 /** The versions of a provider or a module, as its registry lists them. */
 export interface VersionList {
   readonly versions: readonly ListedVersion[];
-  /** Shown by the CLIs to whoever installs the provider. */
+  /** The CLIs show these to users who install the provider. */
   readonly warnings: readonly string[];
   /** For a conditional request, if the registry has sent `ETag` or `Last-Modified`. */
   readonly validator?: Validator | undefined;
@@ -17,9 +17,9 @@ export interface VersionList {
   readonly added?: readonly Version[] | undefined;
   /** The versions that were noted as withdrawn when this list was fetched. */
   readonly withdrawn?: readonly Version[] | undefined;
-  /** Of an own module: when the fetch of its tags began, which all modules of a repository share. In milliseconds. */
+  /** For an own module: when the fetch of its repository's tags began, in milliseconds since the epoch. */
   readonly asOf?: number | undefined;
-  /** Of an own module: the number of the last refresh request before that fetch. */
+  /** For an own module: the number of the last refresh request before that fetch. */
   readonly refresh?: number | undefined;
   /** Set when the registry is another Larder, at which this is a private own module. */
   readonly isPrivate?: boolean | undefined;
@@ -42,19 +42,19 @@ export interface ListedVersion {
   readonly isPrerelease?: boolean;
 }
 
-/** Returns what a later request needs to ask whether an answer has changed. */
+/** Returns the headers with which a later request checks whether a response has changed. */
 export function validatorOf(url: URL, { etag, 'last-modified': modified }: IncomingHttpHeaders): Validator | undefined {
   const source = hash('sha256', url.href);
   if (typeof etag === 'string') return { source, headers: { 'if-none-match': etag } };
   return typeof modified === 'string' ? { source, headers: { 'if-modified-since': modified } } : undefined;
 }
 
-/** Returns the headers that ask whether a list has changed, if it came from the same URL. */
+/** Returns the headers of a conditional request for a list, if the list came from the same URL. */
 export function conditionsFor(url: URL, earlier: VersionList | undefined): Record<string, string> | undefined {
   return earlier?.validator?.source === hash('sha256', url.href) ? earlier.validator.headers : undefined;
 }
 
-/** Asks for a version in canonical form, as the CLIs do. If the registry does not know that, asks in its own spelling. */
+/** Requests a version in canonical form, as the CLIs do. If that fails, tries the registry's own spelling. */
 export async function inEitherSpelling<T>(
   { version, published }: Pick<ListedVersion, 'version' | 'published'>,
   ask: (spelling: string) => Promise<T>,
