@@ -13,7 +13,7 @@ import { isPassedOn, type Pause, pauseError, type Refusal, readPause } from './p
 import { type PauseRecord, SharedPauses } from './shared-pauses.ts';
 
 const CHECK_EVERY_MS = 250;
-/** A host that nobody has needed for this long is no longer probed. */
+/** A host that no request has needed for this long is no longer probed. */
 const FORGET_AFTER_MS = 3_600_000;
 /** For this long after a failure, `status` shows that failure instead of saying that the host is slow. */
 const RECENT_FAILURE_MS = 60_000;
@@ -84,7 +84,7 @@ export class HostHealth {
   async readPauses(): Promise<void> {
     this.pausesReadAt = performance.now();
     await this.pauses.read();
-    // Track paused hosts that this replica has never asked, so that it serves their cached responses at once, too.
+    // Track paused hosts that this replica has never contacted, so that it serves stale responses at once.
     for (const { origin, upstream, identity } of this.pauses.list())
       if (!this.hosts.has(origin)) this.hostAt(new URL(origin)).noteIdentity(upstream, identity);
   }

@@ -84,9 +84,7 @@ export class Host {
   private lastProbed: HostRequest | undefined;
   /** Whether a document or a probe has timed out since the last timely response. */
   private hasTimedOut = false;
-  /**
-   * An overdue document that arrives proves that the host is slow, not down. `admit` refuses nothing until this time.
-   */
+  /** An overdue response proves that the host is slow, not down. `admit` refuses nothing until this time. */
   private mayBeSlowUntil = 0;
   private isProbing = false;
   private nextProbeAt = 0;

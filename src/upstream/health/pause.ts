@@ -9,7 +9,7 @@ import { ANONYMOUS, describeRequests, type Identity, isClient } from './identity
 export const LONGEST_PAUSE_MS = 3_600_000;
 /** How long GitHub wants clients to wait when it refuses them for a limit and names no time. */
 const GITHUB_PAUSE_MS = 60_000;
-/** The header `Date` has whole seconds, and takes a moment to arrive. */
+/** The tolerance for the `Date` header, which has whole seconds and takes a moment to arrive. */
 const DATE_PRECISION_MS = 2_000;
 const GITHUB_HOSTS = /(?:^|\.)(?:github|githubusercontent)\.com$/;
 

@@ -43,7 +43,7 @@ interface Sharing {
 
 /**
  * The record of all pauses, which `HostHealth` keeps. It is shared with other replicas, commands and the next start
- * through the store, and copied to Redis, which is faster to ask. While both fail, each process has only its own pauses.
+ * through the store, and copied to Redis, which is faster to read. While both fail, each process has only its own pauses.
  */
 export class SharedPauses {
   private records: PauseRecord[] = [];
