@@ -1,4 +1,3 @@
-/** Chooses the Authorization header of a request to an upstream. */
 import { hasCode } from '../../common/errors.ts';
 import { loginIn } from '../network/tunnel.ts';
 import type { Upstream } from '../upstream.ts';

@@ -15,7 +15,7 @@ import { type ConfigFile, lineOf } from '../../terraform/input.ts';
 const HELPER_TIMEOUT_MS = 10_000;
 const HELPER_TOKEN_MS = 60_000;
 
-/** Blocks by their label. The native syntax has a list for each. */
+/** The schema of blocks by their label. HCL's native syntax gives a list for each label, and the last block wins. */
 function blocks<Block extends z.ZodType>(block: Block) {
   return z
     .record(
@@ -59,7 +59,7 @@ export class CliCredentials {
     private readonly logger: Logger,
   ) {}
 
-  /** Reads the file if it has changed. What it said before stays in use after an error. @throws INVALID_REQUEST */
+  /** Reads the file if it has changed. After an error, its previous tokens stay in use. @throws INVALID_REQUEST */
   async read(): Promise<void> {
     const text = decodeText(await readFile(this.file));
     if (text === this.text) return;

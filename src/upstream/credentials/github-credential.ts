@@ -14,11 +14,11 @@ import type { Upstream } from '../upstream.ts';
 
 export const GITHUB_HOST = 'github.com';
 export const GITHUB_API = 'https://api.github.com';
-/** A token of an App lasts an hour. It is replaced so long before its end, so that a fetch can finish with it. */
+/** An App's token lasts an hour. It is renewed this long before it expires, so that running fetches can finish. */
 const RENEW_BEFORE_MS = 600_000;
-/** After GitHub has failed to give a token, it is not asked again for this long. */
+/** After a request for a token has failed, no new one is sent for this long. */
 const AGAIN_AFTER_MS = 10_000;
-/** How often a new token is tried again within `Timing.newTokenMs`. */
+/** How many times a request with a new token is retried within `Timing.newTokenMs`. */
 const NEW_TOKEN_RETRIES = 5;
 
 const installationsSchema = z.array(z.object({ id: z.number() }));
@@ -26,7 +26,7 @@ const tokenSchema = z.object({ token: z.string().regex(/^[!-~]+$/), expires_at: 
 
 type App = NonNullable<Config['github']['app']>;
 
-/** What is needed of `UpstreamClient`, which holds the credential. */
+/** The methods of `UpstreamClient` that are used here. That client holds this credential. */
 type Api = Record<
   'call' | 'post',
   (upstream: Upstream, url: URL) => Promise<{ readonly text: string; readonly headers: IncomingHttpHeaders }>
@@ -60,7 +60,7 @@ export class GitHubCredential {
     return hasGitHubCredential(this.settings);
   }
 
-  /** Names its setting. */
+  /** Returns the name of the setting that the credential comes from. */
   toString(): string {
     return this.settings.app ? 'github.app' : 'github.token';
   }
@@ -101,7 +101,7 @@ export class GitHubCredential {
   /**
    * Calls `send`, and calls it again if GitHub refuses the token of an App. A token that is only seconds old is retried,
    * because GitHub's servers respond with 401, 403 or 404 until they know it. An older one is replaced once after a 401.
-   * @param send must ask for the token each time
+   * @param send must read the current token each time
    * @throws what `send` throws; UPSTREAM_UNREACHABLE if the signal aborts while a new token is being retried
    */
   async retryRefusedToken<T>(send: () => Promise<T>, signal: AbortSignal, mayReplace = true): Promise<T> {
@@ -176,7 +176,7 @@ export function hasGitHubCredential({ token, tokenFile, app }: Config['github'])
   return Boolean(token || tokenFile || app);
 }
 
-/** Never returns NOT_FOUND, which would say that the content does not exist. */
+/** Explains why an App gets no token. Never returns NOT_FOUND, which would say that the content does not exist. */
 function explainFailure({ id }: App, error: LarderError): LarderError {
   const message = `the GitHub App ${id} gets no token: ${error.message}`;
   const status = error.answer?.status;
@@ -203,7 +203,7 @@ async function readKey({ key, keyFile = '' }: App): Promise<KeyObject> {
   return privateKey;
 }
 
-/** GitHub accepts ten minutes at most. The minutes on both sides allow for a clock that is wrong. */
+/** Signs the App's JWT. GitHub allows a lifetime of ten minutes at most; the margins allow for clock skew. */
 function signRequest({ id }: App, key: KeyObject): Promise<string> {
   const now = Math.floor(Date.now() / 1_000);
   return new SignJWT({ iss: id, iat: now - 60, exp: now + 300 })
