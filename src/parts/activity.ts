@@ -5,16 +5,17 @@ import { Traffic } from '../activity/traffic.ts';
 import { Usage } from '../activity/usage.ts';
 import { Audit } from '../http/audit.ts';
 import { ClientAddresses } from '../http/client-address.ts';
-import type { Base } from './base.ts';
+import type { StorageParts } from './storage.ts';
 
-export interface ActivityParts {
+export interface ActivityParts extends StorageParts {
   readonly counts: { traffic: Traffic; days: Days; usage: Usage; failures: Failures; tokenUses: TokenUses };
   readonly addresses: ClientAddresses;
   readonly audit: Audit;
 }
 
 /** Creates the parts that record what clients have done: the counts in the store, and the audit log. */
-export function createActivity({ config, files, background, metrics, logger }: Base): ActivityParts {
+export function createActivity(parts: StorageParts): ActivityParts {
+  const { config, files, background, metrics, logger } = parts;
   const days = new Days(files, logger, metrics);
   const counts = {
     traffic: new Traffic(files, logger, metrics),
@@ -25,5 +26,5 @@ export function createActivity({ config, files, background, metrics, logger }: B
   };
   for (const each of Object.values(counts)) each.start(background);
   const addresses = new ClientAddresses(config.trustedProxies);
-  return { counts, addresses, audit: new Audit(config.log.audit, logger, counts.usage, addresses) };
+  return { ...parts, counts, addresses, audit: new Audit(config.log.audit, logger, counts.usage, addresses) };
 }

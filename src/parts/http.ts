@@ -16,15 +16,7 @@ import { protocols } from '../protocols/protocols.ts';
 import { upgradeRoutes } from '../upgrade/api.ts';
 import { addEarlierMetrics } from '../upgrade/metrics.ts';
 import { upgradePaths } from '../upgrade/paths.ts';
-import type { ActivityParts } from './activity.ts';
-import type { Base } from './base.ts';
-import type { IdentityParts } from './identity.ts';
 import type { JobParts } from './jobs.ts';
-import type { KindParts } from './kinds.ts';
-import type { RuleParts } from './rules.ts';
-import type { StorageParts } from './storage.ts';
-
-export type Parts = Base & StorageParts & ActivityParts & RuleParts & KindParts & IdentityParts & JobParts;
 
 interface HttpParts {
   readonly server: Server;
@@ -36,7 +28,7 @@ interface HttpParts {
 }
 
 /** Creates the server, with its routes in the order in which a request meets them. */
-export async function createHttp(parts: Parts): Promise<HttpParts> {
+export async function createHttp(parts: JobParts): Promise<HttpParts> {
   const { config, store, background, metrics, shared, kinds, allKinds, mirrors, access, audit, counts } = parts;
   const { version, programDirectory } = parts.environment;
   addEarlierMetrics(metrics.registry);

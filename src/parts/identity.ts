@@ -3,10 +3,9 @@ import { addAdminToken, Clients } from '../policy/identity/clients.ts';
 import { IssuedTokens } from '../policy/identity/issued-tokens.ts';
 import { Issuers } from '../policy/identity/issuers.ts';
 import { Tickets } from '../policy/identity/tickets.ts';
-import type { ActivityParts } from './activity.ts';
-import type { Base } from './base.ts';
+import type { KindParts } from './kinds.ts';
 
-export interface IdentityParts {
+export interface IdentityParts extends KindParts {
   /** The token in the store, when the configuration has none for operators. */
   readonly adminToken: Awaited<ReturnType<typeof addAdminToken>>;
   readonly issued: IssuedTokens;
@@ -17,15 +16,15 @@ export interface IdentityParts {
 }
 
 /** Creates the parts that find out who has sent a request. */
-export async function createIdentity(base: Base, { counts }: ActivityParts): Promise<IdentityParts> {
-  const { config, store, background } = base;
+export async function createIdentity(parts: KindParts): Promise<IdentityParts> {
+  const { config, store, client, counts, background, metrics, logger } = parts;
   const adminToken = await addAdminToken(config.access, store);
   const issued = new IssuedTokens(store, (id) => counts.tokenUses.add([id]));
-  base.metrics.addExpiringTokens(async () => (await issued.listExpiring())?.length);
-  const issuers = new Issuers(config.access.issuers, base.client, store, base.logger);
+  metrics.addExpiringTokens(async () => (await issued.listExpiring())?.length);
+  const issuers = new Issuers(config.access.issuers, client, store, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(background), clients.start(background)]);
   const tickets = new Tickets(config.access.links.lifetime, clients, store);
   await tickets.start();
-  return { adminToken, issued, issuers, clients, tickets, access: new Access(config, clients, tickets) };
+  return { ...parts, adminToken, issued, issuers, clients, tickets, access: new Access(config, clients, tickets) };
 }

@@ -7,15 +7,11 @@ import { Follower } from '../needs/follow.ts';
 import { recordNeeds } from '../needs/record-needs.ts';
 import { warm } from '../needs/warm.ts';
 import { type Client, createClient, OPERATOR } from '../policy/identity/client.ts';
-import type { ActivityParts } from './activity.ts';
-import type { Base } from './base.ts';
-import type { KindParts } from './kinds.ts';
-import type { RuleParts } from './rules.ts';
-import type { StorageParts } from './storage.ts';
+import type { IdentityParts } from './identity.ts';
 
 const DESCRIBE_EVERY_MS = 300_000;
 
-export interface JobParts {
+export interface JobParts extends IdentityParts {
   readonly jobs: Jobs;
   readonly schedules: Schedules;
   /** Begins to refresh lists, and to follow releases and the blocks of outer mirrors. A command that runs without a server does not. */
@@ -23,7 +19,7 @@ export interface JobParts {
 }
 
 /** Creates the parts that work without a waiting client. */
-export function createJobs(parts: Base & StorageParts & ActivityParts & RuleParts & KindParts): JobParts {
+export function createJobs(parts: IdentityParts): JobParts {
   const { config, files, catalog, documents, kinds, mirrors, workers, isSealed, background, metrics, logger } = parts;
   const { usedLists, timing } = parts.shared;
   const { downloads } = config.limits;
@@ -62,7 +58,7 @@ export function createJobs(parts: Base & StorageParts & ActivityParts & RulePart
     parts.outerBlocks.start(background);
     background.every('reading the descriptions of modules', DESCRIBE_EVERY_MS, () => parts.browse.updateDescriptions());
   };
-  return { jobs, schedules: new Schedules(files, jobs, isSealed, logger), refreshAhead };
+  return { ...parts, jobs, schedules: new Schedules(files, jobs, isSealed, logger), refreshAhead };
 }
 
 /** Returns the client whose rights a job has. A token that is limited to some addresses limits its jobs too. */

@@ -14,12 +14,9 @@ import { hasCooldowns } from '../policy/rules/rules.ts';
 import { storeGitMirrors } from '../upgrade/git-mirrors.ts';
 import { PrivatePackages } from '../upgrade/private-packages.ts';
 import { Packer } from '../upstream/archives/module-packer.ts';
-import type { ActivityParts } from './activity.ts';
-import type { Base } from './base.ts';
 import type { RuleParts } from './rules.ts';
-import type { StorageParts } from './storage.ts';
 
-export interface KindParts {
+export interface KindParts extends RuleParts {
   readonly shared: SharedParts;
   readonly kinds: Kinds;
   readonly allKinds: readonly Kind[];
@@ -29,7 +26,7 @@ export interface KindParts {
 }
 
 /** Creates the kinds of content, and the parts that search and describe what they have stored. */
-export async function startKinds(parts: Base & StorageParts & ActivityParts & RuleParts): Promise<KindParts> {
+export async function startKinds(parts: RuleParts): Promise<KindParts> {
   const { config, background, workers, isSealed, rules, policy, inventory, pins } = parts;
   parts.client.health.start(background, parts.logger);
   await parts.cliCredentials?.read();
@@ -58,10 +55,10 @@ export async function startKinds(parts: Base & StorageParts & ActivityParts & Ru
   const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
   // If this update fails, the next periodic one removes the purged descriptions.
   parts.catalog.onPurge(() => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
-  return { shared, kinds, allKinds, mirrors, pages, browse };
+  return { ...parts, shared, kinds, allKinds, mirrors, pages, browse };
 }
 
-function createSharedParts(parts: Base & StorageParts & RuleParts): Omit<SharedParts, 'confirmPackage'> {
+function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'> {
   const { config, client, scratch, documents, createCache, catalog, workers, metrics, logger } = parts;
   const [metadata, unstored] = [createCache(documents), createCache()];
   for (const cache of [metadata, unstored]) catalog.onPurge(() => cache.forgetAbsent());

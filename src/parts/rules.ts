@@ -7,9 +7,8 @@ import { NAMESPACE_HISTORY_FILE } from '../policy/rules/namespace-history.ts';
 import { Policy } from '../policy/rules/policy.ts';
 import { type Rules, readRules } from '../policy/rules/rules.ts';
 import type { ActivityParts } from './activity.ts';
-import type { Base } from './base.ts';
 
-export interface RuleParts {
+export interface RuleParts extends ActivityParts {
   readonly rules: Rules;
   readonly allowances: Allowances;
   readonly policy: Policy;
@@ -17,23 +16,23 @@ export interface RuleParts {
 }
 
 /** Creates the parts that decide which versions a client may have. */
-export async function createRules(base: Base, { audit }: ActivityParts): Promise<RuleParts> {
-  const { config, store, upstreams, client, isSealed, logger } = base;
+export async function createRules(parts: ActivityParts): Promise<RuleParts> {
+  const { config, store, upstreams, client, isSealed, audit, logger } = parts;
   const blocks = store.follow(BLOCKS_FILE);
   const inheritedBlocks = store.follow(INHERITED_BLOCKS_FILE);
   const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
   // Nothing can be served without these four. Without other state, only the requests that need it are refused.
-  for (const state of [base.sealState, blocks, inheritedBlocks, namespaceHistory])
+  for (const state of [parts.sealState, blocks, inheritedBlocks, namespaceHistory])
     if (!state.isKnown) await state.read();
   const rules = readRules(config, namespaceHistory);
   const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
   const inherited = new InheritedBlocks(inheritedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
   const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
-  await policy.start(base.background);
+  await policy.start(parts.background);
   const outerBlocks = new OuterBlocks({
     config,
     upstreams,
-    replacementUrls: listReplacementUrls(config, base.environment.variables),
+    replacementUrls: listReplacementUrls(config, parts.environment.variables),
     client,
     inherited,
     isSealed,
@@ -42,5 +41,5 @@ export async function createRules(base: Base, { audit }: ActivityParts): Promise
       audit.recordInherited(host, changes);
     },
   });
-  return { rules, allowances, policy, outerBlocks };
+  return { ...parts, rules, allowances, policy, outerBlocks };
 }

@@ -22,7 +22,7 @@ import { type Base, upstreamDeadline } from './base.ts';
 const BUCKET_LISTING_MS = 600_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
-export interface StorageParts {
+export interface StorageParts extends Base {
   readonly documents: Documents;
   /** Creates a cache of upstreams' responses. It keeps them in this replica's memory, unless it gets `documents`. */
   readonly createCache: (
@@ -82,7 +82,7 @@ export async function createStorage(base: Base): Promise<StorageParts> {
     metrics,
     timing,
   });
-  return { documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
+  return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
 }
 
 /** A mirror whose data directory has `state/` also starts on a full disk, and serves what it has. */
