@@ -3,6 +3,7 @@ import { Background } from '../common/background.ts';
 import type { Environment } from '../common/environment.ts';
 import type { Logger } from '../common/logger.ts';
 import { Metrics } from '../common/metrics.ts';
+import type { Timing } from '../common/timing.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
 import { AUTHORITY_FILE, readCertificate } from '../http/certificates.ts';
 import { PINS_FILE } from '../inventory/retention.ts';
@@ -41,6 +42,7 @@ const UPSTREAM_SHARE = 7 / 8;
 /** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
 export interface Base extends Dependencies {
   readonly environment: Environment;
+  readonly timing: Timing;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly background: Background;
@@ -118,6 +120,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
   return {
     config,
     environment,
+    timing,
     logger,
     metrics,
     background,

@@ -42,15 +42,12 @@ export function createJobs(parts: IdentityParts): JobParts {
 
   const { open } = mirrors.for(OPERATOR);
   const refresher = new Refresher({
+    ...parts,
     usedLists,
-    documents,
     open,
     follower: new Follower(config.warm.follow, { open, jobs, documents, logger }),
     freshMs: config.freshness.versions,
     requestsPerSecond: config.limits.refreshesPerSecond,
-    isSealed,
-    logger,
-    metrics,
   });
   const refreshAhead = (): void => {
     usedLists.start(background);

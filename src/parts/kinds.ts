@@ -27,7 +27,7 @@ export interface KindParts extends RuleParts {
 
 /** Creates the kinds of content, and the parts that search and describe what they have stored. */
 export async function startKinds(parts: RuleParts): Promise<KindParts> {
-  const { config, background, workers, isSealed, rules, policy, inventory, pins } = parts;
+  const { config, background, workers, isSealed, policy, inventory, pins } = parts;
   parts.client.health.start(background, parts.logger);
   await parts.cliCredentials?.read();
   const unconfirmed = createSharedParts(parts);
@@ -49,9 +49,7 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
     parse: (file, options) => workers.run('readDeclarations', file, { ...options, background: true }),
     summarize: (readme) => workers.run('summarize', readme, { background: true }),
   });
-  const { usage } = parts.counts;
-  const { timing } = shared;
-  const rows = new CatalogRows({ config, rules, policy, mirrors, own: kinds.module.own, usage, isSealed, timing });
+  const rows = new CatalogRows({ ...parts, mirrors, own: kinds.module.own, usage: parts.counts.usage });
   const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
   // If this update fails, the next periodic one removes the purged descriptions.
   parts.catalog.onPurge(() => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
@@ -59,25 +57,14 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
 }
 
 function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'> {
-  const { config, client, scratch, documents, createCache, catalog, workers, metrics, logger } = parts;
+  const { config, client, documents, createCache, catalog, workers } = parts;
   const [metadata, unstored] = [createCache(documents), createCache()];
   for (const cache of [metadata, unstored]) catalog.onPurge(() => cache.forgetAbsent());
   const discovery = { metadata, unstored, freshMs: config.freshness.discovery };
   const firstSeen = new FirstSeenRecords(catalog, parts.store);
   if (hasCooldowns(config)) firstSeen.start(parts.background);
   return {
-    config,
-    upstreams: parts.upstreams,
-    artifacts: parts.artifacts,
-    catalog,
-    files: parts.files,
-    redis: parts.redis,
-    scratch,
-    requireData: parts.requireData,
-    policy: parts.policy,
-    logger,
-    metrics,
-    timing: parts.environment.timing,
+    ...parts,
     freshness: config.freshness,
     views: new Views(parts.isSealed, metadata, createCache(documents)),
     ownNamespaces: parts.rules.ownNamespaces,
@@ -100,12 +87,10 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
     parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],
     backgroundParsers: workers,
     packer: new Packer({
-      scratch,
+      ...parts,
       findSpareScratch: parts.spareScratch.find,
       limits: config.modules.limits,
       repack: (job, options) => workers.run('repack', job, options),
-      logger,
-      metrics,
     }),
   };
 }

@@ -17,7 +17,7 @@ export interface RuleParts extends ActivityParts {
 
 /** Creates the parts that decide which versions a client may have. */
 export async function createRules(parts: ActivityParts): Promise<RuleParts> {
-  const { config, store, upstreams, client, isSealed, audit, logger } = parts;
+  const { config, store, audit, logger } = parts;
   const blocks = store.follow(BLOCKS_FILE);
   const inheritedBlocks = store.follow(INHERITED_BLOCKS_FILE);
   const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
@@ -30,12 +30,9 @@ export async function createRules(parts: ActivityParts): Promise<RuleParts> {
   const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
   await policy.start(parts.background);
   const outerBlocks = new OuterBlocks({
-    config,
-    upstreams,
+    ...parts,
     replacementUrls: listReplacementUrls(config, parts.environment.variables),
-    client,
     inherited,
-    isSealed,
     onChange: (host, changes) => {
       logger.info('the blocks of the outer mirror have changed', { host, ...changes });
       audit.recordInherited(host, changes);

@@ -40,8 +40,7 @@ export interface StorageParts extends Base {
 
 /** Opens the store, upgrades it if an earlier release has written it, and creates the caches. */
 export async function createStorage(base: Base): Promise<StorageParts> {
-  const { config, environment, scratch, local, files, redis, store, background, metrics, logger } = base;
-  const { timing } = environment;
+  const { config, environment, scratch, local, files, redis, store, background, timing, metrics, logger } = base;
   await store.prove();
   await prepareScratch(base);
   const progress = createLogger({ ...config.log, level: 'info' }, environment.log); // commands show it, too
@@ -71,16 +70,11 @@ export async function createStorage(base: Base): Promise<StorageParts> {
 
   const spareScratch = new SpareScratch(base.requireData);
   const artifacts = new ArtifactCache({
-    files,
+    ...base,
     catalog,
-    scratch,
     findSpareScratch: spareScratch.find,
-    redis,
     add: retention.add,
     maxDownloads: config.limits.downloads,
-    logger,
-    metrics,
-    timing,
   });
   return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
 }
