@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { Subject } from '../address/pattern.ts';
 import { parseVersion, type Version } from '../address/version.ts';
 import { within } from '../common/async.ts';
-import { explain, hasCode, LarderError } from '../common/errors.ts';
+import { type ErrorCode, explain, hasCode, LarderError } from '../common/errors.ts';
 import type { Details } from '../kinds/index.ts';
 import type { AnyMirrored, Mirrors } from '../kinds/mirrors.ts';
 import { MirroredModule } from '../kinds/modules/mirrored-module.ts';
@@ -23,13 +23,7 @@ import { chooseDefault, matchesFilter, mergeRows, toRows, type VersionRow, versi
 /** How long a page waits for the public registry that its address does not name. Some networks allow only one of them. */
 const OTHER_REGISTRY_WAIT_MS = 2_000;
 /** The errors which mean that a registry does not have a name for this client. */
-const NOT_THERE: readonly LarderError['code'][] = [
-  'NOT_FOUND',
-  'SEALED',
-  'NOT_ALLOWED',
-  'FORBIDDEN',
-  'UNAUTHENTICATED',
-];
+const NOT_THERE: readonly ErrorCode[] = ['NOT_FOUND', 'SEALED', 'NOT_ALLOWED', 'FORBIDDEN', 'UNAUTHENTICATED'];
 
 const address = z.string().describe('Of a provider or a module, with the hostname');
 

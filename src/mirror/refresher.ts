@@ -2,7 +2,7 @@ import { LRUCache } from 'lru-cache';
 import type { Background } from '../common/background.ts';
 import type { Logger } from '../common/logger.ts';
 import { codeOf, type Metrics } from '../common/metrics.ts';
-import { upTo } from '../common/remember.ts';
+import { remember, upTo } from '../common/remember.ts';
 import { DAY_MS } from '../common/timing.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Mirrored } from './mirrored.ts';
@@ -60,9 +60,7 @@ export class Refresher {
       const isInUse = freshMs > 0 && Date.now() - use.lastAt < DAY_MS;
       if (!isInUse && !follower.wants(use.address)) continue;
       const [hostname = ''] = use.address.split('/', 1);
-      const uses = byRegistry.get(hostname) ?? [];
-      uses.push(use);
-      byRegistry.set(hostname, uses);
+      remember(byRegistry, hostname, () => []).push(use);
     }
     for (const [hostname, uses] of byRegistry) await this.runFor(hostname, uses);
   }

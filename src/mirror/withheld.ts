@@ -1,5 +1,6 @@
 import { isVersion, type Version } from '../address/version.ts';
 import type { LarderError } from '../common/errors.ts';
+import { remember } from '../common/remember.ts';
 import { WithheldError } from '../policy/rules/withheld-error.ts';
 import type { VersionList } from '../upstream/registry/version-list.ts';
 
@@ -19,9 +20,7 @@ export function describeWithheld(withheld: readonly Withheld[]): string[] {
   const byReason = new Map<string, Version[]>();
   for (const { version, refusal } of withheld) {
     const reason = refusal instanceof WithheldError ? refusal.reason : refusal.message;
-    const versions = byReason.get(reason) ?? [];
-    versions.push(version);
-    byReason.set(reason, versions);
+    remember(byReason, reason, () => []).push(version);
   }
   return Array.from(byReason, ([reason, versions]) => `This mirror does not offer ${versions.join(', ')} (${reason}).`);
 }

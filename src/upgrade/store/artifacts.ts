@@ -1,7 +1,5 @@
 /** Gives the archives and packages of 0.1 the records and hash files of the current format. */
-import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -19,11 +17,10 @@ import { addPackage, parseClaims, readRelease } from '../../kinds/providers/form
 import { hashZip } from '../../kinds/providers/hash-zip.ts';
 import { providerLayout, recordName, recordPath } from '../../kinds/providers/layout.ts';
 import { releaseSchema } from '../../kinds/providers/release.ts';
-import { computeSha256, type FileInfo, type Files, type OpenFile, storing } from '../../storage/files.ts';
+import { computeSha256, type FileInfo, type Files, type OpenFile, withLocalCopy } from '../../storage/files.ts';
 import type { Layout } from '../../storage/layout.ts';
 import { parseProviderAddress } from '../../terraform/sources.ts';
-import type { Claim } from '../../transfer/format-1.ts';
-import { claimSchema, currentPath } from '../../transfer/format-1.ts';
+import { type Claim, claimSchema, currentPath } from '../../transfer/format-1.ts';
 
 export interface Upgrade {
   readonly files: Files;
@@ -175,11 +172,7 @@ async function withLocalFile<T>(
   use: (path: string) => Promise<T>,
 ): Promise<T | undefined> {
   if (root !== undefined) return use(join(root, file.path));
-  const copy = join(scratch, randomUUID());
-  return withOpenFile(files, file, async (opened) => {
-    await storing(() => writeFile(copy, opened.read()));
-    return use(copy);
-  }).finally(() => rm(copy, { force: true }));
+  return withOpenFile(files, file, (opened) => withLocalCopy(opened, scratch, use));
 }
 
 async function withOpenFile<T>(
