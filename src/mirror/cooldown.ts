@@ -4,8 +4,7 @@ import type { Policy } from '../policy/rules/policy.ts';
 import { WithheldError } from '../policy/rules/withheld-error.ts';
 import type { ListedVersion } from '../upstream/registry/version-list.ts';
 import type { ClientRules } from './client-rules.ts';
-import type { DatedAddress, DateParts } from './dates.ts';
-import { readDates } from './dates.ts';
+import { type DatedAddress, type DateParts, readDates } from './dates.ts';
 import type { FirstSeenRecords } from './first-seen.ts';
 
 /** The time from which the age of each version counts for the cooldown. */

@@ -13,12 +13,11 @@ import type { ListedVersion, VersionList } from '../upstream/registry/version-li
 import type { Upstream } from '../upstream/upstream.ts';
 import { ClientRules } from './client-rules.ts';
 import { type Ages, type CooldownParts, findRefusal, readAges } from './cooldown.ts';
-import type { DatedAddress } from './dates.ts';
-import { type Publication, readDates } from './dates.ts';
+import { type DatedAddress, type Publication, readDates } from './dates.ts';
 import type { Download } from './download.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
 import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
-import { isPartial, leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
+import { findOmission, leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
 import type { DateSource, Origin } from './origin.ts';
 import { RequestStore, type StoreParts } from './request-store.ts';
 import type { UsedLists } from './used-lists.ts';
@@ -225,7 +224,7 @@ export abstract class Mirrored<
     // Only versions that the origin has listed before count. The others were imported, and it may never have had them.
     if (!list) return versions.filter((version) => earlier?.versions.some((each) => each.version === version));
     const withheld = new Set(readWithheld(`${this.address}`, list).map(({ version }) => version));
-    return isPartial(list) ? [] : versions.filter((version) => !withheld.has(version));
+    return findOmission(list) ? [] : versions.filter((version) => !withheld.has(version));
   }
 
   /** Every request to the origin goes through this method, so that a sealed view sends none. @throws SEALED */

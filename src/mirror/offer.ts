@@ -76,12 +76,7 @@ export function makeOffer(
   return { versions: [...versions.values()], warnings, withdrawn, withheld, unlisted, missingDates, stored, newcomers };
 }
 
-/** Whether a list comes from another Larder that has omitted versions, because it is sealed or in an outage. */
-export function isPartial(list: VersionList): boolean {
-  return findOmission(list) !== undefined;
-}
-
-/** Returns the warning with which another Larder says that its list omits versions. */
+/** Returns the warning with which another Larder says that its list omits versions, because it is sealed or in an outage. */
 export function findOmission({ warnings }: VersionList): string | undefined {
   return warnings.find((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
 }

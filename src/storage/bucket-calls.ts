@@ -55,11 +55,6 @@ export async function callWithRetries<T>(call: Call<T>, ms: number, isTransfer =
   }
 }
 
-/** Whether the bucket itself reports that the file does not exist, or that it does not match `If-Match`. */
-export function isAbsent(error: unknown): boolean {
-  return ['NoSuchKey', 'PreconditionFailed'].includes((error as Error).name);
-}
-
 /** Whether the bucket is down. A 404 without an S3 error code comes from a gateway that cannot reach the bucket. */
 export function isUnavailable(error: unknown): boolean {
   const status = statusOf(error);

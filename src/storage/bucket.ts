@@ -10,7 +10,7 @@ import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { within } from '../common/async.ts';
 import type { LarderError } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
-import { type Call, callWithRetries, isAbsent, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
+import { type Call, callWithRetries, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
 import { updateText } from './file-lock.ts';
 import type { ByteRange, Chunks, FileInfo, Files, OpenFile, TaggedText } from './files.ts';
@@ -234,9 +234,9 @@ interface Opened {
   readonly tag: string | undefined;
 }
 
-/** Rethrows an error, unless the bucket itself reports that the file does not exist. */
+/** Rethrows an error, unless the bucket itself reports that the file does not exist or does not match `If-Match`. */
 function unlessAbsent(error: unknown): undefined {
-  if (!isAbsent(error)) throw error;
+  if (!['NoSuchKey', 'PreconditionFailed'].includes((error as Error).name)) throw error;
 }
 
 /** Makes ETags comparable. Some servers omit the quotes in listings, and a compressing proxy marks ETags as weak. */
