@@ -52,14 +52,14 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
   const rows = new CatalogRows({ ...parts, mirrors, own: kinds.module.own, usage: parts.counts.usage });
   const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
   // If this update fails, the next periodic one removes the purged descriptions.
-  parts.catalog.onPurge(() => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
+  parts.catalog.on('purge', () => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
   return { ...parts, shared, kinds, allKinds, mirrors, pages, browse };
 }
 
 function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'> {
   const { config, client, documents, createCache, catalog, workers } = parts;
   const [metadata, unstored] = [createCache(documents), createCache()];
-  for (const cache of [metadata, unstored]) catalog.onPurge(() => cache.forgetAbsent());
+  for (const cache of [metadata, unstored]) catalog.on('purge', () => cache.forgetAbsent());
   const discovery = { metadata, unstored, freshMs: config.freshness.discovery };
   const firstSeen = new FirstSeenRecords(catalog, parts.store);
   if (hasCooldowns(config)) firstSeen.start(parts.background);

@@ -1,4 +1,5 @@
 import { hash, randomUUID } from 'node:crypto';
+import { EventEmitter } from 'node:events';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
 import { SingleFlight, unlessLate } from '../common/async.ts';
@@ -6,8 +7,7 @@ import type { Background } from '../common/background.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { Changes } from './catalog-changes.ts';
 import type { Files } from './files.ts';
-import type { Layout } from './layout.ts';
-import { isInLayout } from './layout.ts';
+import { isInLayout, type Layout } from './layout.ts';
 import {
   type Entry,
   isSameListing,
@@ -44,15 +44,19 @@ type Edits = [directory: string, name: string, entry: Entry | undefined][];
 /** Returns when an archive or a package was last used, given the time of its hash file. Both are epoch milliseconds. */
 export type LastUse = (path: string, hashedAt: number) => number;
 
+interface Events {
+  /** This process has written a small file (with its tag and text) or removed any file. */
+  edit: [path: string, written?: { tag: string; text: string }];
+  /** Any process that shares the store has finished a purge. */
+  purge: [];
+}
+
 /**
  * Caches the store's directory listings and the text of small files; the store remains the source of truth. Changes by
  * this process are visible immediately, changes by other processes within two seconds, and manual changes when the
  * listing expires. Every asynchronous method throws STORAGE.
  */
-export class Catalog {
-  /** Called when this process writes a small file (with its tag and text) or removes any file. */
-  onEdit = (_path: string, _written?: { tag: string; text: string }): void => {};
-  private readonly purgeListeners: (() => void)[] = [];
+export class Catalog extends EventEmitter<Events> {
   private readonly directories: LRUCache<string, Directory>;
   /** A summary of every directory that has files. It is complete after the first scan. */
   private readonly summaries = new Map<string, Summary>();
@@ -89,9 +93,10 @@ export class Catalog {
     readonly lastUse: LastUse = (_path, hashedAt) => hashedAt,
     maxFiles = 400_000,
   ) {
+    super();
     this.directories = new LRUCache({ maxSize: maxFiles, sizeCalculation: ({ listing }) => 5 + (listing?.size ?? 0) });
     const onChange = (directory: string): void => {
-      if (directory === PURGED) for (const listener of this.purgeListeners) listener();
+      if (directory === PURGED) this.emit('purge');
       else this.outdated.set(directory, performance.now());
     };
     this.changes = new Changes(files, onChange, () => this.expireAll());
@@ -210,7 +215,7 @@ export class Catalog {
     // Most buckets use the MD5 as the ETag. If this store uses another tag, the text is read again once.
     const tag = `"${hash('md5', text)}"`;
     this.texts.set(`${tag} ${path}`, { text });
-    this.onEdit(path, { tag, text });
+    this.emit('edit', path, { tag, text });
     this.edit(path, { size: Buffer.byteLength(text), modifiedAt: Date.now(), tag });
   }
 
@@ -222,7 +227,7 @@ export class Catalog {
 
   async remove(path: string): Promise<void> {
     await this.files.remove(path);
-    this.onEdit(path);
+    this.emit('edit', path);
     this.edit(path, undefined);
   }
 
@@ -235,7 +240,7 @@ export class Catalog {
     for (const path of paths) {
       const [directory, name] = splitPath(path);
       await this.files.remove(path);
-      this.onEdit(path);
+      this.emit('edit', path);
       this.changes.announce(directory);
       for (const edits of this.walks) edits.push([directory, name, undefined]);
       this.outdated.set(directory, performance.now());
@@ -244,15 +249,10 @@ export class Catalog {
     await Promise.all(Array.from(directories, (directory) => this.load(directory).done));
   }
 
-  /** Adds a function that is called after a purge in any process that shares the store. */
-  onPurge(listener: () => void): void {
-    this.purgeListeners.push(listener);
-  }
-
-  /** Calls the listeners of `onPurge` in this process now, and in the others within two seconds. */
+  /** Emits `purge` in this process now, and in the others within two seconds. */
   announcePurge(): void {
     this.changes.announce(PURGED);
-    for (const listener of this.purgeListeners) listener();
+    this.emit('purge');
   }
 
   /** Moves a file to `damaged/`. */

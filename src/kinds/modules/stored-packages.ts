@@ -43,11 +43,11 @@ export class StoredPackages extends StoredFiles {
   ) {
     super(moduleLayout, catalog);
     this.index = new PackageIndex(files, (path) => catalog.readText(path));
-    catalog.onEdit = (path, written) => {
+    catalog.on('edit', (path, written) => {
       if (!written) this.index.delete(path);
       else if (isInLayout(moduleLayout, path) && parseRecordName(splitPath(path)[1]))
         this.index.set(path, written.tag, written.text);
-    };
+    });
   }
 
   /** Returns undefined when a version has no record. @throws INTEGRITY when it is damaged; STORAGE */
