@@ -6,7 +6,7 @@ import { printable } from '../common/text.ts';
 import type { ItemProgress } from '../jobs/jobs.ts';
 import type { Problem } from '../terraform/input.ts';
 import { checkQuotes } from './arguments/quotes.ts';
-import { type Credential, type Server, type ServerOptions, withServer } from './client/admin-client.ts';
+import { type Credential, type Server, type ServerOptions, serverAt } from './client/admin-client.ts';
 import { findLocalServer } from './client/local-server.ts';
 import { findLogin } from './client/logins.ts';
 import { announceTarget, describeTarget, hasStore, type Target } from './client/target.ts';
@@ -43,6 +43,8 @@ export interface Report {
   readonly isChanged?: boolean | undefined;
 }
 
+type TargetReport = Report & { readonly target: Target };
+
 interface Preparation<Options, Input> {
   /** Makes the input of the command from its arguments. It runs before a store is created, so a refusal leaves none. */
   readonly prepare?: (args: string[], options: Options & ServerOptions) => Promise<Input>;
@@ -58,11 +60,7 @@ export function serverCommand<Options, Input = string[]>(
   usage: string,
   { role = 'admin', prepare, ...about }: About & Preparation<Options, Input>,
   ask: (server: Server, input: Input, options: Options & ServerOptions) => Promise<Report>,
-  workAlone?: (
-    args: string[],
-    options: ServerOptions,
-    environment: Environment,
-  ) => Promise<Report & { target: Target }>,
+  workAlone?: (args: string[], options: ServerOptions, environment: Environment) => Promise<TargetReport>,
 ): Command {
   const command = new Subcommand(usage, { ...about, role });
   for (const option of sharedOptions(role)) command.addOption(option.helpGroup(SHARED_OPTIONS));
@@ -86,18 +84,24 @@ export function serverCommand<Options, Input = string[]>(
     const withoutStore = isStoring ? (command.getOptionValue('dryRun') ? 'simulate' : 'create') : 'refuse';
     const input = prepare ? await prepare(command.args, options) : (command.args as Input);
     const isSlow = SLOW_COMMANDS.includes(command.name());
-    const asked: Promise<Report & { target: Target }> =
-      workAlone && !options.server
-        ? workAlone(command.args, options, environment)
-        : withServer(options, credential, environment, withoutStore, async (server, target) => {
-            if (isSlow) announceTarget(target, options);
-            const report = await ask(server, input, options).catch((error) => {
-              if (!isSlow) announceTarget(target, options);
-              throw error;
-            });
-            return { ...report, target };
-          });
-    printReport(await asked.finally(() => showProgress()), options, isSlow);
+    const askServer = async (server: Server, target: Target): Promise<TargetReport> => {
+      if (isSlow) announceTarget(target, options);
+      const report = await ask(server, input, options).catch((error) => {
+        if (!isSlow) announceTarget(target, options);
+        throw error;
+      });
+      return { ...report, target };
+    };
+    const run = async (): Promise<TargetReport> => {
+      if (options.server) {
+        const server = await serverAt(options.server, credential, options.ca);
+        return askServer(server, { server: server.url });
+      }
+      if (workAlone) return workAlone(command.args, options, environment);
+      const { withOwnServer } = await import('./client/alone.ts');
+      return withOwnServer(options.config, environment, withoutStore, askServer);
+    };
+    printReport(await run().finally(() => showProgress()), options, isSlow);
   });
 }
 
@@ -132,7 +136,7 @@ async function findDefaultServer({ token }: ServerOptions): Promise<ServerOption
  * result of one line names the target itself.
  * @param isAnnounced whether the target was named before the work began
  */
-function printReport(report: Report & { target: Target }, options: ServerOptions, isAnnounced: boolean): void {
+function printReport(report: TargetReport, options: ServerOptions, isAnnounced: boolean): void {
   const { target, isChanged } = report;
   const value = isChanged === undefined ? report.value : { ...(report.value as object), target };
   const lines = options.json ? JSON.stringify(value, null, 2).split('\n') : table(listRows(report));

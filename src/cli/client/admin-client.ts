@@ -1,14 +1,12 @@
 import type { Readable } from 'node:stream';
 import { request } from 'undici';
 import { atStep, describeConnectionError, isUnknownAuthority } from '../../common/connection-errors.ts';
-import type { Environment } from '../../common/environment.ts';
 import { type ErrorCode, LarderError } from '../../common/errors.ts';
 import type { Method } from '../../transfer/admin-api.ts';
 import { Connections } from '../../upstream/network/connections.ts';
 import { Network } from '../../upstream/network/network.ts';
 import { readAuthorities } from '../../upstream/network/trust.ts';
 import { canonicalServer, findLogin } from './logins.ts';
-import type { Target, WithoutStore } from './target.ts';
 
 const CONNECT_MS = 10_000;
 
@@ -138,25 +136,10 @@ function explainRefusal({ code, message }: LarderError, url: string, credential:
   return new LarderError(code, message, { hint: hint || undefined });
 }
 
-/**
- * Calls a function with the server that `--server` names, or else with one that runs in this process for that time. If
- * no token is given, the one that `larder login` has saved for that server is sent.
- */
-export async function withServer<T>(
-  { server: url, ca, config: file }: ServerOptions,
-  given: Credential | undefined,
-  environment: Environment,
-  withoutStore: WithoutStore,
-  use: (server: Server, target: Target) => Promise<T>,
-): Promise<T> {
-  if (!url) {
-    const { withOwnServer } = await import('./alone.ts');
-    return withOwnServer(file, environment, withoutStore, (own, token, store) =>
-      use(new Server(own, { token, source: 'input' }), { store }),
-    );
-  }
+/** Returns the server that `--server` names. If no token is given, the one that `larder login` has saved for it is sent. */
+export async function serverAt(url: string, given: Credential | undefined, ca: string | undefined): Promise<Server> {
   // With a given token the saved logins are optional, so a damaged file of logins does not stop the command.
   const login = await findLogin(url).catch((error) => (given ? undefined : Promise.reject(error)));
   const credential = given ?? (login && { token: login.token, source: 'login' });
-  return use(new Server(url, credential, ca || login?.ca), { server: canonicalServer(url) });
+  return new Server(url, credential, ca || login?.ca);
 }

@@ -1,6 +1,5 @@
 /** Runs commands without `--server`. It is imported only then, because it loads all of the server's code. */
 
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -13,37 +12,34 @@ import { LarderError } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
 import { diagnose } from '../../doctor/doctor.ts';
 import { createBase } from '../../parts/base.ts';
+import { createSecret } from '../../policy/identity/secrets.ts';
 import type { Config } from '../../settings/schema.ts';
 import { actForOwnerOf, createForOwner } from '../../storage/owner.ts';
 import type { Check } from '../../upstream/doctor/examination.ts';
 import { printError } from '../output/print.ts';
 import { loadConfig } from '../server/load-config.ts';
-import {
-  announceTarget,
-  confirmNewStore,
-  HOW_TO_NAME_A_TARGET,
-  hasStore,
-  type Target,
-  type WithoutStore,
-} from './target.ts';
+import { Server, type ServerOptions } from './admin-client.ts';
+import { announceTarget, confirmNewStore, HOW_TO_NAME_A_TARGET, hasStore, type Target } from './target.ts';
 
-/** Calls a function with the URL and a token of a server that runs in this process meanwhile, and the place of its store. */
+/** What a command does when its local store does not exist. A dry run simulates an empty one. */
+type WithoutStore = 'create' | 'simulate' | 'refuse';
+
+/** Calls a function with a server that runs in this process meanwhile, and the place of its store. */
 export async function withOwnServer<T>(
   file: string | undefined,
   environment: Environment,
   withoutStore: WithoutStore,
-  use: (url: string, token: string, store: string) => Promise<T>,
+  use: (server: Server, target: Target) => Promise<T>,
 ): Promise<T> {
   const config = loadWithWarnings(file, environment);
   const store = placeOfStore(config);
+  const useStore = (server: Server): Promise<T> => use(server, { store });
   if (config.s3.bucket === null && !hasStore(config.data)) {
     if (withoutStore === 'simulate') {
       printError([`larder: warning: there is no store in ${store}, so this dry run assumes an empty one`]);
       const data = await mkdtemp(join(tmpdir(), 'larder-dry-run-'));
       const simulated = { ...config, data, log: { ...config.log, audit: null } };
-      return withApp(simulated, environment, (url, token) => use(url, token, store)).finally(() =>
-        rm(data, { recursive: true, force: true }),
-      );
+      return withApp(simulated, environment, useStore).finally(() => rm(data, { recursive: true, force: true }));
     }
     if (withoutStore === 'refuse' && !existsSync(config.data))
       throw new LarderError('NOT_FOUND', `there is no store in ${resolve(config.data)}`, {
@@ -51,17 +47,13 @@ export async function withOwnServer<T>(
       });
     await confirmNewStore(config.data);
   }
-  return withApp(config, environment, (url, token) => use(url, token, store));
+  return withApp(config, environment, useStore);
 }
 
-async function withApp<T>(
-  config: Config,
-  environment: Environment,
-  use: (url: string, token: string) => Promise<T>,
-): Promise<T> {
+async function withApp<T>(config: Config, environment: Environment, use: (server: Server) => Promise<T>): Promise<T> {
   await actForOwnerOf(config.data);
   if (config.log.audit) await createForOwner(config.log.audit);
-  const own = randomBytes(32).toString('base64url');
+  const own = createSecret();
   config.access.tokens.push({ name: 'command line', token: own, roles: ['read', 'admin'] });
   // This server gets another publicUrl, but sources that name the configured one still lead to the mirror.
   if (config.publicUrl) config.warm.mirrorNames = [...config.warm.mirrorNames, new URL(config.publicUrl).host];
@@ -72,12 +64,12 @@ async function withApp<T>(
   );
   await once(app.server.listen(0, '127.0.0.1'), 'listening');
   const { port } = app.server.address() as AddressInfo;
-  return use(`http://127.0.0.1:${port}`, own).finally(() => app.close());
+  return use(new Server(`http://127.0.0.1:${port}`, { token: own, source: 'input' })).finally(() => app.close());
 }
 
 /** Runs the checks of `doctor` without starting a server, because the fault may keep one from starting. */
 export async function diagnoseAlone(
-  options: { readonly config?: string; readonly json?: true },
+  options: ServerOptions,
   environment: Environment,
   targets: readonly string[],
 ): Promise<{ checks: Check[]; target: Target }> {

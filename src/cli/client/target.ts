@@ -10,9 +10,6 @@ import { canAsk, confirm, printError } from '../output/print.ts';
 /** What a command works on: the URL of a mirror, or the directory or the bucket of a store. */
 export type Target = { readonly server: string } | { readonly store: string };
 
-/** What a command does when its local store does not exist. A dry run simulates an empty one. */
-export type WithoutStore = 'create' | 'simulate' | 'refuse';
-
 export const HOW_TO_NAME_A_TARGET =
   'name a mirror with --server or larder login, or a store with --config or LARDER_DATA';
 
