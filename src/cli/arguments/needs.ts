@@ -31,7 +31,8 @@ const THIS_PLATFORM = `${process.platform}_${process.arch}`
 
 /** Adds the options with which a command is told the providers, modules, CLIs and tools that are needed. */
 export function withNeeds(command: Command): Command {
-  return withPlatforms(command, "warm.platforms, or else this machine's platform")
+  return command
+    .addOption(platformOption("warm.platforms, or else this machine's platform"))
     .option('--provider <source>', 'a provider, such as "hashicorp/aws ~> 5.0" (repeatable)', collect)
     .option('--module <source>', 'a module, such as terraform-aws-modules/vpc/aws (repeatable)', collect)
     .option(
@@ -49,9 +50,9 @@ export function clientOption(description: string): Option {
   return new Option('--client <name>', description).choices(['terraform', 'tofu', 'opentofu']);
 }
 
-export function withPlatforms(command: Command, byDefault = 'all platforms'): Command {
+export function platformOption(byDefault = 'all platforms'): Option {
   const description = `such as linux_amd64 (repeatable); by default ${byDefault}`;
-  return command.option('--platform <os_arch>', description, collect);
+  return new Option('--platform <os_arch>', description).argParser(collect);
 }
 
 export function collect(value: string, earlier: string[] = []): string[] {

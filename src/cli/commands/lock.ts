@@ -3,7 +3,7 @@ import { text as readStream } from 'node:stream/consumers';
 import { LarderError } from '../../common/errors.ts';
 import type { CompletedLockFile, LockedProvider } from '../../needs/lock-hashes.ts';
 import type { Problem } from '../../terraform/input.ts';
-import { withPlatforms } from '../arguments/needs.ts';
+import { platformOption } from '../arguments/needs.ts';
 import { describeProblems, serverCommand } from '../command.ts';
 import { describeFileError } from '../output/file-errors.ts';
 
@@ -13,50 +13,49 @@ interface LockOptions {
   readonly fetch?: true;
 }
 
-export const lockCommand = withPlatforms(
-  serverCommand<LockOptions>(
-    'lock [files...]',
-    {
-      summary: 'Add the hashes of all platforms to lock files.',
-      arguments: { files: 'by default .terraform.lock.hcl; - reads standard input and writes standard output' },
-      examples: ['larder lock --platform linux_amd64 --platform darwin_arm64 --fetch'],
-      exitsWith1: 'a lock file has a problem, or --check found that hashes are missing',
-    },
-    async (server, paths, { platform: platforms, check, fetch }) => {
-      const problems: Problem[] = [];
-      const providers: (LockedProvider & { file: string })[] = [];
-      const rows: string[][] = [];
-      for (const path of paths.length > 0 ? paths : ['.terraform.lock.hcl']) {
-        const text = await readLockFile(path);
-        if (!isLockFile(text)) {
-          const found = [{ file: path, message: 'it is not a lock file, so it was not sent' }];
-          problems.push(...found);
-          rows.push(...describeProblems(found));
-          continue;
-        }
-        const request = { files: [{ path, text }], platforms, fetch };
-        const answer = await server.json<CompletedLockFile>('/admin/lock', 'POST', request);
-        const isChanged = answer.text !== text;
-        if (!check && path === '-') process.stdout.write(answer.text);
-        else if (!check && isChanged) await writeFile(path, answer.text);
-
-        const found = [...answer.problems, ...(check ? answer.providers.flatMap((one) => findLacks(path, one)) : [])];
+export const lockCommand = serverCommand<LockOptions>(
+  'lock [files...]',
+  {
+    summary: 'Add the hashes of all platforms to lock files.',
+    arguments: { files: 'by default .terraform.lock.hcl; - reads standard input and writes standard output' },
+    examples: ['larder lock --platform linux_amd64 --platform darwin_arm64 --fetch'],
+    exitsWith1: 'a lock file has a problem, or --check found that hashes are missing',
+  },
+  async (server, paths, { platform: platforms, check, fetch }) => {
+    const problems: Problem[] = [];
+    const providers: (LockedProvider & { file: string })[] = [];
+    const rows: string[][] = [];
+    for (const path of paths.length > 0 ? paths : ['.terraform.lock.hcl']) {
+      const text = await readLockFile(path);
+      if (!isLockFile(text)) {
+        const found = [{ file: path, message: 'it is not a lock file, so it was not sent' }];
         problems.push(...found);
-        providers.push(...answer.providers.map((one) => ({ file: path, ...one })));
         rows.push(...describeProblems(found));
-        if (found.length === 0)
-          rows.push([isChanged ? `${path}: added the missing hashes` : `${path}: no hashes are missing`]);
+        continue;
       }
-      return {
-        value: { problems, providers },
-        rows,
-        isBad: problems.length > 0,
-        isChanged: fetch ? false : undefined, // the mirror does not say whether it had the archives
-        toStderr: !check && paths.includes('-'),
-      };
-    },
-  ),
+      const request = { files: [{ path, text }], platforms, fetch };
+      const answer = await server.json<CompletedLockFile>('/admin/lock', 'POST', request);
+      const isChanged = answer.text !== text;
+      if (!check && path === '-') process.stdout.write(answer.text);
+      else if (!check && isChanged) await writeFile(path, answer.text);
+
+      const found = [...answer.problems, ...(check ? answer.providers.flatMap((one) => findLacks(path, one)) : [])];
+      problems.push(...found);
+      providers.push(...answer.providers.map((one) => ({ file: path, ...one })));
+      rows.push(...describeProblems(found));
+      if (found.length === 0)
+        rows.push([isChanged ? `${path}: added the missing hashes` : `${path}: no hashes are missing`]);
+    }
+    return {
+      value: { problems, providers },
+      rows,
+      isBad: problems.length > 0,
+      isChanged: fetch ? false : undefined, // the mirror does not say whether it had the archives
+      toStderr: !check && paths.includes('-'),
+    };
+  },
 )
+  .addOption(platformOption())
   .option('--check', 'only report missing hashes, and do not change the files')
   .option('--fetch', 'download archives that are not cached, to compute their h1: hashes');
 
