@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import type { AllowanceOutcome } from '../../admin/allowance-outcomes.ts';
 import type { AllowanceList, OutcomeList } from '../../admin/allowances.ts';
-import { describeProposals, readProposals } from '../arguments/proposals.ts';
-import { listOption, requirePatterns } from '../arguments/rule-options.ts';
+import { describeProposals, listOption, type RuleOptions, readProposals, requirePatterns } from '../arguments/rules.ts';
 import { expandShortAddresses } from '../arguments/short-addresses.ts';
 import type { Server } from '../client/admin-client.ts';
 import { type Report, serverCommand } from '../command.ts';
@@ -10,7 +9,7 @@ import { type Report, serverCommand } from '../command.ts';
 const PATH = '/admin/allowed';
 const STATES = { offered: 'offered', withheld: 'not offered', absent: 'not found', unchecked: 'not checked' };
 
-export const allowCommand: Command = serverCommand<{ reason?: string; remove?: true }>(
+export const allowCommand: Command = serverCommand<RuleOptions>(
   'allow [patterns...]',
   {
     summary: 'Let a new version skip the cooldown, or list these exceptions.',

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import { Pattern } from '../../address/pattern.ts';
+import type { BlocksInForce } from '../../admin/blocks.ts';
 import { explain, hasCode, LarderError } from '../../common/errors.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
 import type { Block } from '../../policy/rules/blocks.ts';
-import { describeProposals, readProposals } from '../arguments/proposals.ts';
-import { listOption, requirePatterns } from '../arguments/rule-options.ts';
+import { describeProposals, listOption, type RuleOptions, readProposals, requirePatterns } from '../arguments/rules.ts';
 import { expandShortAddresses, isShortAddress } from '../arguments/short-addresses.ts';
 import type { Server, ServerOptions } from '../client/admin-client.ts';
 import { type Report, serverCommand, table } from '../command.ts';
@@ -13,16 +13,7 @@ import { describeUsage, readUsage } from './usage.ts';
 
 const SHOWN_DOWNLOADS = 20;
 
-interface Options {
-  readonly reason?: string;
-  readonly remove?: true;
-  readonly dryRun?: true;
-}
-
-interface BlockAnswer {
-  readonly blocks: Block[];
-  readonly lifted?: Pick<Block, 'pattern' | 'reason' | 'origin'>[];
-}
+type Options = RuleOptions & { readonly dryRun?: true };
 
 export const blockCommand: Command = serverCommand<Options>(
   'block [patterns...]',
@@ -122,7 +113,7 @@ async function check(server: Server, patterns: string[], { remove }: Options): P
   await server.json(`/admin/blocks?${query}`);
 }
 
-function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<BlockAnswer> {
+function send(server: Server, patterns: string[], { reason, remove }: Options): Promise<BlocksInForce> {
   if (patterns.length === 0) return server.json('/admin/blocks');
   if (remove) return server.json('/admin/blocks', 'DELETE', { patterns });
   if (!reason)
