@@ -52,25 +52,23 @@ export function jobLines(connection: Connection, cli: string): string {
 const REPOSITORY = 'YOUR-ORG/larder';
 
 /** Returns the step of a GitHub workflow that connects the job and installs a CLI. */
-export function githubStep({ url, needsToken, authoritySha256 }: Connection, cli: string): string {
-  const inputs = { url, install: cli, 'ca-sha256': authoritySha256 };
-  return `# .github/workflows/plan.yml${needsToken ? ', in a job with permissions: { id-token: write, contents: read }' : ''}
+export function githubStep(connection: Connection, cli: string): string {
+  return `# .github/workflows/plan.yml${connection.needsToken ? ', in a job with permissions: { id-token: write, contents: read }' : ''}
 - uses: ${REPOSITORY}/deploy/github-action@main
-  with: ${toYaml(inputs)}\n`;
+  with: ${inputsInYaml(connection, cli)}\n`;
 }
 
 /** Returns the lines of a GitLab pipeline that do the same. */
-export function gitlabInclude({ url, authoritySha256 }: Connection, cli: string): string {
-  const inputs = { url, install: cli, 'ca-sha256': authoritySha256 };
+export function gitlabInclude(connection: Connection, cli: string): string {
   return `# .gitlab-ci.yml
 include:
   - project: ${REPOSITORY}
     file: deploy/gitlab-ci.yml
-    inputs: ${toYaml(inputs)}
+    inputs: ${inputsInYaml(connection, cli)}
 plan: { extends: .larder, script: [${cli.split('@')[0]} init] }\n`;
 }
 
-function toYaml(values: Record<string, string | undefined>): string {
-  const entries = Object.entries(values).filter(([, value]) => value);
+function inputsInYaml({ url, authoritySha256 }: Connection, cli: string): string {
+  const entries = Object.entries({ url, install: cli, 'ca-sha256': authoritySha256 }).filter(([, value]) => value);
   return `{ ${entries.map(([name, value]) => `${name}: ${JSON.stringify(value)}`).join(', ')} }`;
 }
