@@ -197,7 +197,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
         refuseIfSealed(this.view, `${name} of ${this.address} ${version}`);
         return this.ask((origin) => origin.openFile(release.tag, file, offset, signal));
       },
-      accept: (actual, bytes) => this.records.accept(version, file, checksums, { sha256: actual, bytes }),
+      accept: (actual, bytes) => this.records.accept(version, file, checksums, actual, bytes),
       hash: (actual) => actual,
     };
     return { ...(await this.downloadOf(artifact)), sha256, proof };

@@ -1,14 +1,15 @@
 import type { Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
-import type { LarderError } from '../../common/errors.ts';
+import { LarderError } from '../../common/errors.ts';
 import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { Checksums, type Proof } from './checksums.ts';
-import { type Arrived, findFirstHash, keepFirstHash, readFirstHash } from './first-hashes.ts';
 import { assetPath, firstHashPath, parseAssetName, recordPath, toolLayout } from './layout.ts';
 import { mergeRelease, type Release, type ReleaseFile, releaseSchema } from './release.ts';
+
+const SHA256 = /^[0-9a-f]{64}$/;
 
 export interface RecordParts extends FirstReleaseParts {
   readonly tools: ToolList;
@@ -36,7 +37,7 @@ export class ReleaseRecords extends FirstReleases<Release> {
       sha256Of: (version, { files }, path) => {
         const name = parseAssetName(splitPath(path)[1])?.file;
         const file = files.find((each) => each.name === name);
-        return file && (file.sha256 ?? readFirstHash(parts, tool, version, file.name));
+        return file && (file.sha256 ?? this.readFirstHash(version, file.name));
       },
       computeHash: (_path, sha256) => sha256,
     });
@@ -47,11 +48,10 @@ export class ReleaseRecords extends FirstReleases<Release> {
    * @throws INTEGRITY when it has both, and they differ; STORAGE
    */
   async findSha256(version: Version, { name, sha256 }: ReleaseFile): Promise<string | undefined> {
-    const { parts, tool } = this;
-    if (!sha256) return readFirstHash(parts, tool, version, name);
-    const first = await this.store.withoutOutage(findFirstHash(parts, tool, version, name));
+    if (!sha256) return this.readFirstHash(version, name);
+    const first = await this.store.withoutOutage(this.findFirstHash(version, name));
     if (!first || first === sha256) return sha256;
-    const [record, other] = [recordPath(tool, version), firstHashPath(tool, version, name)];
+    const [record, other] = [recordPath(this.tool, version), firstHashPath(this.tool, version, name)];
     throw this.dispute(version, `${record} gives ${name} the SHA-256 ${sha256}, but ${other} gives ${first}`);
   }
 
@@ -92,13 +92,19 @@ export class ReleaseRecords extends FirstReleases<Release> {
   }
 
   /** Records the hash of a fetched or imported file, and warns if it has no checksum. @throws INTEGRITY, STORAGE */
-  async accept(version: Version, file: ReleaseFile, checksums: Checksums, arrived: Arrived): Promise<void> {
-    if (!file.sha256) await keepFirstHash(this.parts, this.tool, version, file, arrived);
-    const proof = checksums.proofOf(file, arrived.sha256);
+  async accept(
+    version: Version,
+    file: ReleaseFile,
+    checksums: Checksums,
+    sha256: string,
+    bytes: number,
+  ): Promise<void> {
+    if (!file.sha256) await this.keepFirstHash(version, file, sha256, bytes);
+    const proof = checksums.proofOf(file, sha256);
     if (proof !== 'none' && proof !== 'digest') return;
     const verdict = proof === 'none' ? 'could not be verified' : "was compared only with GitHub's digest";
     const message = `a file ${verdict}, because ${checksums.explainMissing(file.name)}`;
-    this.parts.logger.warn(message, { release: `${this.tool} ${version}`, file: file.name, sha256: arrived.sha256 });
+    this.parts.logger.warn(message, { release: `${this.tool} ${version}`, file: file.name, sha256 });
   }
 
   readChecksums(version: Version, release: Release): Promise<Checksums> {
@@ -115,6 +121,49 @@ export class ReleaseRecords extends FirstReleases<Release> {
       isKnown(file) ? file : { ...file, sha256: checksums.find(file.name) ?? file.sha256 },
     );
     return first ? mergeRelease(first, { ...later, files }) : { release: { ...later, files }, changed: [] };
+  }
+
+  /**
+   * Returns the SHA-256 from the first download of a file without a published checksum; undefined for a file that has
+   * never been fetched or imported. Restores a missing or damaged hash from the hash file of the stored file.
+   * @throws INTEGRITY, STORAGE
+   */
+  private async readFirstHash(version: Version, name: string): Promise<string | undefined> {
+    const { catalog, artifacts } = this.parts;
+    const path = firstHashPath(this.tool, version, name);
+    const text = (await catalog.readText(path))?.trim();
+    if (text && SHA256.test(text)) return text;
+    const hashPath = toolLayout.hashPathOf(assetPath(this.tool, version, name));
+    const copy = (await catalog.find(hashPath)) && (await catalog.readText(hashPath))?.trim();
+    if (copy && SHA256.test(copy)) {
+      await catalog.writeText(path, copy);
+      return copy;
+    }
+    if (text === undefined) return undefined;
+    const hint = `restore it, or run larder purge '${this.tool} ${version}' to accept whatever GitHub has now`;
+    throw artifacts.disputes.note(path, path, new LarderError('INTEGRITY', `${path} is damaged`, { hint }));
+  }
+
+  /** Like `readFirstHash`, but looks at the listing first. That saves a read for files that rarely have a first hash. */
+  private async findFirstHash(version: Version, name: string): Promise<string | undefined> {
+    const entry = await this.parts.catalog.find(firstHashPath(this.tool, version, name));
+    return entry && this.readFirstHash(version, name);
+  }
+
+  /**
+   * Records the first hash of a file, unless another replica already has. Only a purge removes it.
+   * @throws INTEGRITY if the hashes differ; STORAGE
+   */
+  private async keepFirstHash(version: Version, file: ReleaseFile, sha256: string, bytes: number): Promise<void> {
+    const { name, size } = file;
+    const subject = `${name} of ${this.tool} ${version}`;
+    // Without this check, the error page of a proxy could be recorded as the file.
+    if (bytes !== size) throw new LarderError('INTEGRITY', `${subject} should have ${size} bytes but has ${bytes}`);
+    const path = firstHashPath(this.tool, version, name);
+    const first = (await this.parts.files.createText(path, sha256)).trim();
+    if (first !== sha256)
+      throw new LarderError('INTEGRITY', `${subject} should have the SHA-256 ${first} but has ${sha256}`);
+    await this.parts.catalog.writeText(path, sha256); // so that the catalogs of all replicas learn of it
   }
 
   /** Returns the path of the record that has the SHA-256 of a file. */
