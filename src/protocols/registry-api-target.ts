@@ -1,6 +1,5 @@
-import { Module, Provider } from '../address/address.ts';
+import { ifValid, Module, Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
-import { hasCode } from '../common/errors.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { TokenParts } from '../mirror/forwarded-tokens.ts';
 import { confirmToken } from '../mirror/forwarded-tokens.ts';
@@ -79,14 +78,12 @@ function parsePath(
   // Some servers ignore empty segments, and parameters after a semicolon.
   const lenient = segments.map((segment) => segment.replace(/;.*/s, '').trim()).filter(Boolean);
   const [, kind, namespace = '', name = '', third = '', fourth = ''] = lenient;
-  try {
+  return ifValid(() => {
     if (kind === 'providers')
       return { address: Provider.parse(hostname, namespace, name), version: canonicalModuleVersion(third), isPlain };
     if (kind === 'modules') {
       const address = Module.parse(hostname, namespace, name, third);
       return { address, version: canonicalModuleVersion(fourth), isPlain };
     }
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
-  }
+  });
 }

@@ -1,7 +1,7 @@
+import { ifValid } from '../../address/address.ts';
 import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
 import { findFormat } from '../../address/format.ts';
 import { isVersion, type Version } from '../../address/version.ts';
-import { hasCode } from '../../common/errors.ts';
 import type { Layout, ParsedPath } from '../../storage/layout.ts';
 import { splitPath } from '../../storage/listing.ts';
 
@@ -70,11 +70,7 @@ export function exportedPath(path: string): string {
 export function parseArchivePath(path: string): Archive | undefined {
   const [root, hostname = '', namespace = '', type = '', name, ...rest] = path.split('/');
   if ((root !== ROOT && root !== OWN_ROOT) || name === undefined || rest.length > 0) return undefined;
-  try {
-    return parseArchiveName(parseProgram(`${hostname}/${namespace}/${type}`), name);
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
-  }
+  return ifValid(() => parseArchiveName(parseProgram(`${hostname}/${namespace}/${type}`), name));
 }
 
 /** Returns the directory with the OCI manifests of a provider. They are made from its releases, and may be removed. */

@@ -1,5 +1,5 @@
-import { Provider } from '../../address/address.ts';
-import { hasCode, LarderError } from '../../common/errors.ts';
+import { ifValid, Provider } from '../../address/address.ts';
+import { LarderError } from '../../common/errors.ts';
 import type { RegistryParts } from '../../mirror/registry-origin.ts';
 import type { Views } from '../../mirror/view.ts';
 import type { Client } from '../../policy/identity/client.ts';
@@ -44,9 +44,5 @@ export async function findSuggestion(
 /** Reads `NAMESPACE/TYPE`. Ignores a hostname before it, as the CLIs do. */
 function parseName(hostname: string, name: string): Provider | undefined {
   const [namespace = '', type = ''] = name.split('/').slice(-2);
-  try {
-    return Provider.parse(hostname, namespace, type);
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
-  }
+  return ifValid(() => Provider.parse(hostname, namespace, type));
 }

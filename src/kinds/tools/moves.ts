@@ -4,6 +4,7 @@
  * until its tool is purged.
  */
 import * as z from 'zod';
+import { ifValid } from '../../address/address.ts';
 import { TOOL_HOST, Tool } from '../../address/tool.ts';
 import { LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
@@ -37,16 +38,9 @@ export async function readMoves(catalog: Catalog, tool: Tool): Promise<Moves> {
 export async function noteMoves(catalog: Catalog, tool: Tool, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) return;
   await addToNote(catalog, tool, 'movedTo', addresses);
-  for (const moved of addresses.flatMap(parseIfTool)) await addToNote(catalog, moved, 'movedFrom', [`${tool}`]);
-}
-
-/** GitHub allows names that no tool can have, such as `.github`. Clients cannot request those, so skip them. */
-function parseIfTool(address: string): Tool[] {
-  try {
-    return [Tool.parse(address)];
-  } catch {
-    return [];
-  }
+  // GitHub allows names that no tool can have, such as `.github`. Clients cannot request those, so skip them.
+  const tools = addresses.flatMap((address) => ifValid(() => Tool.parse(address)) ?? []);
+  for (const moved of tools) await addToNote(catalog, moved, 'movedFrom', [`${tool}`]);
 }
 
 async function addToNote(catalog: Catalog, tool: Tool, list: keyof Moves, addresses: readonly string[]): Promise<void> {

@@ -1,6 +1,6 @@
+import { ifValid } from '../../address/address.ts';
 import { type Cli, commandName } from '../../address/cli.ts';
 import { Tool, ToolList, WELL_KNOWN_TOOLS } from '../../address/tool.ts';
-import { hasCode } from '../../common/errors.ts';
 import type { Client } from '../../policy/identity/client.ts';
 import { listClis } from '../../settings/clis.ts';
 import type { Config } from '../../settings/schema.ts';
@@ -18,7 +18,7 @@ export function findCliOrTool(name: string, config: Pick<Config, 'clis' | 'tools
   const clis = listClis(config.clis);
   const tools = new ToolList(config.tools);
   const findListed = (text: string): Tool | undefined => {
-    const tool = findTool(text);
+    const tool = ifValid(() => Tool.parse(text));
     return tool && tools.includes(`${tool}`) ? tool : undefined;
   };
   const findCli = (short: string): Cli | undefined => clis.find((cli) => cli.name === commandName(short));
@@ -51,12 +51,4 @@ export function explainHiddenOwner(
   const mayRead = isAdmin || (!isAnonymous && addresses.some((pattern) => pattern.matches(`${program}`)));
   if (mayRead || !new ToolList(config.tools).isPrivate(`${program}`)) return undefined;
   return `${name} needs a token that may read it; set LARDER_TOKEN`;
-}
-
-function findTool(text: string): Tool | undefined {
-  try {
-    return Tool.parse(text);
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
-  }
 }
