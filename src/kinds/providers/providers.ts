@@ -30,8 +30,7 @@ import {
 import { cliReleases } from './cli-protocol.ts';
 import { CliPublisher } from './cli-publisher.ts';
 import { ownProviderLayout, parseArchivePath, providerLayout } from './layout.ts';
-import { findSuggestion } from './legacy-names.ts';
-import { legacyNames } from './legacy-names-protocol.ts';
+import { legacyNames } from './legacy-names.ts';
 import { networkMirror } from './mirror-protocol.ts';
 import type { ProviderParts } from './mirrored-provider.ts';
 import { MirroredProvider } from './mirrored-provider.ts';
@@ -122,21 +121,20 @@ export class Providers implements Kind {
 
   protocols(access: Access): Record<string, Router> {
     const { views, files, policy } = this.parts;
+    const openFor = (client: Client, program: Program): MirroredProvider => this.open(program, views.for(client));
     const open: OpenProvider = (res, program) => {
-      const provider = this.open(program, views.for(clientOf(res)));
+      const provider = openFor(clientOf(res), program);
       if (provider.isPrivate && LARDER_BEFORE_06.test(res.req.get('user-agent') ?? ''))
         throw new LarderError('FORBIDDEN', 'Larder before 0.6 cannot keep a provider private', { hint: 'upgrade it' });
       return openForRequest(res, provider);
     };
-    const suggest = (client: Client, missing: Provider): Promise<Provider> =>
-      findSuggestion(this.parts, client, this.open(missing, views.for(client)));
     return {
       '/providers/:hostname/:namespace/:type': networkMirror(open, access),
-      '/registry/:hostname/v1/providers/-/:type': legacyNames(open, suggest),
+      '/registry/:hostname/v1/providers/-/:type': legacyNames(this.parts, open, openFor),
       '/registry/:hostname/v1/providers/:namespace/:type': providerRegistry(open, access),
       ...Object.fromEntries(this.clis.map((cli) => [`/${cli.name}`, cliReleases(cli, open, access)])),
       '/opentofu/opentofu/releases/download': cliReleases(CLIS.tofu, open, access),
-      '/setup/providers': setupProviders(this.parts, (client, provider) => this.open(provider, views.for(client))),
+      '/setup/providers': setupProviders(this.parts, openFor),
       '/v2': ociRegistry(open, files, policy),
     };
   }
