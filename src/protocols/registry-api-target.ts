@@ -1,22 +1,20 @@
 import { ifValid, Module, Provider } from '../address/address.ts';
 import { canonicalModuleVersion, type Version } from '../address/version.ts';
+import type { SharedParts } from '../kinds/kind.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { TokenParts } from '../mirror/forwarded-tokens.ts';
 import { confirmToken } from '../mirror/forwarded-tokens.ts';
 import type { RegistryParts } from '../mirror/registry-origin.ts';
-import type { Upstreams } from '../mirror/upstreams.ts';
 import type { Client } from '../policy/identity/client.ts';
-import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
-import type { Policy } from '../policy/rules/policy.ts';
 import { apiUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { refuseOwnNames } from './own-names.ts';
 
-export interface RegistryApiParts extends RegistryParts, TokenParts {
+export interface RegistryApiParts
+  extends RegistryParts,
+    TokenParts,
+    Pick<SharedParts, 'policy' | 'upstreams' | 'ownNamespaces'> {
   readonly mirrors: Mirrors;
-  readonly policy: Policy;
-  readonly upstreams: Upstreams;
-  readonly ownNamespaces: OwnNamespaces;
 }
 
 /** Where a request is passed on to, and with which credentials. */

@@ -8,16 +8,12 @@ import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releas
 import type { RequestStore } from '../../mirror/request-store.ts';
 import { storing, withLocalCopy } from '../../storage/files.ts';
 import type { Layout } from '../../storage/layout.ts';
+import type { SharedParts } from '../kind.ts';
 import { archivePath, parseArchivePath, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import { type Release, releaseSchema } from './release.ts';
 
-export interface RecordParts extends FirstReleaseParts {
-  /** A local directory for temporary files. */
-  readonly scratch: string;
-  /** Computes the `h1:` hash of an open archive. Resolves to '' if the file is not a zip. */
-  readonly hashZip: (descriptor: number) => Promise<string>;
-}
+export type RecordParts = FirstReleaseParts & Pick<SharedParts, 'scratch' | 'hashZip'>;
 
 /** The records of the releases of one provider or CLI. */
 export class ProviderRecords extends FirstReleases<Release> {

@@ -8,10 +8,9 @@ import { decodeText } from '../../common/text.ts';
 import { clientOf } from '../../http/access.ts';
 import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Client } from '../../policy/identity/client.ts';
-import type { Policy } from '../../policy/rules/policy.ts';
-import type { Config } from '../../settings/schema.ts';
 import { type LockEntry, readLockFile } from '../../terraform/lock-file.ts';
 import { parseProviderAddress } from '../../terraform/sources.ts';
+import type { SharedParts } from '../kind.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import type { Release } from './release.ts';
 
@@ -23,11 +22,6 @@ const FINDING = /^- Finding (?:latest version of (\S+)|(\S+) versions matching "
 const DOWNLOAD = /\/registry\/([^\s/]+)\/v1\/providers\/([^\s/]+\/[^\s/]+)\/([^\s/]+)\/terraform-provider-/g;
 
 type Choice = Pick<LockEntry, 'provider' | 'version' | 'constraints'>;
-
-interface SetupParts {
-  readonly config: Pick<Config, 'upstreams'>;
-  readonly policy: Policy;
-}
 
 /**
  * `POST /setup/providers?platform=OS_ARCH` reads one lock file for `--providers` of setup.sh. The response has a line for
@@ -42,7 +36,7 @@ interface SetupParts {
  * and linked, so a provider is left out unless the mirror has verified its signature.
  */
 export function setupProviders(
-  { config, policy }: SetupParts,
+  { config, policy }: Pick<SharedParts, 'config' | 'policy'>,
   openFor: (client: Client, provider: Provider) => MirroredProvider,
 ): Router {
   const readBody = express.raw({ type: () => true, limit: '1mb' });

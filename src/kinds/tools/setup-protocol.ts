@@ -8,24 +8,17 @@ import { clientOf } from '../../http/access.ts';
 import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Mirrored } from '../../mirror/mirrored.ts';
 import type { Client } from '../../policy/identity/client.ts';
-import type { Policy } from '../../policy/rules/policy.ts';
-import type { Config } from '../../settings/schema.ts';
-import { Parser, type Workers } from '../../terraform/syntax/parser.ts';
+import { Parser } from '../../terraform/syntax/parser.ts';
 import type { Selection, ToolEntry, ToolFile } from '../../terraform/tools/entries.ts';
 import { readToolFile } from '../../terraform/tools/read.ts';
 import { select } from '../../terraform/tools/tfenv.ts';
 import { readToolVersions } from '../../terraform/tools/version-files.ts';
 import type { ListedVersion } from '../../upstream/registry/version-list.ts';
+import type { SharedParts } from '../kind.ts';
 import { MirroredTool } from './mirrored-tool.ts';
 import { explainHiddenOwner, findCliOrTool } from './programs.ts';
 
 const MAX_ENTRIES = 200;
-
-export interface SetupParts {
-  readonly config: Pick<Config, 'clis' | 'tools'>;
-  readonly policy: Policy;
-  readonly backgroundParsers: Workers;
-}
 
 type OpenProgram = (program: Cli | Tool) => Pick<Mirrored, 'offer'>;
 
@@ -41,7 +34,7 @@ type OpenProgram = (program: Cli | Tool) => Pick<Mirrored, 'offer'>;
  *     error ID TEXT                  ID is the PROGRAM or the PATH, so that an earlier file can override it
  */
 export function setupTools(
-  { config, policy, backgroundParsers }: SetupParts,
+  { config, policy, backgroundParsers }: Pick<SharedParts, 'config' | 'policy' | 'backgroundParsers'>,
   openFor: (client: Client) => OpenProgram,
 ): Router {
   // OpenTofu may be mirrored as a tool too, but its program does not have the name of its repository.
