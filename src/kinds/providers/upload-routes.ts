@@ -31,10 +31,7 @@ const releaseFiles = z.strictObject({
 
 /** Reads and stores single files. `import --trust` stores an archive here that no release vouches for. */
 export function providerUploadRoutes(parts: ProviderTransferParts): Route[] {
-  return [...archiveRoutes(parts), ...releaseRoutes(parts)].map(withRefusals);
-}
-
-function archiveRoutes(parts: ProviderTransferParts): Route[] {
+  const { openSealed } = parts;
   return [
     route({
       method: 'get',
@@ -58,7 +55,7 @@ function archiveRoutes(parts: ProviderTransferParts): Route[] {
       handle: async ({ params, query, req, res }) => {
         const archive = archiveIn(params);
         const { program, version, build } = archive;
-        const mirrored = parts.openSealed(program);
+        const mirrored = openSealed(program);
         const known = await mirrored.findArchive(version, build).catch(ignoreAbsent);
         const sha256 = agree(query.sha256 ?? digestIn(req) ?? known?.sha256, known?.sha256);
         const isNew = known?.size === undefined;
@@ -71,11 +68,6 @@ function archiveRoutes(parts: ProviderTransferParts): Route[] {
         return { outcome: setOutcome(res, isNew), provider: `${program}`, version, platform: build, sha256 };
       },
     }),
-  ];
-}
-
-function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
-  return [
     route({
       method: 'get',
       path: RELEASE,
@@ -121,7 +113,7 @@ function releaseRoutes({ openSealed }: ProviderTransferParts): Route[] {
         return { outcome: setOutcome(res, isNew), provider: `${provider}`, version, what: 'SHA256SUMS' };
       },
     }),
-  ];
+  ].map(withRefusals);
 }
 
 function refuseSignature(error: unknown): never {
