@@ -54,8 +54,9 @@ export class CliPublisher implements ProviderOrigin {
     this.sendsTokenForFiles = upstream.url !== undefined;
   }
 
+  /** The URL of the list itself. */
   get listHost(): URL {
-    return this.listUrl;
+    return this.locate(this.site.list(this.cli.name));
   }
 
   get releaseHosts(): readonly URL[] {
@@ -83,7 +84,7 @@ export class CliPublisher implements ProviderOrigin {
     };
     const hint = `check that ${this.cli.name} in clis.${HASHICORP}.products is the name of a product`;
     const isProduct = !Object.values(CLIS).includes(this.cli);
-    return this.ask(() => this.client.getList(upstream, this.listUrl, earlier, parse), isProduct ? hint : undefined);
+    return this.ask(() => this.client.getList(upstream, this.listHost, earlier, parse), isProduct ? hint : undefined);
   }
 
   release(listed: ListedVersion): Promise<Release> {
@@ -147,10 +148,6 @@ export class CliPublisher implements ProviderOrigin {
 
   private fileUrl(published: string, name: string): URL {
     return this.locate(`${this.site.files(this.cli.name)}${this.cli.directoryOf(published)}/${name}`);
-  }
-
-  private get listUrl(): URL {
-    return this.locate(this.site.list(this.cli.name));
   }
 
   /** Replaces the host in a URL of the publisher by the `url` of the settings, if there is one. */
