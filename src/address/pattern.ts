@@ -141,15 +141,7 @@ export function comparable(address: string): string {
 
 function compile(parts: readonly string[]): RegExp {
   // Stars at the end also stand for parts that are not there.
-  const address = parts
-    .slice(
-      0,
-      1 +
-        Math.max(
-          0,
-          parts.findLastIndex((part) => part !== '*'),
-        ),
-    )
-    .join('/');
+  const lastNamed = parts.findLastIndex((part) => part !== '*');
+  const address = parts.slice(0, Math.max(0, lastNamed) + 1).join('/');
   return new RegExp(`^${wildcardSource(comparable(address), '[^/]')}(?:/|$)`, 'iu');
 }

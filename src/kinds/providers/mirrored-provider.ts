@@ -79,11 +79,8 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   private async beginRelease(versions: readonly ListedVersion[]): Promise<void> {
-    const newest = newestVersion(
-      this.address,
-      versions.map(({ version }) => version),
-      [],
-    );
+    const offered = versions.map(({ version }) => version);
+    const newest = newestVersion(this.address, offered, []);
     const listed = versions.find(({ version }) => version === newest);
     if (!listed || this.releaseHosts.findTrouble()) return;
     if (await this.parts.catalog.find(this.recordOf(listed.version))) return;

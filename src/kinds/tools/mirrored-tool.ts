@@ -146,12 +146,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
    * @throws NOT_FOUND when the version has no program for the platform; as `release`
    */
   async filesFor(version: Version, platform: Platform): Promise<string[]> {
-    const select = ({ files }: Release): string[] =>
-      selectPrograms(
-        this.address.name,
-        files.map(({ name }) => name),
-        platform,
-      );
+    const namesIn = ({ files }: Release): string[] => files.map(({ name }) => name);
+    const select = (release: Release): string[] => selectPrograms(this.address.name, namesIn(release), platform);
     const { value: release, stale } = await this.release(version, (each) => select(each).length > 0);
     const programs = select(release);
     if (programs.length === 0)
@@ -216,12 +212,8 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     const sha256 = file && (await records.findSha256(version, file));
     if (!file || !sha256) return undefined;
     await refuseIfDisputed(records.placeOfFile(version, file), actual, sha256);
-    const contradiction = records.findContradiction(
-      version,
-      file,
-      sha256,
-      await records.readChecksums(version, release),
-    );
+    const checksums = await records.readChecksums(version, release);
+    const contradiction = records.findContradiction(version, file, sha256, checksums);
     if (contradiction) throw contradiction;
     return sha256;
   }

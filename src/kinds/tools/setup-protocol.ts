@@ -121,13 +121,8 @@ async function chooseVersion(
   const exact = constraints.replace(/^=\s*/, '');
   if (isVersion(exact)) return exact;
   const pick = (listed: readonly Pick<ListedVersion, 'version' | 'isPrerelease'>[]): Version | undefined => {
-    if (selection)
-      return select(
-        listed.map(({ version }) => version),
-        constraints,
-        selection,
-      );
-    const versions = listed.filter(({ isPrerelease }) => !isPrerelease).map(({ version }) => version);
+    const versions = listed.filter(({ isPrerelease }) => selection || !isPrerelease).map(({ version }) => version);
+    if (selection) return select(versions, constraints, selection);
     return program instanceof Cli ? program.newestOf(versions, [constraints]) : newestOf(versions, [constraints]);
   };
   const choose = async (mirrored: ReturnType<OpenProgram>): Promise<Version> => {
