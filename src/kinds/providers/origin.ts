@@ -29,11 +29,11 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
   }
 
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
-    return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
+    return this.ask((base) => this.registry(base, upstream).versions(earlier));
   }
 
   release(listed: ListedVersion): Promise<Release> {
-    return this.ask((base) => this.registry(base).release(this.address, listed));
+    return this.ask((base) => this.registry(base).release(listed));
   }
 
   verifyImported(version: Version, release: Release): Promise<void> {
@@ -41,14 +41,14 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
   }
 
   openArchive(listed: ListedVersion, platform: Platform, request: ArchiveRequest): Promise<Incoming> {
-    return this.ask((base) => this.registry(base).openArchive(this.address, listed, platform, request));
+    return this.ask((base) => this.registry(base).openArchive(listed, platform, request));
   }
 
   archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {
-    return this.ask((base) => this.registry(base).archiveSize(this.address, listed, platform));
+    return this.ask((base) => this.registry(base).archiveSize(listed, platform));
   }
 
   private registry(base: string, upstream: Upstream = this.upstream): ProviderRegistry {
-    return new ProviderRegistry(this.parts.upstreamClient, upstream, base, this.parts.registryHosts);
+    return new ProviderRegistry(this.parts.upstreamClient, upstream, base, this.parts.registryHosts, this.address);
   }
 }

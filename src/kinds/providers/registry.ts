@@ -22,7 +22,7 @@ export interface ArchiveRequest {
 }
 
 /**
- * The provider registry protocol, as a client of one registry.
+ * The provider registry protocol, as a client of one registry, for one provider.
  * @see https://opentofu.org/docs/internals/provider-registry-protocol/
  */
 export class ProviderRegistry {
@@ -32,10 +32,12 @@ export class ProviderRegistry {
     private readonly upstream: Upstream,
     private readonly base: string,
     private readonly hosts: RegistryHosts,
+    private readonly provider: Provider,
   ) {}
 
   /** @throws NOT_FOUND when the registry has no such provider */
-  async versions({ path }: Provider, earlier?: VersionList): Promise<VersionList> {
+  async versions(earlier?: VersionList): Promise<VersionList> {
+    const { path } = this.provider;
     return this.client.getList(this.upstream, new URL(`${path}/versions`, this.base), earlier, (json) => {
       const parsed = anyCase(versionsDocument).safeParse(json);
       if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
@@ -54,11 +56,11 @@ export class ProviderRegistry {
    * only when the names in SHA256SUMS do not tell which archives are theirs.
    * @throws NOT_FOUND when there is no package; INTEGRITY when digests or signature do not match
    */
-  async release(provider: Provider, listed: ListedVersion): Promise<Release> {
-    const name = `${provider} ${listed.version}`;
+  async release(listed: ListedVersion): Promise<Release> {
+    const name = `${this.provider} ${listed.version}`;
     checkPlatforms(name, listed.platforms);
-    const document = await this.anyPackage(provider, listed);
-    this.noteFileHost(provider, document);
+    const document = await this.anyPackage(listed);
+    this.noteFileHost(document);
     const checksums = await this.checksums(name, document);
     const digests = listedIn(checksums.shasums);
     const packages = packagesOf(document, digests);
@@ -70,7 +72,7 @@ export class ProviderRegistry {
       registryHashes: document.packages,
     };
     const findPackages = async (platform: Platform): Promise<Release['packages']> => {
-      const other = await this.package(provider, listed, platform);
+      const other = await this.package(listed, platform);
       const found = packagesOf(other, digests);
       checkPlatforms(name, Object.keys(found));
       if (found[platform]) return found;
@@ -105,13 +107,13 @@ export class ProviderRegistry {
   }
 
   /** Starts the download of an archive. Requests its URL from the registry again if that has expired. */
-  async openArchive(provider: Provider, listed: ListedVersion, platform: Platform, request: ArchiveRequest) {
+  async openArchive(listed: ListedVersion, platform: Platform, request: ArchiveRequest) {
     const { offset, signal, waitMs } = request;
-    const message = `the registry takes too long to answer for ${provider} ${listed.version}`;
+    const message = `the registry takes too long to answer for ${this.provider} ${listed.version}`;
     const tooLate = (): LarderError => new LarderError('UPSTREAM_UNREACHABLE', message);
     const open = async (maxAgeMs: number) => {
-      const document = await within(waitMs, this.package(provider, listed, platform, maxAgeMs), tooLate);
-      this.noteFileHost(provider, document);
+      const document = await within(waitMs, this.package(listed, platform, maxAgeMs), tooLate);
+      this.noteFileHost(document);
       const { url, needsToken } = this.archiveOf(document);
       return this.client.open(this.upstream, url, offset, signal, needsToken);
     };
@@ -122,8 +124,8 @@ export class ProviderRegistry {
   }
 
   /** Requests the size of an archive in bytes from its host. */
-  async archiveSize(provider: Provider, listed: ListedVersion, platform: Platform): Promise<number> {
-    const { url, needsToken } = this.archiveOf(await this.package(provider, listed, platform, RECENT_MS));
+  async archiveSize(listed: ListedVersion, platform: Platform): Promise<number> {
+    const { url, needsToken } = this.archiveOf(await this.package(listed, platform, RECENT_MS));
     return this.client.getSize(this.upstream, url, needsToken);
   }
 
@@ -134,17 +136,17 @@ export class ProviderRegistry {
   }
 
   /** Returns the first package document that can be read. A listed platform may have none, or its request may fail. */
-  private async anyPackage(provider: Provider, listed: ListedVersion): Promise<PackageDocument> {
+  private async anyPackage(listed: ListedVersion): Promise<PackageDocument> {
     const { platforms } = listed;
     const likely = LIKELY_PLATFORMS.filter((platform) => platforms.length === 0 || platforms.includes(platform));
     let problem = new LarderError(
       'NOT_FOUND',
-      `${this.upstream.hostname} has no package of ${provider} ${listed.version}`,
+      `${this.upstream.hostname} has no package of ${this.provider} ${listed.version}`,
     );
     let failures = 0;
     for (const platform of new Set([...likely, ...platforms])) {
       try {
-        return await this.package(provider, listed, platform);
+        return await this.package(listed, platform);
       } catch (error) {
         if (!hasCode(error, 'NOT_FOUND', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'UPSTREAM_UNREACHABLE')) throw error;
         if (error.code === 'UPSTREAM_UNREACHABLE') failures += 1;
@@ -155,12 +157,8 @@ export class ProviderRegistry {
     throw problem;
   }
 
-  private async package(
-    { path }: Provider,
-    listed: ListedVersion,
-    platform: Platform,
-    maxAgeMs = 0,
-  ): Promise<PackageDocument> {
+  private async package(listed: ListedVersion, platform: Platform, maxAgeMs = 0): Promise<PackageDocument> {
+    const { path } = this.provider;
     const { json, url } = await inEitherSpelling(listed, (version) => {
       const document = new URL(`${path}/${version}/download/${platform.replace('_', '/')}`, this.base);
       return this.client.getJson(this.upstream, document, maxAgeMs);
@@ -174,9 +172,9 @@ export class ProviderRegistry {
     return { ...parsed.data, platform, url };
   }
 
-  private noteFileHost(provider: Provider, { download_url, url }: PackageDocument): void {
+  private noteFileHost({ download_url, url }: PackageDocument): void {
     const files = URL.parse(download_url, url.href);
-    if (files) this.hosts.noteFiles(provider, files);
+    if (files) this.hosts.noteFiles(this.provider, files);
   }
 
   private async optionalFile({ url }: PackageDocument, location: string | null | undefined) {

@@ -175,8 +175,8 @@ fuzz('answers of registries are read or refused', fc.record({ document, edits })
     const modules = new ModuleRegistry(client, upstream, baseOf('modules.v1'));
     for (const listed of (await modules.versions(module)).versions) await modules.location(module, listed);
     const provider = Provider.parse(upstream.hostname, 'acme', 'fuzz');
-    const providers = new ProviderRegistry(client, upstream, baseOf('providers.v1'), new RegistryHosts());
-    for (const listed of (await providers.versions(provider)).versions) await providers.release(provider, listed);
+    const providers = new ProviderRegistry(client, upstream, baseOf('providers.v1'), new RegistryHosts(), provider);
+    for (const listed of (await providers.versions()).versions) await providers.release(listed);
     return true;
   });
   expect(isRead || damage.edits.length > 0).toBe(true);
