@@ -17,16 +17,11 @@ export interface RegistryApiParts
   readonly mirrors: Mirrors;
 }
 
-/** Where a request is passed on to, and with which credentials. */
-export interface ApiTarget {
-  readonly upstream: Upstream;
-  readonly url: URL;
-}
-
 /**
  * Applies the policy to a request for another API of a registry, such as `v1/modules/search?q=net`. The response for a
  * path that names no address may be about any address. So such a path needs a client that may read the whole registry,
  * and is sent with the mirror's credentials only if the whole registry is mirrored.
+ * @returns where the request is passed on to, and with which credentials
  * @throws NOT_FOUND, or a refusal of the policy
  */
 export async function locateApi(
@@ -34,7 +29,7 @@ export async function locateApi(
   client: Client,
   hostname: string,
   path: string,
-): Promise<ApiTarget> {
+): Promise<{ upstream: Upstream; url: URL }> {
   refuseOwnNames(parts.ownNamespaces, client, hostname, path);
   const upstream = parts.upstreams.get(hostname, client.token);
   const mirror = parts.mirrors.for(client);

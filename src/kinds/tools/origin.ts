@@ -125,9 +125,7 @@ export class ToolAtGitHub implements Origin {
   }
 
   /** Sends a request about the repository, and adds any new address in the response to `movedTo`. */
-  private async followMoves<T extends Pick<ReleaseList, 'movedTo'> | Pick<Release, 'movedTo'>>(
-    question: () => Promise<T>,
-  ): Promise<T> {
+  private async followMoves<T extends ReleaseList | Release>(question: () => Promise<T>): Promise<T> {
     await this.checkVisibility();
     const answer = await question().catch(async (error) => {
       // The refusal may be for the new name, and then it also applies to what this mirror has stored.
