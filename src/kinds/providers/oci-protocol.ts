@@ -21,8 +21,8 @@ const ARTIFACT = 'application/vnd.opentofu.provider';
 /** The empty descriptor of the OCI specification, which an artifact has where an image has its configuration. */
 const EMPTY = { mediaType: 'application/vnd.oci.empty.v1+json', digest: digestOf('{}'), size: 2, data: 'e30=' };
 
-/** The end of a URL, such as `manifests/sha256:…`, and what is there: a manifest, or the name of an archive. */
-type Entry = readonly [path: string, text: string];
+/** The file of a digest in the store, and what it holds: a manifest, or the name of an archive. */
+type Entry = readonly [file: string, text: string];
 
 /**
  * Providers as read-only OCI artifacts, for OpenTofu's `oci_mirror`. A version is a tag, and its layers are the
@@ -66,22 +66,22 @@ export function ociRegistry(open: OpenProvider, files: Files, policy: Policy): R
   /** Stores the index of a version and all that it refers to. Returns the index. */
   const publish = async (provider: MirroredProvider, version: Version): Promise<string> => {
     const [index, others] = describe(provider.address, version, await provider.archives(version));
-    const indexFile = ociPath(provider.address, index[0]);
-    const write = ([path, text]: Entry) => files.writeText(ociPath(provider.address, path), text);
-    const mend = async (entry: Entry): Promise<void> => {
-      if ((await files.readText(ociPath(provider.address, entry[0]))) !== entry[1]) await write(entry);
+    const [indexFile, indexText] = index;
+    const write = ([file, text]: Entry) => files.writeText(file, text);
+    const mend = async ([file, text]: Entry): Promise<void> => {
+      if ((await files.readText(file)) !== text) await files.writeText(file, text);
     };
     try {
       const isStored = (await files.size(indexFile)) !== undefined;
-      if (isStored && published.has(indexFile)) return index[1];
+      if (isStored && published.has(indexFile)) return indexText;
       const store = isStored ? mend : write;
       await Promise.all(others.map(store));
       await store(index); // last, because a stored index means that all other files are stored
       published.set(indexFile, true);
     } catch {
-      for (const [path, text] of [index, ...others]) unwritten.set(ociPath(provider.address, path), text);
+      for (const [file, text] of [index, ...others]) unwritten.set(file, text);
     }
-    return index[1];
+    return indexText;
   };
 
   router.get('/', (_req, res) => {
@@ -129,13 +129,13 @@ function describe(program: Program, version: Version, archives: ArchiveFile[]): 
   const manifests = archives.map(({ build, sha256, size }) => {
     const layer = { mediaType: 'archive/zip', digest: `sha256:${sha256}`, size };
     const { text, ...target } = manifestOf('manifest', `${ARTIFACT}-target`, { config: EMPTY, layers: [layer] });
-    others.push([`blobs/${layer.digest}`, archiveName({ program, version, build })]);
-    others.push([`manifests/${target.digest}`, text]);
+    others.push([ociPath(program, `blobs/${layer.digest}`), archiveName({ program, version, build })]);
+    others.push([ociPath(program, `manifests/${target.digest}`), text]);
     const [os, architecture] = build.split('_');
     return { ...target, platform: { architecture, os } };
   });
   const { digest, text } = manifestOf('index', ARTIFACT, { manifests });
-  return [[`manifests/${digest}`, text], others];
+  return [[ociPath(program, `manifests/${digest}`), text], others];
 }
 
 /** Returns the text of a manifest and its descriptor. */
