@@ -1,6 +1,6 @@
 /** Returns the value of a key, which is created at its first use. */
 export function remember<Key, Value>(
-  values: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
+  values: { get(key: Key): Value | undefined; set(key: Key, value: NoInfer<Value>): unknown },
   key: Key,
   create: () => Value,
 ): Value {

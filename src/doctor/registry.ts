@@ -3,8 +3,7 @@ import { hasCode, LarderError } from '../common/errors.ts';
 import { connectionSteps } from '../upstream/doctor/connection-steps.ts';
 import type { Examination, Outcome, Step } from '../upstream/doctor/examination.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
-import type { Services } from '../upstream/registry/discovery.ts';
-import { discover, discoveryUrl, serviceUrl } from '../upstream/registry/discovery.ts';
+import { discover, discoveryUrl, MIRRORED, type Services, serviceUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /** Checks a registry. @param addresses private providers and modules, which show whether it accepts the credentials */
@@ -15,7 +14,7 @@ export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses
     services = await discover(client, upstream);
     const [problem] = Object.values(services.problems ?? {});
     if (problem) throw new LarderError('UPSTREAM_INVALID', problem);
-    return (['providers.v1', 'modules.v1'] as const).filter((id) => services[id]).join(' and ');
+    return MIRRORED.filter((id) => services[id]).join(' and ');
   };
   const checkAddressOf = (address: Provider | Module): Step => [
     `credentials for ${address.path}`,

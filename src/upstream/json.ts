@@ -30,6 +30,6 @@ export function listOf<T extends z.ZodType>(schema: T): z.ZodType<z.infer<T>[]> 
   );
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -4,7 +4,7 @@ import type { Background } from '../../common/background.ts';
 import { explain, hasCode, type LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import type { Metrics } from '../../common/metrics.ts';
-import { upTo } from '../../common/remember.ts';
+import { remember, upTo } from '../../common/remember.ts';
 import type { Timing } from '../../common/timing.ts';
 import type { Upstream } from '../upstream.ts';
 import { type AskedFor, Host, type HostRequest, type LastTrouble, type Protocol, protocolOf } from './host.ts';
@@ -188,11 +188,8 @@ export class HostHealth {
   }
 
   private hostAt(url: URL): Host {
-    const host =
-      this.hosts.get(originOf(url)) ??
-      new Host(url.host, this.timing, (identity) => this.findPauseError(url, identity));
-    this.hosts.set(originOf(url), host);
-    return host;
+    const create = (): Host => new Host(url.host, this.timing, (identity) => this.findPauseError(url, identity));
+    return remember(this.hosts, originOf(url), create);
   }
 }
 

@@ -6,6 +6,7 @@ import { type ConnectionOptions, connect as connectTls, type SecureContext, type
 import { setFlagsFromString } from 'node:v8';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
 import { atStep, type ConnectionStep } from '../../common/connection-errors.ts';
+import { remember } from '../../common/remember.ts';
 import { unreachable } from '../failures.ts';
 import type { Certificates } from '../upstream.ts';
 import { lookUp } from './address-guard.ts';
@@ -49,9 +50,7 @@ export class Connections {
 
   /** Returns an agent of `node:http` for the origin of a URL. */
   agentFor(url: URL): HttpAgent {
-    const agent = this.agents.get(url.origin) ?? this.createAgent(url);
-    this.agents.set(url.origin, agent);
-    return agent;
+    return remember(this.agents, url.origin, () => this.createAgent(url));
   }
 
   /** Opens a TCP connection to the host of a URL. @throws UPSTREAM_UNREACHABLE, UPSTREAM_INVALID */
