@@ -1,9 +1,21 @@
-import type { SecureContext, SecureContextOptions } from 'node:tls';
+import { getFips, hash } from 'node:crypto';
+import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { LRUCache } from 'lru-cache';
+import { remember } from '../../common/remember.ts';
 import type { Certificates } from '../upstream.ts';
 import { proxyFor } from './proxy.ts';
 import { SecretPaths } from './secret-paths.ts';
-import { addSystemDirectory, createTrust, readCommonAuthorities, splitCertificates, tlsOptions } from './trust.ts';
+import { addSystemDirectory, readCommonAuthorities, splitCertificates } from './trust.ts';
 import { Via } from './via.ts';
+
+/**
+ * The key exchanges that are offered. Node.js 24 would add a post-quantum key share, with which the ClientHello takes two
+ * packets, and some firewalls reset such a connection. OpenSSL in FIPS mode may lack the first and the last.
+ */
+const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448';
+
+/** Caches TLS contexts by the hash of their certificates, because creating one blocks for about 50 ms. */
+const contexts = new LRUCache<string, SecureContext>({ max: 100 });
 
 /**
  * What all outgoing connections of one Larder share: the egress proxy, the trusted CAs, its mark in the Via header, and
@@ -42,11 +54,13 @@ export class Network {
 
   /** Returns the TLS settings of a client. */
   trust({ ca, cert, key }: Partial<Certificates> = {}): SecureContext {
-    return createTrust(this.authorities(ca), cert && key ? { cert, key } : undefined);
+    const options = { ...this.tlsOptions(ca), ...(cert && key && { cert, key }) };
+    return remember(contexts, hash('sha256', JSON.stringify(options)), () => createSecureContext(options));
   }
 
   /** Returns the same settings for a library that creates its own TLS context. */
-  tlsOptions(): SecureContextOptions {
-    return tlsOptions(this.authorities());
+  tlsOptions(ca = ''): SecureContextOptions & { allowPartialTrustChain: boolean } {
+    // As for Go and git, a trusted authority need not be a root.
+    return { ca: this.authorities(ca), allowPartialTrustChain: true, ecdhCurve: CURVES };
   }
 }

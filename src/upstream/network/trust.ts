@@ -1,8 +1,6 @@
-import { getFips, hash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { createSecureContext, rootCertificates, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { LRUCache } from 'lru-cache';
+import { rootCertificates } from 'node:tls';
 import { LarderError } from '../../common/errors.ts';
 import { toPem } from '../../settings/pem.ts';
 import type { Certificates } from '../upstream.ts';
@@ -16,29 +14,6 @@ const SYSTEM_BUNDLES = [
 ];
 const SYSTEM_DIRECTORY = '/etc/ssl/certs';
 const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]*CERTIFICATE-----/g;
-
-/**
- * The key exchanges that are offered. Node.js 24 would add a post-quantum key share, with which the ClientHello takes two
- * packets, and some firewalls reset such a connection. OpenSSL in FIPS mode may lack the first and the last.
- */
-const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448';
-
-/** Caches TLS contexts by the hash of their certificates, because creating one blocks for about 50 ms. */
-const contexts = new LRUCache<string, SecureContext>({ max: 100 });
-
-/** Returns the TLS settings of a client that trusts these CAs. @param own its client certificate and key */
-export function createTrust(authorities: string[], own?: { cert: string; key: string }): SecureContext {
-  const id = hash('sha256', JSON.stringify([authorities, own]));
-  const context = contexts.get(id) ?? createSecureContext({ ...tlsOptions(authorities), ...own });
-  contexts.set(id, context);
-  return context;
-}
-
-/** Returns the same settings for a library that creates its own TLS context. */
-export function tlsOptions(authorities: string[]): SecureContextOptions & { allowPartialTrustChain: boolean } {
-  // As for Go and git, a trusted authority need not be a root.
-  return { ca: authorities, allowPartialTrustChain: true, ecdhCurve: CURVES };
-}
 
 /**
  * Returns the CAs that every connection trusts: the public ones, the machine's or else those in SSL_CERT_FILE, and
