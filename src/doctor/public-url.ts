@@ -15,9 +15,8 @@ import { parseDisposable } from '../common/json.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { Examination, Outcome } from '../upstream/doctor/examination.ts';
-import { quote, unreachable } from '../upstream/failures.ts';
+import { type Quotable, quote, unreachable } from '../upstream/failures.ts';
 import type { Connections } from '../upstream/network/connections.ts';
-import type { Network } from '../upstream/network/network.ts';
 import { hostOf } from '../upstream/network/proxy.ts';
 
 const REQUEST_MS = 10_000;
@@ -65,10 +64,8 @@ interface Options {
   readonly arrival: Arrival | undefined;
 }
 
-interface Answer {
-  readonly network: Network;
-  readonly response: IncomingMessage;
-  readonly text: string;
+interface Answer extends Quotable {
+  readonly statusMessage: string | undefined;
 }
 
 /** Asks the mirror at its public URL, follows the link that it gives, and reports what was seen on the way. */
@@ -146,7 +143,7 @@ async function sendProbe(options: Options, publicUrl: string): Promise<ProbeAnsw
     if (probe) return probe;
     const path = new URL(publicUrl).pathname;
     const fix = path === '/' ? 'pass all paths on' : `pass all paths on, without ${path} at their start`;
-    throw wrongAnswer(url, answer, `correct publicUrl, or have your proxy ${fix}; a Larder before 0.4 answers so, too`);
+    throw wrongAnswer(answer, `correct publicUrl, or have your proxy ${fix}; a Larder before 0.4 answers so, too`);
   } catch (error) {
     const { message, connection } = error as LarderError;
     if (!arrival && !(await isListening(config.listen)))
@@ -170,19 +167,19 @@ async function followLink(options: Options, publicUrl: string, link: string): Pr
     });
   }
   const answer = await get(options, url);
-  if (answer.response.statusCode === PROBE.refusal.status) return answer;
-  throw wrongAnswer(url, answer, 'have your proxy pass on long paths below /get/, and each status as it is');
+  if (answer.statusCode === PROBE.refusal.status) return answer;
+  throw wrongAnswer(answer, 'have your proxy pass on long paths below /get/, and each status as it is');
 }
 
 /**
  * Checks that the reason of a failure reaches users. The CLIs show only the status line, and they use HTTP/2 where a
  * proxy offers it, whose status has no reason phrase.
  */
-async function checkReasons(options: Options, url: URL, { response }: Answer): Outcome {
+async function checkReasons(options: Options, url: URL, { statusMessage }: Answer): Outcome {
   const loss = 'so the CLIs show no reason for a failure, and only the log and the web UI have it';
   if (url.protocol === 'https:' && (await offersHttp2(await options.connections(), url)))
     return { warning: `${url.host} offers HTTP/2, ${loss}; turn HTTP/2 off at the proxy in front` };
-  if (response.statusMessage === PROBE.refusal.reason) return 'the CLIs can show why a request has failed';
+  if (statusMessage === PROBE.refusal.reason) return 'the CLIs can show why a request has failed';
   return { warning: `the proxy in front replaces the reason in the status line, ${loss}` };
 }
 
@@ -192,11 +189,8 @@ async function offersHttp2(connections: Connections, url: URL): Promise<boolean>
   try {
     const names = { host, ...(!isIP(host) && { servername: host }) };
     const secured = connectTls({ socket, ...names, ALPNProtocols: ['h2', 'http/1.1'], ...connections.trust() });
-    await once(
-      secured.on('error', () => {}),
-      'secureConnect',
-      { signal: AbortSignal.timeout(REQUEST_MS) },
-    );
+    secured.on('error', () => {});
+    await once(secured, 'secureConnect', { signal: AbortSignal.timeout(REQUEST_MS) });
     return secured.alpnProtocol === 'h2';
   } catch (error) {
     throw unreachable(connections.network, url, atStep('handshake', error));
@@ -219,18 +213,16 @@ async function get(options: Options, url: URL): Promise<Answer> {
       text += chunk;
       if (text.length > MAX_ANSWER_CHARACTERS) break;
     }
-    return { response, text, network };
+    const { statusCode = 0, statusMessage, headers } = response;
+    return { network, url, statusCode, statusMessage, headers, text, authorization: undefined };
   } catch (error) {
     throw unreachable(network, url, atStep('request', error));
   }
 }
 
-function wrongAnswer(url: URL, { response, text, network }: Answer, hint: string): LarderError {
-  const { statusCode = 0, headers } = response;
-  const said = quote({ network, url, statusCode, headers, text, authorization: undefined });
-  return new LarderError('UPSTREAM_INVALID', `${url.host} answered ${statusCode} in place of this mirror${said}`, {
-    hint,
-  });
+function wrongAnswer(answer: Answer, hint: string): LarderError {
+  const message = `${answer.url.host} answered ${answer.statusCode} in place of this mirror${quote(answer)}`;
+  return new LarderError('UPSTREAM_INVALID', message, { hint });
 }
 
 async function isListening({ host, port }: Config['listen']): Promise<boolean> {

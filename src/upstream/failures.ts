@@ -1,6 +1,6 @@
 import { describeConnectionError } from '../common/connection-errors.ts';
 import { type ErrorCode, type ErrorDetails, type FailedAnswer, LarderError } from '../common/errors.ts';
-import { type Identity, isClient } from './health/identity.ts';
+import { isClient } from './health/identity.ts';
 import { isPassedOn, type Pause, pauseError, type Refusal } from './health/pause.ts';
 import { parseObject } from './json.ts';
 import type { Network } from './network/network.ts';
@@ -43,13 +43,18 @@ const PROXY_HINTS = [
   [/./, 'check the address in HTTPS_PROXY'],
 ] as const;
 
-/** A response with an unexpected status or body. */
-interface WrongAnswer extends Omit<Refusal, 'identity'> {
+/** The parts of a response that its error is made from. */
+export interface ResponseDetails extends Refusal {
   /** Knows the secrets that the response may echo, so that messages can hide them. */
   readonly network: Network;
   /** The Authorization header of the request. */
   readonly authorization: string | undefined;
+  /** The pause that the response asks for. */
+  readonly pause: Pause | undefined;
 }
+
+/** The parts of a response that are needed to quote it. */
+export type Quotable = Omit<ResponseDetails, 'identity' | 'pause'>;
 
 /**
  * Returns the error for a request that got no response.
@@ -74,10 +79,7 @@ export function unreachable(network: Network, url: URL, error: unknown, proxy?: 
  * Returns the error for a response with a failure status.
  * @param setting the setting that would give the host credentials, for the hint
  */
-export function errorOf(
-  answer: WrongAnswer & { identity: Identity; pause: Pause | undefined },
-  setting: string,
-): LarderError {
+export function errorOf(answer: ResponseDetails, setting: string): LarderError {
   const { statusCode: status, url, text, authorization, identity, pause } = answer;
   const fail = (code: ErrorCode, message: string, details?: ErrorDetails): LarderError =>
     new LarderError(code, message, { ...details, answer: { status, meaning: meaningOf(text) } });
@@ -124,7 +126,7 @@ function meaningOf(text: string): FailedAnswer['meaning'] {
 }
 
 /** Formats the reason in a response and its `Server` header for the end of a message. Empty if it has neither. */
-export function quote(answer: WrongAnswer): string {
+export function quote(answer: Quotable): string {
   const reason = reasonIn(answer.text);
   const { server } = answer.headers;
   const clean = (raw: string): string => withoutSecrets(answer, raw);
@@ -132,7 +134,7 @@ export function quote(answer: WrongAnswer): string {
 }
 
 /** Shortens text from a response to one line without secrets. Servers echo parts of a request in their errors. */
-function withoutSecrets({ network, url, authorization = '' }: WrongAnswer, raw: string): string {
+function withoutSecrets({ network, url, authorization = '' }: Quotable, raw: string): string {
   const [scheme, credentials = ''] = authorization.split(' ');
   const password = scheme === 'Basic' ? `${Buffer.from(credentials, 'base64')}`.replace(/^[^:]*:/, '') : '';
   const parameters = [...url.searchParams.values()].filter((value) => value.length >= 8);

@@ -3,10 +3,7 @@ import { createGunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
 import { atStep } from '../common/connection-errors.ts';
 import { LarderError } from '../common/errors.ts';
-import { unreachable } from './failures.ts';
-import type { Identity } from './health/identity.ts';
-import type { Pause } from './health/pause.ts';
-import type { Network } from './network/network.ts';
+import { type ResponseDetails, unreachable } from './failures.ts';
 
 /** The size limit for an API response. The list of a module's versions may describe every submodule of each version. */
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
@@ -18,19 +15,10 @@ export const STALL_MS = 30_000;
 const EXCERPT_CHARACTERS = 64 * 1024;
 const EXCERPT_MS = 500;
 
-export interface Response extends Dispatcher.ResponseData {
-  readonly network: Network;
+/** Its `url` is the final one, after redirects. Its `text` has been read for an error, and is empty otherwise. */
+export interface Response extends Dispatcher.ResponseData, Omit<ResponseDetails, 'statusCode' | 'headers'> {
   /** Is called for each chunk of the body. */
   readonly onBytes: (count: number) => void;
-  /** The final URL, after redirects. */
-  readonly url: URL;
-  /** The Authorization header of the request. */
-  readonly authorization: string | undefined;
-  readonly identity: Identity;
-  /** The pause that the response asks for. */
-  readonly pause: Pause | undefined;
-  /** The start of the body of an error, which has been read. Empty for any other status. */
-  readonly text: string;
 }
 
 /** Yields a body, decompressed. @throws UPSTREAM_UNREACHABLE when it breaks off or stalls */
