@@ -51,7 +51,12 @@ export interface Certificates {
   readonly key: string | undefined;
 }
 
+/** Returns the replacement URL of an upstream, or else the root of its host. */
+export function rootUrlOf({ hostname, url = `https://${hostname}` }: Upstream): URL {
+  return new URL(url);
+}
+
 /** Whether a file is on the registry's own host, and so may get the registry's token. @param api a URL of its API */
-export function isOwnFile({ hostname, url = `https://${hostname}` }: Upstream, api: URL, file: URL): boolean {
-  return [new URL(url).host, api.host].includes(file.host);
+export function isOwnFile(upstream: Upstream, api: URL, file: URL): boolean {
+  return [rootUrlOf(upstream).host, api.host].includes(file.host);
 }
