@@ -174,7 +174,7 @@ export class MetadataCache {
     const cached = await this.documents.get<Fetched<T>>(key);
     const isUnconfirmed = (value: T): boolean =>
       !cached || cached.isUnconfirmed || needsConfirmation(cached.value, value);
-    await this.startOrJoin(key, () => this.fetch(key, cached, load, isUnconfirmed)).result;
+    await this.startOrJoin(key, () => this.fetchAndCache(key, cached, load, isUnconfirmed)).result;
   }
 
   private async freshStaleOrFetch<T>(
@@ -192,7 +192,7 @@ export class MetadataCache {
     if (isHit) return cached;
 
     // 2. While the host is in trouble, a stale value is served immediately, and fetched again in the background.
-    const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetch(key, cached, load));
+    const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetchAndCache(key, cached, load));
     const trouble = hosts?.findTrouble();
     const prefersStale = trouble && (trouble.kind === 'failing' || !this.options.isForJobs);
     const stale = prefersStale && (await this.findStale(key, cached, trouble.error, options));
@@ -282,7 +282,7 @@ export class MetadataCache {
   }
 
   /** Fetches a value and caches it. "Not found" is cached too. */
-  private async fetch<T>(
+  private async fetchAndCache<T>(
     key: string,
     cached: Fetched<T> | undefined,
     load: Load<T>,

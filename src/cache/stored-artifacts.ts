@@ -75,16 +75,15 @@ export class StoredArtifacts {
   /** Returns an artifact if it is stored and can be served. @throws STORAGE; INTEGRITY if its record is disputed */
   async find({ path, hashPath, recordedSha256, isInDoubt, findDispute }: Place): Promise<Stored | undefined> {
     const [entry, hashFile] = await Promise.all([this.catalog.find(path), this.catalog.find(hashPath)]);
-    const hash = hashFile && hashFile.size >= MIN_HASH_BYTES ? hashFile : undefined;
+    const hasHash = hashFile !== undefined && hashFile.size >= MIN_HASH_BYTES;
     const sha256 = entry?.size && (await recordedSha256());
     if (!entry || !sha256) return undefined;
-    const stored = { ...entry, path, sha256, hasHash: hash !== undefined, findDispute };
-    const isTrusted =
-      (hash !== undefined && hash.modifiedAt >= entry.modifiedAt) || this.justVerified.get(path) === sha256;
+    const stored = { ...entry, path, sha256, hasHash, findDispute };
+    const isTrusted = (hasHash && hashFile.modifiedAt >= entry.modifiedAt) || this.justVerified.get(path) === sha256;
     let verdict = this.verdictOn(stored);
-    if (!verdict && isTrusted && !(hash && (await isInDoubt?.(sha256)))) return stored;
+    if (!verdict && isTrusted && !(hasHash && (await isInDoubt?.(sha256)))) return stored;
     verdict ??= await this.compare(stored);
-    if (verdict?.dispute && stored.hasHash) throw verdict.dispute;
+    if (verdict?.dispute && hasHash) throw verdict.dispute;
     return verdict?.isIntact ? stored : undefined;
   }
 
