@@ -37,6 +37,7 @@ import { ofRegistry } from './registry.ts';
 /** The first version of git that reads its configuration from environment variables, which is how Larder passes it. */
 const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
+const STATE_FAILED = { notChecked: 'the check "state" has failed' };
 
 export interface Dependencies extends Pick<DoctorParts, 'listOffered' | 'describeModule'> {
   readonly config: Config;
@@ -223,7 +224,7 @@ async function checkState({ config, store }: Dependencies, isAlone: boolean): Ou
 }
 
 async function checkStoreId({ config, store }: Dependencies, loss: string | undefined): Outcome {
-  if (store.failure) return { notChecked: 'the check "state" has failed' };
+  if (store.failure) return STATE_FAILED;
   if (loss) return { warning: loss };
   if (config.storeId) return 'it is the store that storeId names';
   const id = store.storeId ?? 'ID, with the ID that larder status shows after the first start';
@@ -231,16 +232,14 @@ async function checkStoreId({ config, store }: Dependencies, loss: string | unde
 }
 
 async function checkDates({ files, store }: Dependencies): Outcome {
-  if (store.failure) return { notChecked: 'the check "state" has failed' };
-  return `the first-seen dates of ${await checkFirstSeen(
-    files,
-    KIND_CLASSES.map(({ layout }) => layout.root),
-  )} addresses can be read`;
+  if (store.failure) return STATE_FAILED;
+  const roots = KIND_CLASSES.map(({ layout }) => layout.root);
+  return `the first-seen dates of ${await checkFirstSeen(files, roots)} addresses can be read`;
 }
 
 async function checkStore({ config, files, store }: Dependencies): Outcome {
   // The volume may be unmounted, and a write would then go to the disk below it.
-  if (store.failure) return { notChecked: 'the check "state" has failed' };
+  if (store.failure) return STATE_FAILED;
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);

@@ -13,8 +13,9 @@ import {
 import type { Blocks } from '../policy/rules/blocks.ts';
 import { type Infer, time } from '../schemas.ts';
 import { listClis } from '../settings/clis.ts';
+import type { Config } from '../settings/schema.ts';
 import { describeRedis } from '../settings/summary.ts';
-import type { AskedFor, LastTrouble } from '../upstream/health/host.ts';
+import type { HostHealth } from '../upstream/health/health.ts';
 import { checkAuditLog } from './audit-log.ts';
 import type { Dependencies } from './doctor.ts';
 
@@ -60,7 +61,7 @@ export async function readStatus(
   { config, client, redis, store, isSealed }: Dependencies,
   listWarnings: () => Promise<readonly string[]>,
 ): Promise<Status> {
-  const { upstreams, limits, log } = config;
+  const { limits, log } = config;
   const unknown: Figures[] = [];
   const unknownWarnings: string[] = [];
   const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
@@ -86,12 +87,7 @@ export async function readStatus(
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
   await client.health.readPauses();
-  const troubles = client.health.listLastTroubles();
-  const describeHost = (upstream: AskedFor): HostStatus => ({
-    hostname: upstream.gitHost ?? upstream.hostname,
-    isAsked: client.health.hasAsked(upstream),
-    lastTrouble: findLastTrouble(upstream, troubles),
-  });
+  const hosts = describeHosts(config, client.health);
   return {
     sealed: isSealed(),
     store: { id: store.storeId, announcement: store.announceIfNew() },
@@ -105,40 +101,37 @@ export async function readStatus(
       ...withdrawn,
       ...unknownWarnings,
     ],
-    registries: Object.keys(upstreams.hosts).map((hostname) => describeHost({ hostname })),
-    otherHosts: listOtherHosts(config, troubles, describeHost),
+    ...hosts,
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
     unknown,
   };
 }
 
-function findLastTrouble({ hostname, gitHost }: AskedFor, troubles: readonly LastTrouble[]): HostStatus['lastTrouble'] {
-  const last = troubles.find(({ upstream }) =>
-    gitHost ? upstream.gitHost === gitHost : upstream.hostname === hostname,
-  );
-  return last && { at: new Date(last.at).toISOString(), message: last.message };
-}
-
-function listOtherHosts(
-  { clis, tools, git }: Dependencies['config'],
-  troubles: readonly LastTrouble[],
-  describeHost: (upstream: AskedFor) => HostStatus,
-): Status['otherHosts'] {
-  const troubledGitHosts = troubles.flatMap(({ upstream }) => upstream.gitHost ?? []);
-  const describe = (serves: 'CLIs' | 'tools' | 'git', hostnames: string[]) =>
-    Array.from(new Set(hostnames), (hostname) => ({
-      ...describeHost(serves === 'git' ? { hostname, gitHost: hostname } : { hostname }),
-      serves,
-    }));
-  return [
-    ...describe(
-      'CLIs',
-      listClis(clis).map(({ hostname }) => hostname),
-    ),
-    ...describe('tools', tools.releases.length > 0 ? [TOOL_HOST] : []),
-    ...describe('git', [...Object.keys(git), ...troubledGitHosts]),
-  ];
+function describeHosts(config: Config, health: HostHealth): Pick<Status, 'registries' | 'otherHosts'> {
+  const troubles = health.listLastTroubles();
+  const describe = (hostname: string, serves?: 'CLIs' | 'tools' | 'git'): HostStatus => {
+    const gitHost = serves === 'git' ? hostname : undefined;
+    const last = troubles.find(({ upstream }) => hostname === (gitHost ? upstream.gitHost : upstream.hostname));
+    return {
+      hostname,
+      isAsked: health.hasAsked({ hostname, gitHost }),
+      lastTrouble: last && { at: new Date(last.at).toISOString(), message: last.message },
+    };
+  };
+  const describeOthers = (serves: 'CLIs' | 'tools' | 'git', hostnames: string[]): Status['otherHosts'] =>
+    Array.from(new Set(hostnames), (hostname) => ({ ...describe(hostname, serves), serves }));
+  const cliHosts = listClis(config.clis).map(({ hostname }) => hostname);
+  const toolHosts = config.tools.releases.length > 0 ? [TOOL_HOST] : [];
+  const gitHosts = [...Object.keys(config.git), ...troubles.flatMap(({ upstream }) => upstream.gitHost ?? [])];
+  return {
+    registries: Object.keys(config.upstreams.hosts).map((hostname) => describe(hostname)),
+    otherHosts: [
+      ...describeOthers('CLIs', cliHosts),
+      ...describeOthers('tools', toolHosts),
+      ...describeOthers('git', gitHosts),
+    ],
+  };
 }
 
 function findAuditLogFailures(file: string): Promise<string[]> {
