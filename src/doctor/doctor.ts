@@ -11,18 +11,15 @@ import { KIND_CLASSES } from '../kinds/index.ts';
 import type { DoctorParts } from '../kinds/kind.ts';
 import { withCooldown } from '../mirror/cooldown-check.ts';
 import { checkFirstSeen } from '../mirror/first-seen.ts';
-import type { Upstreams } from '../mirror/upstreams.ts';
 import { fetchKeys, type IssuerConfig } from '../policy/identity/issuer-keys.ts';
 import type { SignIn } from '../policy/identity/sign-in.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { hasCooldowns } from '../policy/rules/rules.ts';
 import type { SealState } from '../policy/rules/seal.ts';
-import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import { isActingForOwner } from '../storage/owner.ts';
 import type { Redis } from '../storage/redis.ts';
 import type { State } from '../storage/state.ts';
-import type { StateStore } from '../storage/state-store.ts';
 import { dayOf } from '../upstream/doctor/connection-steps.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/doctor/examination.ts';
 import { runGit } from '../upstream/git/process.ts';
@@ -39,14 +36,10 @@ const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 const STATE_FAILED = { notChecked: 'the check "state" has failed' };
 
-export interface Dependencies extends Pick<DoctorParts, 'listOffered' | 'describeModule'> {
-  readonly config: Config;
+export interface Dependencies extends DoctorParts {
   readonly files: Files;
   readonly redis: Redis | undefined;
-  readonly client: UpstreamClient;
-  readonly upstreams: Upstreams;
   readonly signIn: SignIn | null;
-  readonly store: StateStore;
   readonly sealState: State<SealState>;
   readonly isSealed: () => boolean;
   /** Returns the server's certificate in PEM format, if it is in a file. */

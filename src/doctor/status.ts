@@ -62,8 +62,7 @@ export async function readStatus(
   listWarnings: () => Promise<readonly string[]>,
 ): Promise<Status> {
   const { limits, log } = config;
-  const unknown: Figures[] = [];
-  const unknownWarnings: string[] = [];
+  const unknown = new Map<Figures, string>(); // each with its warning
   const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
     let reason = 'the store is unreachable';
     try {
@@ -72,10 +71,8 @@ export async function readStatus(
       if (!hasCode(error, 'STORAGE')) throw error;
       reason = explain(error);
     }
-    unknown.push(figures);
-    unknownWarnings.push(
-      `the figures of ${figures === 'stored' ? 'what is stored' : figures} are not known: ${reason}`,
-    );
+    const name = figures === 'stored' ? 'what is stored' : figures;
+    unknown.set(figures, `the figures of ${name} are not known: ${reason}`);
     return none;
   };
   const readStored = async () => ({
@@ -99,12 +96,12 @@ export async function readStatus(
       ...(await listWarnings()),
       ...client.health.describe(),
       ...withdrawn,
-      ...unknownWarnings,
+      ...unknown.values(),
     ],
     ...hosts,
     stored: { ...stored, limit: limits.disk },
     traffic: minutes,
-    unknown,
+    unknown: [...unknown.keys()],
   };
 }
 
