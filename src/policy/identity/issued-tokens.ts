@@ -61,33 +61,26 @@ export interface PersonalGrant extends Grant {
   readonly isSession?: true;
 }
 
-interface Entry extends IssuedToken {
-  readonly person?: string | undefined;
-  readonly isSession?: true | undefined;
-  /** The `person` who has created an own token. A field of its own, or the token would count towards `MAX_SIGN_INS_OF_ONE`. */
-  readonly owner?: string | undefined;
-  /** The SHA-256 of the secret, in hexadecimal. */
-  readonly sha256: string;
-  /** Set while the secret is an authorization code: the PKCE proof to expect, and the lifetime of the later token. */
-  readonly code?: { readonly proof: string; readonly lifetimeMs: number } | undefined;
-}
-
 /** Strict, because an entry with a misspelled `addresses` or `code` would have more rights. */
 const entrySchema = z.strictObject({
   id: z.string(),
+  /** The SHA-256 of the secret, in hexadecimal. */
   sha256: z.string().regex(/^[\da-f]{64}$/, 'expected a SHA-256 in hexadecimal'),
   name: z.string(),
   roles: z.array(z.enum(['read', 'admin'])),
   addresses: z.array(textAcceptedBy((text) => new Pattern(text))).optional(),
   person: z.string().optional(),
   isSession: z.literal(true).optional(),
+  /** The `person` who has created an own token. A field of its own, or the token would count towards `MAX_SIGN_INS_OF_ONE`. */
   owner: z.string().optional(),
   label: z.string().optional(),
   by: z.string().optional(),
   createdAt: z.string(),
   expiresAt: z.string().refine((text) => Number.isFinite(Date.parse(text)), 'expected a time in ISO 8601'),
+  /** Set while the secret is an authorization code: the PKCE proof to expect, and the lifetime of the later token. */
   code: z.strictObject({ proof: z.string(), lifetimeMs: z.number() }).optional(),
 });
+type Entry = Infer<typeof entrySchema>;
 
 export const TOKENS_FILE: StateFile<readonly Entry[]> = {
   path: 'state/tokens.json',
@@ -287,7 +280,7 @@ export class IssuedTokens {
    * Returns all roles of a token. A created token without any stored role has the role refresh, because 0.4 stores it so.
    * That does not hold for a sign-in, which has no `by`.
    */
-  private rolesOf({ id, roles, by }: Entry): Entry['roles'] {
+  private rolesOf({ id, roles, by }: Entry): Grant['roles'] {
     return roles.length === 0 && by !== undefined ? ['refresh'] : [...roles, ...this.added.of(id).roles];
   }
 

@@ -22,17 +22,14 @@ export const blockSchema = z.object({
 });
 export type Block = Infer<typeof blockSchema>;
 
+const storedBlockSchema = blockSchema.omit({ origin: true }).extend({
+  pattern: textAcceptedBy((text) => new Pattern(text)),
+  source: blockSchema.shape.source.default('api'),
+});
+
 export const BLOCKS_FILE: StateFile<readonly Block[]> = {
   path: 'state/blocks.json',
-  schema: z.array(
-    z.object({
-      pattern: textAcceptedBy((text) => new Pattern(text)),
-      reason: z.string(),
-      source: z.enum(['settings', 'api']).default('api'),
-      by: z.string().optional(),
-      at: z.string().optional(),
-    }),
-  ),
+  schema: z.array(storedBlockSchema),
   initial: [],
 };
 
