@@ -40,20 +40,15 @@ export type BlockChanges = Pick<ImportedBlocks, 'added' | 'lifted'>;
 
 /** The blocks of other mirrors. They hold until that mirror, or an operator here, lifts them. */
 export class InheritedBlocks {
-  private listed: { readonly of: Sources; readonly blocks: readonly PassedBlock[] } | undefined;
-
   /** @param mirror the ID of this mirror */
   constructor(
     private readonly state: State<Sources>,
     readonly mirror: string,
   ) {}
 
-  /** Lists the blocks in force. The list stays the same object until they change. */
-  list(): readonly PassedBlock[] {
-    const { value } = this.state;
-    if (this.listed?.of !== value)
-      this.listed = { of: value, blocks: Object.values(value).flatMap(({ blocks }) => inForce(blocks)) };
-    return this.listed.blocks;
+  /** Lists the blocks in force. */
+  list(): PassedBlock[] {
+    return Object.values(this.state.value).flatMap(({ blocks }) => inForce(blocks));
   }
 
   /** Lists the blocks that an operator has lifted here, and that their origin still had in its last list. */
