@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { StateFile } from '../../storage/state.ts';
+import type { State, StateFile } from '../../storage/state.ts';
 
 const namespaceNameSchema = z.object({
   hostname: z.string(),
@@ -25,8 +25,14 @@ export const NAMESPACE_HISTORY_FILE: StateFile<NamespaceHistory> = {
   initial: { names: [], private: [] },
 };
 
+/** Adds entries to the stored history. Writes nothing if it has them all. @throws STORAGE */
+export async function noteHistory(state: State<NamespaceHistory> | undefined, more: NamespaceHistory): Promise<void> {
+  if (!state || extendHistory(state.value, more) === state.value) return;
+  await state.update((history) => extendHistory(history, more));
+}
+
 /** Returns the history with more entries; the same object if it has them all. */
-export function extendHistory(history: NamespaceHistory, more: NamespaceHistory): NamespaceHistory {
+function extendHistory(history: NamespaceHistory, more: NamespaceHistory): NamespaceHistory {
   const keyOf = ({ hostname, namespace, source }: NamespaceName): string => `${hostname}/${namespace} ${source}`;
   const names = [...new Map([...history.names, ...more.names].map((name) => [keyOf(name), name])).values()];
   const privateOnes = [...new Set([...history.private, ...more.private])];

@@ -6,12 +6,7 @@ import type { Config } from '../../settings/schema.ts';
 import type { State } from '../../storage/state.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
 import { overlap } from './block-list.ts';
-import {
-  extendHistory,
-  NAMESPACE_HISTORY_FILE,
-  type NamespaceHistory,
-  type NamespaceName,
-} from './namespace-history.ts';
+import { NAMESPACE_HISTORY_FILE, type NamespaceHistory, type NamespaceName, noteHistory } from './namespace-history.ts';
 import { historyEntryOf, ProviderNamespaces } from './provider-namespaces.ts';
 
 type Settings = Pick<Config, 'modules' | 'providers' | 'upstreams' | 'publicUrl' | 'warm'>;
@@ -190,13 +185,14 @@ export class OwnNamespaces {
       .map(({ parts: [hostname = '', namespace = ''] }) => ({ hostname, namespace }))
       .filter(({ namespace }) => this.history.names.length === 0 && this.namespaces.has(namespace));
     const ofProviders = this.providers.all.flatMap(({ name, isPrivate }) => (isPrivate ? historyEntryOf(name) : []));
-    return this.note({ names: [...earlier, ...this.listNames()], private: [...this.listPrivate(), ...ofProviders] });
+    const names = [...earlier, ...this.listNames()];
+    return noteHistory(this.state, { names, private: [...this.listPrivate(), ...ofProviders] });
   }
 
   /** Records that the upstream Larder of a module has marked it as private. @throws STORAGE */
   async notePrivate(module: Module): Promise<void> {
     if (this.includes(module) || isPublicRegistry(module.hostname)) return;
-    await this.note({ names: [], private: [`${module.hostname}/${module.namespace.toLowerCase()}`] });
+    await noteHistory(this.state, { names: [], private: [`${module.hostname}/${module.namespace.toLowerCase()}`] });
   }
 
   /** Returns a function that tells whether the history is still the same. */
@@ -221,11 +217,6 @@ export class OwnNamespaces {
 
   private get history(): NamespaceHistory {
     return this.state?.value ?? NAMESPACE_HISTORY_FILE.initial;
-  }
-
-  private async note(more: NamespaceHistory): Promise<void> {
-    if (extendHistory(this.history, more) === this.history) return;
-    await this.state?.update((history) => extendHistory(history, more));
   }
 
   /** Lists each namespace of the settings under each hostname at which clients can have it. */

@@ -3,7 +3,7 @@ import { LarderError } from '../../common/errors.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { State } from '../../storage/state.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
-import { extendHistory, type NamespaceHistory } from './namespace-history.ts';
+import { type NamespaceHistory, noteHistory } from './namespace-history.ts';
 
 /** The prefix of provider namespaces in the history. With it, no release mistakes them for namespaces of modules. */
 const IN_HISTORY = 'providers of ';
@@ -89,9 +89,7 @@ export class ProviderNamespaces {
 
   /** Records that the upstream Larder of a provider has marked its namespace as private. @throws STORAGE */
   async notePrivate(address: string): Promise<void> {
-    const more = { names: [], private: [historyEntryOf(address)] };
-    if (!this.state || extendHistory(this.state.value, more) === this.state.value) return;
-    await this.state.update((history) => extendHistory(history, more));
+    await noteHistory(this.state, { names: [], private: [historyEntryOf(address)] });
   }
 }
 
