@@ -72,10 +72,10 @@ export function readRules(config: Config, history?: State<NamespaceHistory>): Ru
 /** Finds the patterns in the settings that cannot be read or can never apply. */
 export function checkRules(config: Config): { path: PropertyKey[]; message: string }[] {
   const problems: ReturnType<typeof checkRules> = [];
-  const each = (path: PropertyKey[], texts: readonly string[], check: (text: string) => void) => {
-    for (const [index, text] of texts.entries()) {
+  const each = <Item>(path: PropertyKey[], items: readonly Item[], check: (item: Item) => void) => {
+    for (const [index, item] of items.entries()) {
       try {
-        check(text);
+        check(item);
       } catch (error) {
         problems.push({ path: [...path, index], message: explain(error) });
       }
@@ -89,7 +89,9 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
   ] as const) {
     for (const [host, settings] of Object.entries(hosts)) {
       for (const key of ['include', 'exclude'] as const)
-        each([...section, host, key], settings?.[key] ?? [], (text) => checkRegistryPath(new Pattern(text, host)));
+        each([...section, host, key], settings?.[key] ?? [], (text: string) =>
+          checkRegistryPath(new Pattern(text, host)),
+        );
     }
   }
   for (const [host, { serve }] of Object.entries(config.git))
@@ -108,11 +110,7 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
     problems.push({ path: ['tools', 'github', 'url'], message });
   }
   const { patterns, allow } = config.cooldown;
-  each(
-    ['cooldown', 'patterns'],
-    patterns.map(({ address }) => address),
-    checkCooldown,
-  );
+  each(['cooldown', 'patterns'], patterns, ({ address }) => checkCooldown(address));
   each(['cooldown', 'allow'], allow, checkCooldown);
   each(['warm', 'follow'], config.warm.follow, (text) => {
     const pattern = withHost(text, config);
@@ -123,11 +121,7 @@ export function checkRules(config: Config): { path: PropertyKey[]; message: stri
     const message = 'it finds new releases when lists are refreshed; set limits.refreshesPerSecond above 0';
     problems.push({ path: ['warm', 'follow'], message });
   }
-  each(
-    ['policy', 'block'],
-    config.policy.block.map(({ pattern }) => pattern),
-    (text) => checkBlock(text, config),
-  );
+  each(['policy', 'block'], config.policy.block, ({ pattern }) => checkBlock(pattern, config));
   return problems;
 }
 
