@@ -1,7 +1,6 @@
 import { isPublicRegistry } from '../terraform/sources.ts';
 import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
-
-type Report = (path: readonly string[], message: string) => void;
+import type { Report } from './normalize.ts';
 
 export const NO_WORKERS = 'has no effect; to use more cores, run several replicas (docs/operating.md)';
 const NO_TRACING = 'has no effect; for traces, load the OpenTelemetry auto-instrumentation (docs/operating.md)';

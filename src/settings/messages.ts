@@ -52,13 +52,10 @@ function explainType(expected: string, input: unknown, path: readonly PropertyKe
 
   if (Array.isArray(input))
     return 'must be a map, not a list; write each entry as "NAME: ..." without a dash or brackets';
-  if (
-    typeof input === 'string' &&
-    /^[a-z]\w*(?:=| =|:(?!\/\/))/i.test(input) &&
-    listNames(path).some((name) => input.startsWith(name))
-  )
-    return 'must be a map; write each setting under it as "NAME: VALUE", with a space after the colon';
   const names = listNames(path);
+  const looksLikeSetting = typeof input === 'string' && /^[a-z]\w*(?:=| =|:(?!\/\/))/i.test(input);
+  if (looksLikeSetting && names.some((name) => input.startsWith(name)))
+    return 'must be a map; write each setting under it as "NAME: VALUE", with a space after the colon';
   if (names.length === 0) return 'must be a map; write each entry as "NAME: {}" on an indented line';
   if (input === true) return 'must be a map; write {} to use the defaults';
   return `must be a map; put the value under one of ${names.join(', ')}`;

@@ -148,13 +148,7 @@ const registry = upstream.extend({
   services: z.partialRecord(z.enum(['providers.v1', 'modules.v1']), replacementUrl).optional(),
 });
 
-const toolPattern = z.string().check(({ value, issues }) => {
-  try {
-    parseToolPatterns(value);
-  } catch (error) {
-    issues.push({ code: 'custom', input: value, message: explain(error) });
-  }
-});
+const toolPattern = parsed((text) => parseToolPatterns(text) && text);
 
 const tools = z.strictObject({
   releases: z.array(
