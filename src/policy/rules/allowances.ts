@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../common/errors.ts';
+import { remember } from '../../common/remember.ts';
 import { type State, type StateFile, textAcceptedBy } from '../../storage/state.ts';
 import { KIND_RULES } from './kind-rules.ts';
 import type { Rules } from './rules.ts';
@@ -22,8 +23,8 @@ export const ALLOWANCES_FILE: StateFile<readonly Allowance[]> = {
 
 /** The versions that operators have exempted from their cooldown. No other rule is affected. */
 export class Allowances {
-  private stored: readonly Allowance[] | undefined;
-  private isAllowed: (subject: Subject) => boolean = () => false;
+  /** The parsed patterns of a value of the state. */
+  private readonly parsed = new WeakMap<readonly Allowance[], (subject: Subject) => boolean>();
 
   constructor(
     private readonly rules: Rules,
@@ -38,11 +39,9 @@ export class Allowances {
   /** Whether a version is exempt. Always false until the file has been read. */
   covers(subject: Subject): boolean {
     if (!this.state.isKnown) return false;
-    if (this.stored !== this.state.value) {
-      this.stored = this.state.value;
-      this.isAllowed = parsePatterns(this.stored.map(({ pattern }) => pattern));
-    }
-    return this.isAllowed(subject);
+    const { value } = this.state;
+    const isAllowed = remember(this.parsed, value, () => parsePatterns(value.map(({ pattern }) => pattern)));
+    return isAllowed(subject);
   }
 
   /** Returns a function that tells whether the allowances are still the same. */

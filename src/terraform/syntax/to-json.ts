@@ -1,3 +1,4 @@
+import { remember } from '../../common/remember.ts';
 import { type ConfigFile, syntaxErrorAt } from '../input.ts';
 
 /** The name under which Terragrunt's argument `generate` is found in a file that also has such blocks. */
@@ -76,9 +77,7 @@ function parseJson(text: string): unknown {
     const properties = new Map<string, unknown[]>();
     for (const [key, inner] of Object.entries(value)) {
       const name = key.slice(0, key.lastIndexOf('\n'));
-      const values = properties.get(name);
-      if (values) values.push(inner);
-      else properties.set(name, [inner]);
+      remember(properties, name, () => []).push(inner);
     }
     return Object.fromEntries(
       Array.from(properties, ([name, values]) => [name, values.length > 1 ? values.flat() : values[0]]),

@@ -1,5 +1,6 @@
 /** mise's configuration and its lock file. Runs in browsers, too. */
 import { parse, stringify, TomlError } from 'smol-toml';
+import { remember } from '../../common/remember.ts';
 import type { ConfigFile } from '../input.ts';
 import { type Body, isBody } from '../syntax/blocks.ts';
 import type { ToolFile } from './entries.ts';
@@ -31,10 +32,7 @@ export function readMise({ path, text }: ConfigFile): ToolFile {
 export function withoutMiseSecrets({ path, text }: ConfigFile): ConfigFile {
   try {
     const tools = new Map<string, Omit<Request, 'name'>[]>();
-    for (const { name, ...request } of listRequests(text)) {
-      if (!tools.has(name)) tools.set(name, []);
-      tools.get(name)?.push(request);
-    }
+    for (const { name, ...request } of listRequests(text)) remember(tools, name, () => []).push(request);
     return { path, text: stringify({ tools: Object.fromEntries(tools) }) };
   } catch (error) {
     return { path, text: '', error: (error as Error).message };
