@@ -34,15 +34,13 @@ export const TOOL_FILES = {
   tflint: ['', '.*', '_*', '-*'].flatMap((variant) => [`.tflint${variant}.hcl`, `.tflint${variant}.json`]),
 };
 
+const TOOL_KINDS = Object.keys(TOOL_FILES) as (keyof typeof TOOL_FILES)[];
+
 /** What a file says about the needs of a job, by its name. The first pattern that matches counts. */
 const KINDS = [
   ['ignored', /^\.(?:_|#|.*\.(?:tf|tofu)(?:|\.json|test\.hcl|test\.json)$)|\.(?:tfmock|tfquery|tfdeploy|tm)\.hcl$/],
   ['lock', /\.lock\.hcl$/],
-  ['cliVersion', matchAny(TOOL_FILES.cliVersion)],
-  ['toolVersion', matchAny(TOOL_FILES.toolVersion)],
-  ['toolVersions', matchAny(TOOL_FILES.toolVersions)],
-  ['mise', matchAny(TOOL_FILES.mise)],
-  ['tflint', matchAny(TOOL_FILES.tflint)],
+  ...TOOL_KINDS.map((kind) => [kind, matchAny(TOOL_FILES[kind])] as const),
   ['repository', /^\.git$/], // an empty entry that marks the top of a repository
   ['module', /\.(?:tf|tofu)(?:\.json)?$/],
   ['test', /\.(?:tf|tofu)test\.(?:hcl|json)$/],
@@ -57,7 +55,7 @@ const KINDS = [
 export type FileKind = (typeof KINDS)[number][0];
 
 /** The files that name programs: those of version managers, and tflint's configuration. */
-export const TOOL_FILE_KINDS: readonly FileKind[] = ['cliVersion', 'toolVersion', 'toolVersions', 'mise', 'tflint'];
+export const TOOL_FILE_KINDS: readonly FileKind[] = TOOL_KINDS;
 
 export const LOCK_FILE = '.terraform.lock.hcl';
 

@@ -1,5 +1,8 @@
 /** Decides whether the target of a symbolic link is sent. A link named `main.tf` may lead to any file of the machine. */
-import { kindOf } from './file-kinds.ts';
+import { type FileKind, kindOf } from './file-kinds.ts';
+
+const KINDS_WITH_BLOCKS: readonly FileKind[] = ['module', 'test', 'lock', 'unit', 'stack', 'shared'];
+const KINDS_WITH_VERSIONS: readonly FileKind[] = ['cliVersion', 'toolVersion', 'toolVersions'];
 
 /** The blocks of the CLIs and of Terragrunt that the top of a configuration file has. */
 const BLOCKS = [
@@ -21,21 +24,10 @@ const VERSION_LINE = /^(?:[\w-]+\s+)?(?:[v~<>=!\s]*\d+(?:\.\d|$)|(?:latest|min-r
 export function isWhatLinkSays(link: string, target: string, text: string): boolean {
   const kind = kindOf(link);
   if (kind === kindOf(target)) return true;
-  switch (kind) {
-    case 'module':
-    case 'test':
-    case 'lock':
-    case 'unit':
-    case 'stack':
-    case 'shared':
-      return listLines(text).length === 0 || (link.endsWith('.json') ? hasOnlyBlocksInJson(text) : BLOCK.test(text));
-    case 'cliVersion':
-    case 'toolVersion':
-    case 'toolVersions':
-      return listLines(text).every((line) => VERSION_LINE.test(line));
-    default:
-      return true; // `prepareFiles` sends only what it can read in the file, or the user has named a file of variables
-  }
+  if (kind && KINDS_WITH_BLOCKS.includes(kind))
+    return listLines(text).length === 0 || (link.endsWith('.json') ? hasOnlyBlocksInJson(text) : BLOCK.test(text));
+  if (kind && KINDS_WITH_VERSIONS.includes(kind)) return listLines(text).every((line) => VERSION_LINE.test(line));
+  return true; // `prepareFiles` sends only what it can read in the file, or the user has named a file of variables
 }
 
 /** Lists the lines that are neither empty nor comments. */

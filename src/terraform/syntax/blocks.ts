@@ -15,18 +15,9 @@ export interface Block {
 export const OVERRIDE = /(?:^|[/_])override\.(?:tf|tofu)(?:\.json)?$/;
 
 const RESOURCES = ['resource', 'data', 'ephemeral', 'action'];
+const WITH_NEEDS = [...RESOURCES, 'terraform', 'provider', 'import', 'check', 'module', 'locals', 'variable'];
 const WITHOUT_NEEDS = ['output', 'moved', 'removed', 'language', '//'];
-const KNOWN = [
-  ...RESOURCES,
-  ...WITHOUT_NEEDS,
-  'terraform',
-  'provider',
-  'import',
-  'check',
-  'module',
-  'locals',
-  'variable',
-];
+const KNOWN = [...WITH_NEEDS, ...WITHOUT_NEEDS];
 
 type Blocks = Generator<[key: string, Block]>;
 
