@@ -6,8 +6,7 @@ import { cannotEvaluate, force, knownText, lazy, objectOf, withoutReasons } from
 import { applyType } from './evaluate/variable-type.ts';
 import { kindOf } from './file-kinds.ts';
 import type { Directory } from './file-tree.ts';
-import type { CliName, ConfigFile, Problem } from './input.ts';
-import { problemOf } from './input.ts';
+import { type CliName, type ConfigFile, type Problem, problemOf } from './input.ts';
 import { parseProviderSource } from './sources.ts';
 import { type Block, type Body, OVERRIDE } from './syntax/blocks.ts';
 import type { Parser } from './syntax/parser.ts';
@@ -52,13 +51,8 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
   const blocks = await mergeBlocks(files, options, problems);
   const scope = scopeOf(blocks, options);
   const statePath = blocks.get('backend')?.body['path']?.toString();
-  const requirements: Requirements = {
-    providers: [],
-    modules: [],
-    hasBackend: blocks.has('backend'),
-    statePath,
-    problems,
-  };
+  const providers: Requirements['providers'] = [];
+  const modules: ModuleCall[] = [];
   const argument = async (body: Body | undefined, name: string, fallback?: string): Promise<string> =>
     knownText((await force(scope.value(body?.[name]))) ?? fallback);
 
@@ -71,7 +65,7 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
         const given = scope.value(body);
         const inputs: Inputs = async (variable) => force((await objectOf(given))[variable]);
         const [source, version] = [await argument(body, 'source'), await argument(body, 'version', '')];
-        requirements.modules.push({ file, name, source, version, inputs });
+        modules.push({ file, name, source, version, inputs });
       } else if (kind === 'declaration' || kind === 'use') {
         const local = /[\w-]+/.exec(`${body['provider'] ?? name}`)?.[0] ?? name;
         const declaration = blocks.get(`declaration ${local}`);
@@ -79,7 +73,7 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
         satisfies('0.0.0', constraints); // throws when the constraints cannot be parsed
         if (kind === 'use' && declaration && !constraints) continue;
         const provider = parseProviderSource(await argument(declaration?.body, 'source', local), options.cli);
-        if (provider) requirements.providers.push({ provider, constraints });
+        if (provider) providers.push({ provider, constraints });
       }
     } catch (error) {
       problems.push({
@@ -88,7 +82,7 @@ export async function readModule(files: Directory, options: ReadOptions): Promis
       });
     }
   }
-  return requirements;
+  return { providers, modules, hasBackend: blocks.has('backend'), statePath, problems };
 }
 
 async function mergeBlocks(

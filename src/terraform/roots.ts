@@ -1,8 +1,7 @@
 import { readModule } from './configuration.ts';
 import { type FileKind, hasTerragruntNeeds, isLoadedAutomatically, kindOf, LOCK_FILE } from './file-kinds.ts';
 import type { Directory, FileTree } from './file-tree.ts';
-import type { CliName, ConfigFile, Problem } from './input.ts';
-import { CLI_NAMES } from './input.ts';
+import { CLI_NAMES, type CliName, type ConfigFile, type Problem } from './input.ts';
 import { DEFAULT_HOSTS, isLocal } from './sources.ts';
 import type { Parser } from './syntax/parser.ts';
 import { readUnit, type Unit } from './terragrunt/terragrunt.ts';

@@ -1,7 +1,7 @@
 /** Reduces a file with the name of a warm list to its entries. Any YAML, JSON or text file has such a name. Runs in browsers, too. */
 import type { ConfigFile } from './input.ts';
 import { isTree, YamlFile } from './syntax/yaml.ts';
-import { guessKind, isStructured, itemSchema, MAX_LENGTH, normalizeEntry, SECTIONS } from './warm-list.ts';
+import { FORMS, guessKind, isStructured, itemSchema, MAX_LENGTH, normalizeEntry, SECTIONS } from './warm-list.ts';
 
 /** How the entry of a line begins. `PASSWORD=a/b` has the right number of slashes too. */
 const ADDRESS = /^[\p{L}\d_.:/-]+(?:\s|$)/u;
@@ -23,8 +23,7 @@ function withOnlyAddresses(file: ConfigFile): ConfigFile {
   const unreadable = lines.filter((line) => line === UNREADABLE).length;
   // Some lines of a private key look like addresses by chance.
   if (2 * unreadable <= lines.filter(Boolean).length) return { path: file.path, text: lines.join('\n') };
-  const forms = 'NAMESPACE/TYPE, NAMESPACE/NAME/SYSTEM or github.com/OWNER/REPO';
-  return refuse(file, `${NO_LIST}: line ${lines.indexOf(UNREADABLE) + 1} and most others are not ${forms}`);
+  return refuse(file, `${NO_LIST}: line ${lines.indexOf(UNREADABLE) + 1} and most others are not ${FORMS}`);
 }
 
 function withOnlySections(file: ConfigFile): ConfigFile {

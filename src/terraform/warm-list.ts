@@ -24,6 +24,8 @@ export interface ListEntry {
 
 export const SECTIONS = [...LIST_KINDS, 'platforms' as const];
 export const MAX_LENGTH = 2 ** 20;
+/** What a line of a list begins with, for messages. */
+export const FORMS = 'NAMESPACE/TYPE, NAMESPACE/NAME/SYSTEM or github.com/OWNER/REPO';
 /** Recognizes a list in YAML or JSON. In a list with one address on each line, no colon is followed by a space. */
 const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
 
@@ -107,12 +109,7 @@ function readLines({ path: file, text: lines }: ConfigFile, { entries, problems 
     if (text === '') continue;
     const kind = guessKind(text);
     if (kind) entries.push({ kind, text, file, line });
-    else
-      problems.push({
-        file,
-        line,
-        message: 'write NAMESPACE/TYPE, NAMESPACE/NAME/SYSTEM or github.com/OWNER/REPO, then perhaps a version',
-      });
+    else problems.push({ file, line, message: `write ${FORMS}, then perhaps a version` });
   }
 }
 

@@ -56,11 +56,6 @@ export class Scope {
     });
   }
 
-  /** Returns a scope that has further names. */
-  with(names: Body): Scope {
-    return new Scope(this.parser, { ...this.names, ...names }, this.functions, this.file);
-  }
-
   /** Evaluates a template. Where a part of it cannot be evaluated, the text has `UNKNOWN`. */
   async render(json: unknown): Promise<string> {
     const operands = isTemplate(json) ? await this.parse(json) : [];
@@ -108,7 +103,8 @@ export class Scope {
     const scopes: Scope[] = [];
     for (const [key, value] of entries) {
       await this.parser.spend(SCOPE_BYTES);
-      const scope = this.with({ [names[0]]: key, [names[1]]: value });
+      const withItem = { ...this.names, [names[0]]: key, [names[1]]: value };
+      const scope = new Scope(this.parser, withItem, this.functions, this.file);
       if (!condition || (await isTrue(scope.defer(condition)))) scopes.push(scope);
     }
     return scopes;

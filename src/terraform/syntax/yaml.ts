@@ -43,7 +43,7 @@ export class YamlFile {
     if (pastedSpace) report(pastedSpace.index, 'this line has a no-break space; replace it with a plain one');
     const [error] = [...this.document.errors, ...this.document.warnings]; // later errors mostly follow from the first
     const unclosed = error && findUnclosed(this.document, source);
-    if (unclosed) report(unclosed.offset, `the ${unclosed.opener} in this line is not closed; add ${unclosed.closer}`);
+    if (unclosed) report(unclosed.offset, unclosed.message);
     else if (error && !pastedSpace) report(error.pos[0], describeError(error, source));
     visit(this.document, {
       Alias: (_, node) => {
@@ -107,10 +107,7 @@ const MESSAGES: Record<string, string> = {
 const CLOSERS: Record<string, string> = { '"': '"', "'": "'", '[': ']', '{': '}' };
 
 /** Finds the innermost quote or bracket that is never closed. The parser reports it only where it gives up, lines later. */
-function findUnclosed(
-  document: Document,
-  source: string,
-): { offset: number; opener: string; closer: string } | undefined {
+function findUnclosed(document: Document, source: string): { offset: number; message: string } | undefined {
   if (!/^Missing closing|^Flow .* end with/.test(document.errors[0]?.message ?? '')) return undefined;
   let found: ReturnType<typeof findUnclosed>;
   visit(document, {
@@ -120,7 +117,8 @@ function findUnclosed(
       const [opener = ''] = text;
       const closer = CLOSERS[opener];
       const isDelimited = isScalar(node) || node.flow;
-      if (closer && isDelimited && !text.endsWith(closer)) found = { offset, opener, closer };
+      if (closer && isDelimited && !text.endsWith(closer))
+        found = { offset, message: `the ${opener} in this line is not closed; add ${closer}` };
     },
   });
   return found;

@@ -14,8 +14,7 @@ import {
   UNKNOWN,
 } from '../evaluate/values.ts';
 import { type FileTree, MAX_LEVELS } from '../file-tree.ts';
-import type { ConfigFile, Problem } from '../input.ts';
-import { problemOf } from '../input.ts';
+import { type ConfigFile, type Problem, problemOf } from '../input.ts';
 import { NOT_SENT } from '../request.ts';
 import { argumentsOf, type Body, blocksIn } from '../syntax/blocks.ts';
 import type { Parser } from '../syntax/parser.ts';
