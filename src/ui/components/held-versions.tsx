@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { HeldList, HeldVersion } from '../../admin/held.ts';
 import { Address, plural } from './components.tsx';
-import { type Column, FilteredTable } from './table.tsx';
+import { actionsColumn, type Column, FilteredTable } from './table.tsx';
 
 const MAX_NAMED = 10;
 const UNITS = [
@@ -37,19 +37,15 @@ export function HeldVersions({ rules, sealed, held, unchecked, onChoose }: HeldP
         </time>
       ),
     },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: ({ address, version }) => (
-        <button
-          type="button"
-          aria-label={`Select ${address} ${version}`}
-          onClick={() => onChoose(`${address} ${version}`)}
-        >
-          Select
-        </button>
-      ),
-    },
+    actionsColumn(({ address, version }) => (
+      <button
+        type="button"
+        aria-label={`Select ${address} ${version}`}
+        onClick={() => onChoose(`${address} ${version}`)}
+      >
+        Select
+      </button>
+    )),
   ];
   const more = unchecked.length > MAX_NAMED ? `, and ${unchecked.length - MAX_NAMED} more` : '';
   return (

@@ -4,7 +4,7 @@ import type { PinList } from '../../admin/pins.ts';
 import type { Purged } from '../../inventory/purge.ts';
 import { json, startJob, useData } from '../api.ts';
 import { Action, Failure, Field, Form } from './components.tsx';
-import { type Column, Table } from './table.tsx';
+import { actionsColumn, type Column, Table } from './table.tsx';
 
 /** Removes the versions that match the patterns from the cache, if the operator confirms it. */
 export async function purge(patterns: readonly string[]): Promise<void> {
@@ -33,11 +33,7 @@ function Pins(): VNode {
     json(method, 'pins', { patterns: [pattern] }).then(reload);
   const columns: Column<string>[] = [
     { name: 'Pattern', cell: (pattern) => <code>{pattern}</code> },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: (pattern) => <Action name="Unpin" to={pattern} run={() => change('DELETE', pattern)} />,
-    },
+    actionsColumn((pattern) => <Action name="Unpin" to={pattern} run={() => change('DELETE', pattern)} />),
   ];
   return (
     <>

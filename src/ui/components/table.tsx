@@ -12,6 +12,11 @@ export interface Column<T> {
   readonly sort?: string;
 }
 
+/** The column with the buttons of each row. */
+export function actionsColumn<T>(cell: Column<T>['cell']): Column<T> {
+  return { name: 'Actions', type: 'actions', cell };
+}
+
 interface Sorting {
   readonly sort: string;
   readonly order: string;

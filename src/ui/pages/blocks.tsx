@@ -5,7 +5,7 @@ import type { Block } from '../../policy/rules/blocks.ts';
 import { json, useData } from '../api.ts';
 import { Action, Failure, Field, Form, Time } from '../components/components.tsx';
 import { OtherRegistries } from '../components/other-registries.tsx';
-import { type Column, FilteredTable } from '../components/table.tsx';
+import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
 import { useParameters } from '../page.ts';
 import { Usage } from './usage.tsx';
 
@@ -47,11 +47,9 @@ export function Blocks(): VNode {
         </>
       ),
     },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: ({ pattern, source }) => source === 'api' && <Action name="Lift" to={pattern} run={() => lift(pattern)} />,
-    },
+    actionsColumn(
+      ({ pattern, source }) => source === 'api' && <Action name="Lift" to={pattern} run={() => lift(pattern)} />,
+    ),
   ];
   return (
     <>

@@ -8,7 +8,7 @@ import { json, useData } from '../api.ts';
 import { Action, Failure, Field, Form, Loading, Time } from '../components/components.tsx';
 import { HeldVersions } from '../components/held-versions.tsx';
 import { OtherRegistries } from '../components/other-registries.tsx';
-import { type Column, FilteredTable } from '../components/table.tsx';
+import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
 import { useParameters } from '../page.ts';
 
 const STATES = {
@@ -56,13 +56,9 @@ export function Cooldown(): VNode {
         </>
       ),
     },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: ({ pattern }) => (
-        <Action name="Take back" to={pattern} run={() => change('DELETE', { patterns: [pattern] })} />
-      ),
-    },
+    actionsColumn(({ pattern }) => (
+      <Action name="Take back" to={pattern} run={() => change('DELETE', { patterns: [pattern] })} />
+    )),
   ];
   return (
     <>

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
-import type { Job } from '../../jobs/jobs.ts';
+import type { ItemProgress, Job } from '../../jobs/jobs.ts';
 import type { Gaps as Answer } from '../../needs/gaps.ts';
 import type { ConfigFile } from '../../terraform/input.ts';
 import { json, startJob } from '../api.ts';
@@ -10,16 +10,18 @@ import type { PageProps } from '../page.ts';
 
 const CLIENTS = { Automatic: undefined, OpenTofu: 'opentofu', Terraform: 'terraform' } as const;
 
+export const ITEM_COLUMN: Column<Pick<ItemProgress, 'item' | 'reason'>> = {
+  name: 'Item',
+  cell: ({ item, reason }) => (
+    <>
+      {item}
+      {reason && <div class="note">{reason}</div>}
+    </>
+  ),
+};
+
 const COLUMNS: Column<Answer['missing'][number]>[] = [
-  {
-    name: 'Item',
-    cell: ({ item, reason }) => (
-      <>
-        {item}
-        <div class="note">{reason}</div>
-      </>
-    ),
-  },
+  ITEM_COLUMN,
   {
     name: 'Needed by',
     cell: ({ neededBy }) => neededBy.map((root) => (root === '.' ? 'these files' : root)).join(', '),

@@ -6,7 +6,7 @@ import { json, startJob, useData } from '../api.ts';
 import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from '../components/components.tsx';
 import { type Column, FilteredTable } from '../components/table.tsx';
 import type { PageProps } from '../page.ts';
-import { parsePlatforms, Scope } from './gaps.tsx';
+import { ITEM_COLUMN, parsePlatforms, Scope } from './gaps.tsx';
 
 /** In the order in which items are listed, with the class of their tag. */
 const ITEM_STATES = { failed: 'bad', waiting: '', stored: 'good', present: '' };
@@ -31,15 +31,7 @@ const JOB_COLUMNS: Column<JobSummary>[] = [
 ];
 
 const ITEM_COLUMNS: Column<ItemProgress>[] = [
-  {
-    name: 'Item',
-    cell: ({ item, reason }) => (
-      <>
-        {item}
-        {reason && <div class="note">{reason}</div>}
-      </>
-    ),
-  },
+  ITEM_COLUMN,
   { name: 'State', type: 'short', cell: ({ state }) => <span class={`tag ${ITEM_STATES[state]}`}>{state}</span> },
 ];
 

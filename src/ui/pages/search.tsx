@@ -4,7 +4,7 @@ import { isPublicRegistry } from '../../terraform/sources.ts';
 import { useData, withQuery } from '../api.ts';
 import { Action, bytes, Choice, Failure, Loading, plural, Time } from '../components/components.tsx';
 import { purge } from '../components/stored.tsx';
-import { type Column, Pager, Table } from '../components/table.tsx';
+import { actionsColumn, type Column, Pager, Table } from '../components/table.tsx';
 import { WithheldTag } from '../components/version-list.tsx';
 import { linkTo, type PageProps, useParameters } from '../page.ts';
 
@@ -108,12 +108,10 @@ function operatorColumns(reload: () => void): Column<Found>[] {
   return [
     { name: 'Size', sort: 'bytes', type: 'number', cell: (found) => (found.usedAt ? bytes(found.bytes) : undefined) },
     { name: 'Last used', sort: 'usedAt', type: 'number', cell: ({ usedAt }) => usedAt && <Time iso={usedAt} /> },
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: ({ address, alsoAt = [], usedAt }) =>
+    actionsColumn(
+      ({ address, alsoAt = [], usedAt }) =>
         usedAt && <Action name="Remove" to={address} run={() => purge([address, ...alsoAt]).then(reload)} />,
-    },
+    ),
   ];
 }
 

@@ -4,7 +4,7 @@ import type { TokenList } from '../../admin/tokens.ts';
 import type { IssuedToken } from '../../policy/identity/issued-tokens.ts';
 import { json, useData } from '../api.ts';
 import { Action, Choice, Failure, Field, Form, Snippet, Time } from '../components/components.tsx';
-import { type Column, FilteredTable } from '../components/table.tsx';
+import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
 import { describeExpiry, tokenColumns } from '../components/token-columns.tsx';
 
 /** Lists, creates and revokes the tokens that the mirror issues. */
@@ -30,11 +30,7 @@ export function Tokens(): VNode {
     },
     { name: 'Roles', type: 'short', cell: ({ roles }) => roles.join(', ') },
     ...tokenColumns(value?.usesSince),
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: (token) => <Action name="Revoke" to={token.name} run={() => revoke(token)} />,
-    },
+    actionsColumn((token) => <Action name="Revoke" to={token.name} run={() => revoke(token)} />),
   ];
   return (
     <>

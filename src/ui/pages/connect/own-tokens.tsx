@@ -5,7 +5,7 @@ import type { OwnTokenList } from '../../../admin/own-tokens.ts';
 import type { CreatedToken, IssuedToken } from '../../../policy/identity/issued-tokens.ts';
 import { isSignedIn, json, useData } from '../../api.ts';
 import { Action, Failure, Field, Form, Loading, Snippet, Time } from '../../components/components.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { describeExpiry, tokenColumns } from '../../components/token-columns.tsx';
 
 interface OwnTokensProps {
@@ -59,11 +59,7 @@ function PersonalTokens({ onChange }: OwnTokensProps): VNode {
     { name: 'Used for', cell: labelOf },
     { name: 'Created', type: 'number', cell: ({ createdAt }) => <Time iso={createdAt} /> },
     ...tokenColumns(value?.usesSince),
-    {
-      name: 'Actions',
-      type: 'actions',
-      cell: (token) => <Action name="Revoke" to={labelOf(token)} run={() => revoke(token)} />,
-    },
+    actionsColumn((token) => <Action name="Revoke" to={labelOf(token)} run={() => revoke(token)} />),
   ];
   if (!value) return <Loading error={error} />;
   return (
