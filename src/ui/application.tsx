@@ -2,6 +2,7 @@ import { type FunctionComponent, render, type VNode } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { User } from '../admin/browse.ts';
 import './application.css';
+import { percentDecode } from '../common/text.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { readSession, useData } from './api.ts';
 import { Loading } from './components/components.tsx';
@@ -117,7 +118,7 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
     if (session && !user) return <Loading error={error} />;
     if (needsSignIn)
       return <SignIn connection={connection} refusal={user ? `${user.name} does not have the role admin` : refusal} />;
-    return <page.View key={visit} id={decode(id)} connection={connection} isAdmin={isAdmin} />;
+    return <page.View key={visit} id={percentDecode(id)} connection={connection} isAdmin={isAdmin} />;
   };
   return (
     <>
@@ -155,14 +156,6 @@ function Session({ session, refusal, connection, visit }: SessionProps): VNode {
       </main>
     </>
   );
-}
-
-function decode(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text; // the server says what is wrong with it
-  }
 }
 
 /** Takes the token of the first start out of the address, and signs in with it. Returns why that has failed. */

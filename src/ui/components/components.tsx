@@ -27,6 +27,10 @@ export function moment(iso: string): string {
   return date.toLocaleString(undefined, isToday ? { timeStyle: 'short' } : { dateStyle: 'medium' });
 }
 
+export function dateAndTime(iso: string): string {
+  return new Date(iso).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+}
+
 export function Time({ iso }: { iso: string }): VNode {
   return (
     <time dateTime={iso} title={new Date(iso).toLocaleString()}>

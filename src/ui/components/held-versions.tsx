@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import type { HeldList, HeldVersion } from '../../admin/held.ts';
-import { Address, plural } from './components.tsx';
+import { Address, dateAndTime, plural } from './components.tsx';
 import { actionsColumn, type Column, FilteredTable } from './table.tsx';
 
 const MAX_NAMED = 10;
@@ -31,11 +31,7 @@ export function HeldVersions({ rules, sealed, held, unchecked, onChoose }: HeldP
     {
       name: 'Held back until',
       type: 'number',
-      cell: ({ until }) => (
-        <time dateTime={until}>
-          {new Date(until).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' })}
-        </time>
-      ),
+      cell: ({ until }) => <time dateTime={until}>{dateAndTime(until)}</time>,
     },
     actionsColumn(({ address, version }) => (
       <button

@@ -2,8 +2,9 @@ import type { ComponentChildren, VNode } from 'preact';
 import type { Day } from '../../../activity/days.ts';
 import type { MostUsed, Outdated, Overview } from '../../../inventory/overview.ts';
 import { useData } from '../../api.ts';
-import { bytes, Loading, Time } from '../../components/components.tsx';
+import { bytes, dateAndTime, Loading, Time } from '../../components/components.tsx';
 import { type Column, FilteredTable, Table } from '../../components/table.tsx';
+import { WithheldTag } from '../../components/version-list.tsx';
 import { linkTo } from '../../page.ts';
 import { Figure, HitRate } from './figure.tsx';
 import { TrafficChart } from './traffic-chart.tsx';
@@ -106,12 +107,7 @@ const OUTDATED_COLUMNS: Column<Outdated>[] = [
     type: 'short',
     cell: ({ version, blocked }) => (
       <>
-        {version}{' '}
-        {blocked !== undefined && (
-          <span class="tag bad" title={blocked}>
-            blocked
-          </span>
-        )}
+        {version} {blocked !== undefined && <WithheldTag withheld={{ isBlocked: true, reason: blocked }} />}
       </>
     ),
   },
@@ -128,8 +124,4 @@ const OUTDATED_COLUMNS: Column<Outdated>[] = [
 function shorten(address: string): ComponentChildren {
   const name = address.replace(/^registry\.(?:terraform\.io|opentofu\.org)\//, '');
   return name.split(/(?<=\/)/).map((part) => [part, <wbr key={part} />]);
-}
-
-function dateAndTime(iso: string): string {
-  return new Date(iso).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
 }
