@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useEffect, useId, useState } from 'preact/hooks';
+import type { Subject } from '../../address/pattern.ts';
 import type { Problem } from '../../terraform/input.ts';
 import { type Link, safeUrl } from '../links.ts';
 import { linkTo } from '../page.ts';
@@ -40,15 +41,7 @@ export function Time({ iso }: { iso: string }): VNode {
 }
 
 /** Shows an address with its host below. Providers and modules link to their page. */
-export function Address({
-  kind,
-  address,
-  version,
-}: {
-  kind: string;
-  address: string;
-  version?: string | undefined;
-}): VNode {
+export function Address({ kind, address, version }: Subject): VNode {
   const [hostname, ...parts] = address.split('/');
   const path = parts.join('/');
   return (

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { TokenList } from '../../admin/tokens.ts';
-import type { IssuedToken } from '../../policy/identity/issued-tokens.ts';
+import type { CreatedToken, IssuedToken } from '../../policy/identity/issued-tokens.ts';
 import { json, useData } from '../api.ts';
 import { Action, Choice, Failure, Field, Form, Snippet, Time } from '../components/components.tsx';
 import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
@@ -60,7 +60,7 @@ function NewToken({ onCreated }: { onCreated: () => void }): VNode {
   const [patterns, setPatterns] = useState('');
   const [lifetime, setLifetime] = useState('90d');
   const [role, setRole] = useState<'read' | 'warm' | 'publish' | 'admin' | 'refresh'>('read');
-  const [created, setCreated] = useState<IssuedToken & { token: string }>();
+  const [created, setCreated] = useState<CreatedToken>();
   const create = async (): Promise<void> => {
     const addresses = patterns.match(/[^\s,]+/g) ?? undefined;
     const roles = role === 'admin' ? ['read', 'admin'] : [role];

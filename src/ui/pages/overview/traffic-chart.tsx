@@ -1,14 +1,11 @@
 import type { VNode } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
+import type { Day } from '../../../activity/days.ts';
 import { bytes } from '../../components/components.tsx';
 
-interface Point {
-  /** The beginning of its minute or day, in ISO 8601. */
-  readonly time: string;
-  readonly sentBytes: number;
-  readonly fetchedBytes: number;
-}
+/** Its `time` is the beginning of its minute or day, in ISO 8601. */
+type Point = Pick<Day, 'time' | 'sentBytes' | 'fetchedBytes'>;
 
 /** Days are counted in UTC, so they are named in UTC too. */
 const UNITS = {
