@@ -15,19 +15,25 @@ export function linkTo(address: string, version?: string): string {
   return withQuery(`#/browse/${address}`, { version });
 }
 
+/** Parameters in the URL of a page. Each is empty by default. */
+export type View<Name extends string> = Readonly<Record<Name, string>>;
+
 /** Keeps state in the URL, so that links and the back button restore it. All components that call this share the state. */
-export function useParameters<T extends Record<string, string>>(defaults: T): [T, (change: Partial<T>) => void] {
+export function useParameters<Name extends string>(
+  ...names: Name[]
+): [View<Name>, (change: Partial<View<Name>>) => void] {
   const [given, setGiven] = useState(readParameters);
   useLayoutEffect(() => {
     const readAgain = (): void => setGiven(readParameters());
     addEventListener('parameters', readAgain);
     return () => removeEventListener('parameters', readAgain);
   }, []);
-  const update = (change: Partial<T>): void => {
+  const update = (change: Partial<View<Name>>): void => {
     const [path] = location.hash.split('?');
     history.replaceState(null, '', withQuery(path || '#/', { ...readParameters(), ...change }));
     dispatchEvent(new Event('parameters'));
   };
+  const defaults = Object.fromEntries(names.map((name) => [name, ''])) as View<Name>;
   return [{ ...defaults, ...given }, update];
 }
 

@@ -5,7 +5,7 @@ import { useParameters } from '../page.ts';
 
 /** The search field of every page. On the list of results it filters while you type. Elsewhere, Enter opens that list. */
 export function SearchBar({ isOnResults }: { isOnResults: boolean }): VNode {
-  const [{ query }, change] = useParameters({ query: '', offset: '' });
+  const [{ query }, change] = useParameters('query', 'offset');
   const [draft, setDraft] = useState('');
   const submit = (event: Event): void => {
     event.preventDefault();

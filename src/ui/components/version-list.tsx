@@ -1,16 +1,12 @@
 import type { VNode } from 'preact';
 import type { Dates, Versions } from '../../inventory/browse.ts';
 import type { VersionRow } from '../../inventory/version-rows.ts';
+import type { View } from '../page.ts';
 import { Choice, Field, Time } from './components.tsx';
 import { Pager } from './table.tsx';
 
-/** The parameters in the URL that choose versions. Each is empty by default. */
-interface ListView {
-  readonly version: string;
-  readonly stored: string;
-  readonly filter: string;
-  readonly offset: string;
-}
+/** The parameters in the URL that choose versions. */
+type ListView = View<'version' | 'stored' | 'filter' | 'offset'>;
 
 interface VersionListProps {
   readonly versions: Versions;

@@ -12,7 +12,7 @@ import { Usage } from './usage.tsx';
 /** Lists the blocks. A new one can be added once its downloads are shown. */
 export function Blocks(): VNode {
   const { value, error, reload } = useData<BlocksInForce>('blocks');
-  const [{ pattern: reviewed }, review] = useParameters({ pattern: '' });
+  const [{ pattern: reviewed }, review] = useParameters('pattern');
   const [pattern, setPattern] = useState(reviewed);
   const [reason, setReason] = useState('');
   const block = async (): Promise<void> => {

@@ -22,7 +22,7 @@ const STATES = {
 export function Cooldown(): VNode {
   const { value, error, reload } = useData<AllowanceList>('allowed');
   const held = useData<HeldList>('held', { isLive: false });
-  const [{ pattern: linked }, setLinked] = useParameters({ pattern: '' });
+  const [{ pattern: linked }, setLinked] = useParameters('pattern');
   const [pattern, setPattern] = useState(linked);
   const [reason, setReason] = useState('');
   const [last, setLast] = useState<{ outcomes: readonly AllowanceOutcome[]; isRemoval: boolean }>();

@@ -39,7 +39,7 @@ const COLUMNS: Column<Found>[] = [
 
 /** Lists, filters and sorts the results for the words in the search bar. */
 export function Search({ connection, isAdmin }: PageProps): VNode {
-  const [view, change] = useParameters({ query: '', kind: '', own: '', sort: '', order: '', offset: '' });
+  const [view, change] = useParameters('query', 'kind', 'own', 'sort', 'order', 'offset');
   const path = withQuery('search', { ...view, catalog: 'true', descriptions: 'true' });
   const { value, error, reload } = useData<SearchResult>(path);
   return (

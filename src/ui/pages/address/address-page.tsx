@@ -16,15 +16,7 @@ import { ToolRelease } from './tool-release.tsx';
 
 /** The page of a provider, a module or a tool: its versions at all registries that have it, and one version in detail. */
 export function AddressPage({ id, isAdmin, connection }: PageProps): VNode {
-  const [view, change] = useParameters({
-    version: '',
-    stored: '',
-    filter: '',
-    offset: '',
-    directory: '',
-    tab: '',
-    client: '',
-  });
+  const [view, change] = useParameters('version', 'stored', 'filter', 'offset', 'directory', 'tab', 'client');
   const { version, stored, filter, offset } = view;
   // A version that an operator has just removed must not be fetched again by this page.
   const [changedVersion, setChangedVersion] = useState('');

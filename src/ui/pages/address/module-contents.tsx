@@ -5,15 +5,11 @@ import { useData, withQuery } from '../../api.ts';
 import { Code } from '../../components/code.tsx';
 import { Choice, Failure, Loading, Problems, Snippet } from '../../components/components.tsx';
 import { Markdown } from '../../components/markdown.tsx';
-import { linkTo } from '../../page.ts';
+import { linkTo, type View } from '../../page.ts';
 import { Declarations, Requirements } from './module-interface.tsx';
 
-/** The parameters in the URL of a module's page. Each is empty by default. */
-interface ModuleView {
-  readonly directory: string;
-  readonly tab: string;
-  readonly client: string;
-}
+/** The parameters in the URL of a module's page. */
+type ModuleView = View<'directory' | 'tab' | 'client'>;
 
 export interface ContentsProps {
   readonly address: string;

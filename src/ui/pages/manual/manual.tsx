@@ -22,7 +22,7 @@ let menuScrollTop = 0;
 /** Shows the documents of this release, which the build copies, so that they can be read without the internet. */
 export function Manual({ id, connection }: PageProps): VNode {
   const page = isPage(id) ? id : FIRST_PAGE;
-  const [{ section }] = useParameters({ section: '' });
+  const [{ section }] = useParameters('section');
   const { text: written, error } = usePage(page);
   const text = written && !OF_OTHER_MIRRORS.test(page) ? withMirrorName(written, connection.url) : written;
   const resolve = (href: string): string | undefined => {
