@@ -145,18 +145,14 @@ export function Scope({
   clients = [],
   platforms = [],
   notes = [],
-}: Pick<Job, 'clients' | 'platforms' | 'notes'>): VNode {
+}: Pick<Job, 'clients' | 'platforms' | 'notes'>): VNode[] {
   const names = Object.entries(CLIENTS).flatMap(([name, client]) => (client && clients.includes(client) ? name : []));
   const scope = [...names, ...platforms];
   const lines = notes.map((note) => `Note: ${note}.`);
   if (scope.length > 0) lines.unshift(`For ${scope.join(', ')}.`);
-  return (
-    <>
-      {lines.map((line) => (
-        <p key={line} class="note">
-          {line}
-        </p>
-      ))}
-    </>
-  );
+  return lines.map((line) => (
+    <p key={line} class="note">
+      {line}
+    </p>
+  ));
 }

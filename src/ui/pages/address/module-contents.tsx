@@ -165,22 +165,18 @@ function findTarget(href: string, from: string): string | undefined {
 }
 
 /** Shows the files of an example, with `main.tf` first. */
-function Files({ files }: Pick<Contents, 'files'>): VNode {
+function Files({ files }: Pick<Contents, 'files'>): VNode[] {
   const isMain = ({ name }: { name: string }): number => Number(name.startsWith('main.'));
-  return (
-    <>
-      {files
-        .toSorted((a, b) => isMain(b) - isMain(a))
-        .map(({ name, text }) => (
-          <section key={name}>
-            <h3 class="file">{name}</h3>
-            {text ? (
-              <Code text={text} language={name.endsWith('.json') ? 'json' : 'hcl'} />
-            ) : (
-              <p class="note">{text === undefined ? 'This file is too large to show.' : 'This file is empty.'}</p>
-            )}
-          </section>
-        ))}
-    </>
-  );
+  return files
+    .toSorted((a, b) => isMain(b) - isMain(a))
+    .map(({ name, text }) => (
+      <section key={name}>
+        <h3 class="file">{name}</h3>
+        {text ? (
+          <Code text={text} language={name.endsWith('.json') ? 'json' : 'hcl'} />
+        ) : (
+          <p class="note">{text === undefined ? 'This file is too large to show.' : 'This file is empty.'}</p>
+        )}
+      </section>
+    ));
 }
