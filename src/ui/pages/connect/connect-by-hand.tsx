@@ -63,7 +63,7 @@ export function ByHand({ connection, initialSystem }: { connection: Connection; 
           <h3>Trust the certificate</h3>
           <p>
             It is signed by an authority of the mirror's own. Run this, or <a href="ca.pem">download its certificate</a>
-            . The file's SHA-256 is <code class="digest">{connection.authoritySha256}</code>.
+            . The file's SHA-256 is <code>{connection.authoritySha256}</code>.
           </p>
           <Choice name="System" options={SYSTEMS} value={system} onChange={setSystem} />
           <Snippet name={`commands for ${system}`} text={trustCommands(connection)[system]} />
