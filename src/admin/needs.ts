@@ -1,11 +1,14 @@
 import { bulkhead } from 'cockatiel';
 import type { Response } from 'express';
+import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
+import { completedLockFileSchema, completeLockFile, lockOptionsSchema } from '../needs/lock-hashes.ts';
 import type { Planning } from '../needs/plan.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { needsSchema } from '../terraform/needs.ts';
 import { startedJobSchema } from './jobs.ts';
@@ -17,8 +20,13 @@ const DEADLINE_MINUTES = 30;
 const PROGRESS_EVERY_MS = 1_000;
 const EVENTS = 'text/event-stream';
 
+const lockRequest = lockOptionsSchema.extend({
+  files: z.tuple([z.strictObject({ path: z.string(), text: z.string() })]),
+});
+
 export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, planning: Planning): Route[] {
   const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
+  const operatorMirror = mirrors.for(OPERATOR);
   return [
     route({
       method: 'post',
@@ -56,6 +64,19 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
         );
         const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
         return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);
+      },
+    }),
+    route({
+      method: 'post',
+      path: '/lock',
+      summary: 'Add the missing hashes to a lock file',
+      isChange: 'without body',
+      role: 'admin',
+      body: lockRequest,
+      answer: completedLockFileSchema,
+      handle: ({ body, res, isHeld }) => {
+        const completing = completeLockFile(body.files[0], body, operatorMirror);
+        return isHeld ? completing : keepAlive(res, completing);
       },
     }),
   ];

@@ -31,9 +31,7 @@ import { doctorRoutes } from './doctor.ts';
 import { heldRoutes } from './held.ts';
 import { jobRoutes } from './jobs.ts';
 import { linkRoutes } from './links.ts';
-import { lockRoutes } from './lock.ts';
 import { needsRoutes } from './needs.ts';
-import { overviewRoutes } from './overview.ts';
 import { pauseRoutes } from './pauses.ts';
 import { pinRoutes } from './pins.ts';
 import { sealRoutes } from './seal.ts';
@@ -85,14 +83,9 @@ export function listAdminRoutes(parts: AdminParts): Route[] {
     describeModule: (module, version) => mirrors.for(OPERATOR).openModule(module).describe(version),
   });
   const groups: Record<string, Route[]> = {
-    'Warming and jobs': [
-      ...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }),
-      ...lockRoutes(mirrors.for(OPERATOR)),
-      ...jobRoutes(jobs),
-    ],
+    'Warming and jobs': [...needsRoutes(jobs, mirrors, inventory.catalog, { workers, config }), ...jobRoutes(jobs)],
     Status: [
-      ...statusRoutes(getStatus),
-      ...overviewRoutes(days, usage, inventory, blocks),
+      ...statusRoutes(getStatus, days, usage, inventory, blocks),
       ...doctor,
       ...pauseRoutes(base.client.health),
       ...usageRoutes(usage, failures),
