@@ -27,6 +27,7 @@ const HEADERS = {
 const PUBLIC_SERVICES = { 'registry.terraform.io': {}, 'registry.opentofu.org': {} };
 /** How long to wait for service discovery. The web UI cannot start until it has `/connect.json`. */
 const DISCOVERY_PATIENCE_MS = 1_500;
+const RENOVATE_PRESETS = { terraform: 'terraform', tofu: 'tofu', opentofu: 'tofu' } as const;
 
 /** Serves the web UI, and the public files that are needed to connect a client. */
 export function application(
@@ -56,14 +57,10 @@ export function application(
   };
   router.get('/connect.json', async (req, res) => res.json(await describe(req)));
   router.use(setup(programDirectory, access, describe, readAuthority));
-  for (const cli of ['terraform', 'tofu'] as const) {
-    const names = cli === 'tofu' ? [cli, 'opentofu'] : [cli];
-    router.get(
-      names.map((name) => `/renovate/${name}.json`),
-      (req, res) => {
-        res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
-      },
-    );
+  for (const [name, cli] of Object.entries(RENOVATE_PRESETS)) {
+    router.get(`/renovate/${name}.json`, (req, res) => {
+      res.json(renovatePreset(connectionTo(access.origin(req), config), cli));
+    });
   }
   if (hasOwnAuthority) {
     router.get('/ca.pem', async (_req, res) =>
