@@ -40,6 +40,16 @@ export function Time({ iso }: { iso: string }): VNode {
   );
 }
 
+/** Says who has done something, and when if that is known. */
+export function Byline({ by, at }: { by: string; at: string | undefined }): VNode | string {
+  if (!at) return by;
+  return (
+    <>
+      {by}, <Time iso={at} />
+    </>
+  );
+}
+
 /** Shows an address with its host below. Providers and modules link to their page. */
 export function Address({ kind, address, version }: Subject): VNode {
   const [hostname, ...parts] = address.split('/');

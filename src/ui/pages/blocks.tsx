@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { BlocksInForce } from '../../admin/blocks.ts';
 import type { Block } from '../../policy/rules/blocks.ts';
 import { json, useData } from '../api.ts';
-import { Action, Failure, Field, Form, Time } from '../components/components.tsx';
+import { Action, Byline, Failure, Field, Form } from '../components/components.tsx';
 import { OtherRegistries } from '../components/other-registries.tsx';
 import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
 import { useParameters } from '../page.ts';
@@ -36,16 +36,7 @@ export function Blocks(): VNode {
     {
       name: 'Added by',
       type: 'number',
-      cell: ({ by, at, origin }) => (
-        <>
-          {[by, origin].filter(Boolean).join(' at ') || 'the settings'}
-          {at && (
-            <>
-              , <Time iso={at} />
-            </>
-          )}
-        </>
-      ),
+      cell: ({ by, at, origin }) => <Byline by={[by, origin].filter(Boolean).join(' at ') || 'the settings'} at={at} />,
     },
     actionsColumn(
       ({ pattern, source }) => source === 'api' && <Action name="Lift" to={pattern} run={() => lift(pattern)} />,

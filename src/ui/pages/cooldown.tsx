@@ -5,7 +5,7 @@ import type { AllowanceList, OutcomeList } from '../../admin/allowances.ts';
 import type { HeldList } from '../../admin/held.ts';
 import type { Allowance } from '../../policy/rules/allowances.ts';
 import { json, useData } from '../api.ts';
-import { Action, Failure, Field, Form, Loading, Time } from '../components/components.tsx';
+import { Action, Byline, Failure, Field, Form, Loading } from '../components/components.tsx';
 import { HeldVersions } from '../components/held-versions.tsx';
 import { OtherRegistries } from '../components/other-registries.tsx';
 import { actionsColumn, type Column, FilteredTable } from '../components/table.tsx';
@@ -47,15 +47,7 @@ export function Cooldown(): VNode {
   const columns: Column<Allowance>[] = [
     { name: 'Version', cell: ({ pattern }) => <code>{pattern}</code> },
     { name: 'Reason', cell: ({ reason }) => reason },
-    {
-      name: 'Let in by',
-      type: 'number',
-      cell: ({ by, at }) => (
-        <>
-          {by}, <Time iso={at} />
-        </>
-      ),
-    },
+    { name: 'Let in by', type: 'number', cell: ({ by, at }) => <Byline by={by} at={at} /> },
     actionsColumn(({ pattern }) => (
       <Action name="Take back" to={pattern} run={() => change('DELETE', { patterns: [pattern] })} />
     )),
