@@ -7,21 +7,18 @@ import type { Fetched } from '../../cache/metadata-cache.ts';
 import { type SingleFlight, unlessLate } from '../../common/async.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
-import type { VersionParts } from '../../mirror/mirrored.ts';
-import { Mirrored } from '../../mirror/mirrored.ts';
+import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
-import type { View } from '../../mirror/view.ts';
-import { refuseIfSealed } from '../../mirror/view.ts';
+import { refuseIfSealed, type View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/identity/client.ts';
-import type { OwnNamespaces } from '../../policy/rules/own-namespaces.ts';
-import type { Config } from '../../settings/schema.ts';
 import type { OpenFile } from '../../storage/files.ts';
-import type { Packer, Workspace } from '../../upstream/archives/module-packer.ts';
+import type { Workspace } from '../../upstream/archives/module-packer.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import type { SecretPaths } from '../../upstream/network/secret-paths.ts';
 import type { ModuleSource } from '../../upstream/registry/module-source.ts';
 import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
+import type { SharedParts } from '../kind.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
 import { nameOf, rightsOf } from './fetch-source.ts';
 import { moduleLayout, packagePath, recordBeside } from './layout.ts';
@@ -37,20 +34,16 @@ import { StoredModule, type StoredModuleParts, type StoredRelease } from './stor
 /** How long after its start a request for a location may wait for a checksum. The CLIs give up after 10 s. */
 const CHECKSUM_WAIT_MS = 6_000;
 
-export interface ModuleParts extends VersionParts, StoredModuleParts {
-  readonly ownNamespaces: OwnNamespaces;
+export interface ModuleParts
+  extends VersionParts,
+    StoredModuleParts,
+    Pick<SharedParts, 'config' | 'ownNamespaces' | 'packer' | 'secrets' | 'confirmPackage'> {
   readonly bindings: CarriedBindings;
-  readonly packer: Packer;
-  readonly secrets: SecretPaths;
-  readonly gitHosts: Config['git'];
-  readonly unsupported: Config['modules']['unsupported'];
   readonly readmes: Readmes;
   /** The searches for a twin that are running, by the path of the package, so that clients wait for the same search. */
   readonly twinSearches: SingleFlight<string>;
   /** Opens a twin with the rights of an operator, because the client has been checked for its own spelling. */
   readonly openTwin: (module: Module, view: View) => MirroredModule;
-  /** Is awaited before a stored package is served. Removes one that an earlier release should not have made. */
-  readonly confirmPackage: (path: string) => Promise<void>;
 }
 
 /**
@@ -105,7 +98,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (!stored) await this.checkWithCooldown(version); // its record may be older than the cooldown
     const { location, package: name } = stored ?? (await this.release(version));
     if ('elsewhere' in location) {
-      if (this.parts.unsupported === 'pass') return location;
+      if (this.parts.config.modules.unsupported === 'pass') return location;
       const message = `${this.address} ${version} is in s3, gcs, hg or oci and cannot be mirrored`;
       const hint = 'with modules.unsupported: pass, clients fetch it themselves';
       throw new LarderError('NOT_MIRRORED', message, { hint });
@@ -282,7 +275,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   }
 
   private findFileHost(source: ModuleSource): URL {
-    const hosts = this.parts.gitHosts;
+    const hosts = this.parts.config.git;
     const url = new URL('git' in source ? source.git : source.archive);
     return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;
   }

@@ -3,8 +3,7 @@ import { Module } from '../../address/address.ts';
 import { SingleFlight } from '../../common/async.ts';
 import type { Background } from '../../common/background.ts';
 import { type Access, clientOf } from '../../http/access.ts';
-import type { Door } from '../../http/door.ts';
-import { urlsOfService } from '../../http/door.ts';
+import { type Door, urlsOfService } from '../../http/door.ts';
 import { openForRequest } from '../../http/open.ts';
 import type { Route } from '../../http/route.ts';
 import { transferPartsOf } from '../../http/transfer.ts';
@@ -23,8 +22,7 @@ import {
 import type { Repositories } from '../repositories/repositories.ts';
 import { Readmes } from './details.ts';
 import { moduleLayout, parseModulePath } from './layout.ts';
-import type { ModuleParts } from './mirrored-module.ts';
-import { MirroredModule } from './mirrored-module.ts';
+import { MirroredModule, type ModuleParts } from './mirrored-module.ts';
 import { ModuleAtRegistry, type ModuleOrigin } from './origin.ts';
 import { Bindings } from './own/bindings.ts';
 import { CarriedBindings } from './own/carried-bindings.ts';
@@ -74,8 +72,6 @@ export class Modules implements Kind {
       ...parts,
       bindings: carried,
       packages: this.stored,
-      gitHosts: parts.config.git,
-      unsupported: parts.config.modules.unsupported,
       readmes: new Readmes(),
       twinSearches: new SingleFlight(),
       openTwin: (module, view) => this.open(module, { ...view, client: OPERATOR }, view.client?.token),
@@ -100,16 +96,7 @@ export class Modules implements Kind {
 
   adminRoutes(): Route[] {
     const parts = transferPartsOf(this.parts, (module: Module, view) => this.openForTransfer(module, view));
-    const view = this.parts.views.forMaintenance();
-    const listOffered = (module: Module) => this.open(module, this.parts.views.for(OPERATOR)).versions();
-    const refresh = refreshRoute({
-      own: this.own,
-      namespaces: this.parts.ownNamespaces,
-      isSealed: view.isSealed,
-      list: (module) => this.open(module, view).versions(),
-      listOffered,
-      timing: this.parts.timing,
-    });
+    const refresh = refreshRoute({ ...this.parts, own: this.own, open: (module, view) => this.open(module, view) });
     return [refresh, ...moduleTransferRoutes(parts), ...moduleUploadRoutes(parts)];
   }
 
@@ -159,7 +146,7 @@ export class Modules implements Kind {
     const { parts, own } = this;
     if (module.hostname === own?.hostname) return own.originOf(module);
     const upstream = parts.upstreams.get(module.hostname, token);
-    if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module);
+    if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module, parts.bindings);
     return new ModuleAtRegistry(parts, upstream, module);
   }
 

@@ -37,11 +37,11 @@ export interface ModuleOrigin extends Origin {
 /** Fetches a module from its registry. */
 export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOrigin {
   readonly sharesPackages = true;
-  private readonly gitHosts: Config['git'];
+  private readonly config: Config;
 
-  constructor(parts: RegistryParts & { readonly gitHosts: Config['git'] }, upstream: Upstream, module: Module) {
+  constructor(parts: RegistryParts & { readonly config: Config }, upstream: Upstream, module: Module) {
     super(parts, upstream, module);
-    this.gitHosts = parts.gitHosts;
+    this.config = parts.config;
   }
 
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
@@ -55,8 +55,8 @@ export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOr
   }
 
   fetchFiles(location: ModulePackage, workspace: Workspace, _name: string): Promise<Layout> {
-    const { parts, upstream, gitHosts: hosts } = this;
-    return fetchModule(location, { client: parts.upstreamClient, upstream, hosts, ...workspace });
+    const { parts, upstream, config } = this;
+    return fetchModule(location, { client: parts.upstreamClient, upstream, hosts: config.git, ...workspace });
   }
 
   protected askLocation(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {

@@ -3,18 +3,16 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
-import type { ArtifactCache } from '../../cache/artifact-cache.ts';
 import { Turns } from '../../common/async.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import type { Logger } from '../../common/logger.ts';
-import type { Catalog } from '../../storage/catalog.ts';
 import { withLock } from '../../storage/file-lock.ts';
-import { DiskFiles, type Files, hashFile, type OpenFile, removeAbandoned, storageError } from '../../storage/files.ts';
-import type { Redis } from '../../storage/redis.ts';
+import { DiskFiles, hashFile, type OpenFile, removeAbandoned, storageError } from '../../storage/files.ts';
 import { checkBundle, fingerprint, listRefs, readBundle, writeBundle } from '../../upstream/git/bundle.ts';
 import { findDamage } from '../../upstream/git/damage.ts';
 import { GitError, runGit } from '../../upstream/git/process.ts';
+import type { SharedParts } from '../kind.ts';
 import { cloneNameOf, pathOfClone } from './address.ts';
 import { bundlePath, repositoryLayout } from './layout.ts';
 
@@ -34,14 +32,8 @@ const noteSchema = z.object({
 });
 type Note = z.infer<typeof noteSchema>;
 
-interface Store {
-  /** Rejects while nothing may be written to the data directory, which has the clones. */
-  readonly requireData?: () => Promise<void>;
-  readonly files: Files;
-  readonly catalog: Catalog;
-  readonly artifacts: ArtifactCache;
-  readonly redis: Redis | undefined;
-}
+/** Has `requireData`, because the clones are in the data directory. */
+type Store = Pick<SharedParts, 'requireData' | 'files' | 'catalog' | 'artifacts' | 'redis'>;
 
 /**
  * Keeps git repositories in the store, as one bundle each. Git cannot serve from a bundle, so each replica has a bare
@@ -99,7 +91,7 @@ export class Clones {
     if (this.examined.has(address) || !existsSync(directory)) return;
     const damage = await findDamage(directory);
     if (damage) {
-      await this.store.requireData?.();
+      await this.store.requireData();
       // It is kept, because it may have commits that neither the store nor the host has.
       const aside = join(dirname(directory), 'damaged', basename(directory));
       await rm(aside, { recursive: true, force: true });
@@ -278,7 +270,7 @@ export class Clones {
 
   /** Calls a function that writes to the clone. A new clone appears only when the function succeeds. */
   private async edit<T>(address: string, change: (directory: string) => Promise<T>): Promise<T> {
-    await this.store.requireData?.();
+    await this.store.requireData();
     const directory = this.directoryOf(address);
     if (existsSync(directory)) {
       const files = this.filesOf(address);

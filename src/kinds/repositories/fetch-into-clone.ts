@@ -1,21 +1,16 @@
 import { LarderError } from '../../common/errors.ts';
 import { OPERATOR } from '../../policy/identity/client.ts';
-import type { Policy } from '../../policy/rules/policy.ts';
-import type { Config } from '../../settings/schema.ts';
 import { noteMove } from '../../upstream/git/moves.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import { ALL_RIGHTS, Remote, type Rights } from '../../upstream/git/remote.ts';
-import type { UpstreamClient } from '../../upstream/http-client.ts';
+import type { SharedParts } from '../kind.ts';
 import { addressOf, isRepositoryPath } from './address.ts';
 import type { Clones } from './clones.ts';
 
-export interface FetchParts {
+export interface FetchParts extends Pick<SharedParts, 'config' | 'policy' | 'upstreamClient'> {
   readonly clones: Clones;
-  readonly gitHosts: Config['git'];
-  readonly policy: Policy;
   /** Whether `modules.namespaces` names a repository. It is then fetched with credentials, even if clients cannot clone it. */
   readonly hasOwnModules: (url: URL) => boolean;
-  readonly upstreamClient: UpstreamClient;
 }
 
 /** Fetches from the remote into the directory of a clone. */
@@ -32,7 +27,7 @@ export function fetchIntoClone(
   work: FetchWork,
   ref?: string,
 ): Promise<void> {
-  const { upstreamClient: client, policy, gitHosts: hosts, clones, hasOwnModules } = parts;
+  const { upstreamClient: client, policy, config, clones, hasOwnModules } = parts;
   // A redirect must not open a repository that clients may not have by its own name.
   const rightsFor = (url: URL): Rights => {
     if (!isRepositoryPath(url))
@@ -53,7 +48,7 @@ export function fetchIntoClone(
     await noteMove(directory, { address, isPublic: rightsFor(url).withheld !== undefined });
   };
   const options = {
-    hosts,
+    hosts: config.git,
     client,
     scratch: clones.scratch,
     rightsFor,

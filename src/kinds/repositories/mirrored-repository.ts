@@ -2,12 +2,9 @@ import { existsSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import type { MetadataCache } from '../../cache/metadata-cache.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
-import type { Logger } from '../../common/logger.ts';
-import type { Timing } from '../../common/timing.ts';
 import type { Download } from '../../mirror/download.ts';
 import type { View } from '../../mirror/view.ts';
-import type { Config } from '../../settings/schema.ts';
-import type { Packer, Workspace } from '../../upstream/archives/module-packer.ts';
+import type { Workspace } from '../../upstream/archives/module-packer.ts';
 import { createCounter } from '../../upstream/archives/unpack.ts';
 import { findCommit, type Revision, readTrees, type Tree } from '../../upstream/git/checkout.ts';
 import { type DirectoryAt, findDirectories } from '../../upstream/git/directories.ts';
@@ -19,6 +16,7 @@ import { SILENT_GIT_MS, targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
+import type { SharedParts } from '../kind.ts';
 import { addressOf, isRepositoryPath, repositoryUrl } from './address.ts';
 import { type FetchParts, type FetchWork, fetchIntoClone } from './fetch-into-clone.ts';
 
@@ -30,13 +28,9 @@ export interface Checkout extends Omit<Download, 'open'> {
   list(): Promise<TreeFile[]>;
 }
 
-export interface RepositoryParts extends FetchParts {
+export interface RepositoryParts extends FetchParts, Pick<SharedParts, 'packer' | 'freshness' | 'timing' | 'logger'> {
   /** Caches when each clone was last fetched. It is only in memory, because each replica has its own clones. */
   readonly refreshed: MetadataCache;
-  readonly packer: Packer;
-  readonly freshness: Config['freshness'];
-  readonly timing: Timing;
-  readonly logger: Logger;
 }
 
 /** A git repository of a configured host. Its local clone is updated from that host and from the store. */
@@ -63,7 +57,7 @@ export class MirroredRepository {
       });
     const refusal = client && parts.policy.refusal(client, { kind: 'repository', address: this.address });
     if (refusal) throw refusal;
-    this.url = repositoryUrl(parts.gitHosts, url);
+    this.url = repositoryUrl(parts.config.git, url);
     this.directory = parts.clones.directoryOf(this.address);
   }
 
@@ -118,7 +112,7 @@ export class MirroredRepository {
 
   /** The URL at which the repository is actually fetched, which identifies its host for health checks. */
   get host(): URL {
-    return targetOf(this.parts.gitHosts, this.url, { withheld: undefined });
+    return targetOf(this.parts.config.git, this.url, { withheld: undefined });
   }
 
   hasClone(): boolean {

@@ -13,8 +13,7 @@ import { OPERATOR } from '../../policy/identity/client.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
 import type { Summary } from '../../storage/listing.ts';
 import { isActingForOwner } from '../../storage/owner.ts';
-import type { StoredFile } from '../../storage/stored-files.ts';
-import { StoredFiles } from '../../storage/stored-files.ts';
+import { type StoredFile, StoredFiles } from '../../storage/stored-files.ts';
 import { LONGEST_GIT_MS } from '../../upstream/git/process.ts';
 import { ALL_RIGHTS, gitUpstream } from '../../upstream/git/remote.ts';
 import { type Kind, readExpectedFromHashFile, type SharedParts } from '../kind.ts';
@@ -23,8 +22,7 @@ import { Clones } from './clones.ts';
 import { git, sendToGit } from './git-protocol.ts';
 import { examineGitHosts, isRepositoryUrl } from './host-checks.ts';
 import { addressOfBundle, repositoryLayout } from './layout.ts';
-import type { RepositoryParts } from './mirrored-repository.ts';
-import { MirroredRepository } from './mirrored-repository.ts';
+import { MirroredRepository, type RepositoryParts } from './mirrored-repository.ts';
 import { repositoryTransferRoutes } from './transfer-routes.ts';
 
 /**
@@ -79,7 +77,7 @@ export class Repositories implements Kind {
     const refreshed = parts.createLocalCache({ deadlineMs: LONGEST_GIT_MS, patienceMs: FETCH_PATIENCE_MS });
     const templates = [...readTemplates(config.modules).values()];
     const hasOwnModules = (url: URL): boolean => templates.some((each) => each.findRepository(url)?.host === url.host);
-    this.parts = { ...parts, clones: this.clones, refreshed, gitHosts: config.git, hasOwnModules };
+    this.parts = { ...parts, clones: this.clones, refreshed, hasOwnModules };
   }
 
   /** @throws INVALID_ADDRESS, or a refusal of the policy */

@@ -24,7 +24,7 @@ test('replicas without Redis do not overwrite what the other one has stored', as
     const catalog = new Catalog(files, [repositoryLayout], 0, new Metrics());
     // A slow upload, during which the other replica would read the store and find no bundle.
     const add = (file: string, path: string, bytes: number) => delay(500).then(() => catalog.add(file, path, bytes));
-    const parts = { files, catalog, artifacts: { add }, redis: undefined };
+    const parts = { files, catalog, artifacts: { add }, redis: undefined, requireData: async () => {} };
     return new Clones(temporaryDirectory(), scratch, parts as never, { warn: vi.fn() } as never);
   };
   const fetch = (tag: string) =>

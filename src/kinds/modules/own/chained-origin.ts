@@ -1,28 +1,25 @@
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { hasCode, LarderError } from '../../../common/errors.ts';
-import type { RegistryParts } from '../../../mirror/registry-origin.ts';
-import type { Config } from '../../../settings/schema.ts';
 import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import type { ModulePackage } from '../../../upstream/registry/module-source.ts';
 import type { ListedVersion } from '../../../upstream/registry/version-list.ts';
 import type { Upstream } from '../../../upstream/upstream.ts';
+import type { SharedParts } from '../../kind.ts';
 import { ModuleAtRegistry } from '../origin.ts';
 import type { BoundLocation } from '../record.ts';
 import type { CarriedBindings } from './carried-bindings.ts';
 
 /** An own module that comes from another Larder. Each version is bound to the commit that this Larder names first. */
 export class ModuleAtLarder extends ModuleAtRegistry {
-  private readonly bindings: CarriedBindings;
-
   constructor(
-    parts: RegistryParts & { readonly gitHosts: Config['git']; readonly bindings: CarriedBindings },
+    parts: SharedParts,
     upstream: Upstream,
     module: Module,
+    private readonly bindings: CarriedBindings,
   ) {
     super(parts, upstream, module);
-    this.bindings = parts.bindings;
   }
 
   /** A Larder of 0.4 names no commit. @throws INTEGRITY when the version is bound to another commit here */

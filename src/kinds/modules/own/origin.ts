@@ -2,21 +2,17 @@ import type { LRUCache } from 'lru-cache';
 import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { hasCode, LarderError } from '../../../common/errors.ts';
-import type { Logger } from '../../../common/logger.ts';
-import type { Timing } from '../../../common/timing.ts';
 import type { DateSource } from '../../../mirror/origin.ts';
 import type { Withheld } from '../../../mirror/withheld.ts';
-import type { Config } from '../../../settings/schema.ts';
-import type { Workers } from '../../../terraform/syntax/parser.ts';
 import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import type { Revision } from '../../../upstream/git/checkout.ts';
 import { fetchRevision } from '../../../upstream/git/fetch.ts';
 import { ALL_RIGHTS, gitUpstream, type Rights, settingsOf } from '../../../upstream/git/remote.ts';
-import type { UpstreamClient } from '../../../upstream/http-client.ts';
 import type { ModulePackage } from '../../../upstream/registry/module-source.ts';
 import type { ListedVersion, VersionList } from '../../../upstream/registry/version-list.ts';
 import type { Upstream } from '../../../upstream/upstream.ts';
+import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
 import { rightsOf } from '../fetch-source.ts';
 import type { ModuleOrigin, VersionFacts } from '../origin.ts';
@@ -29,15 +25,11 @@ import { selectHeld } from './releases.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
 import type { Templates } from './templates.ts';
 
-export interface GitOriginParts {
+export interface GitOriginParts
+  extends Pick<SharedParts, 'config' | 'upstreamClient' | 'parsers' | 'timing' | 'logger'> {
   readonly bindings: Bindings;
   readonly refreshes: Refreshes;
   readonly tagLists: TagLists;
-  readonly gitHosts: Config['git'];
-  readonly upstreamClient: UpstreamClient;
-  readonly workers: Workers;
-  readonly timing: Timing;
-  readonly logger: Logger;
   /** The versions that have already been logged as held back. */
   readonly loggedAsHeld: LRUCache<string, true>;
 }
@@ -78,7 +70,7 @@ export class ModuleInGit implements ModuleOrigin {
   ) {
     const { host } = templates;
     this.upstream = {
-      ...gitUpstream(parts.upstreamClient.network.variables, host, settingsOf(parts.gitHosts, { host }), ALL_RIGHTS),
+      ...gitUpstream(parts.upstreamClient.network.variables, host, settingsOf(parts.config.git, { host }), ALL_RIGHTS),
       hostname: host,
     };
     this.listHost = repository.host;
@@ -127,7 +119,8 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   async fetchFiles({ source, subdir }: ModulePackage, workspace: Workspace, version: Version): Promise<Layout> {
-    const { gitHosts: hosts, upstreamClient: client, workers } = this.parts;
+    const { config, upstreamClient: client, parsers: workers } = this.parts;
+    const hosts = config.git;
     const { repository, module } = this;
     const commit = 'git' in source ? source.ref : undefined;
     const revision = commit && (await repository.findRevision(commit));

@@ -28,35 +28,26 @@ interface NewestTag {
 /** The modules that this mirror makes from the tags of git repositories. Their addresses are those from `OwnNamespaces.resolve`. */
 export class OwnModules {
   private readonly templates: ReadonlyMap<string, Templates>;
-  private readonly originParts: GitOriginParts;
+  private readonly parts: SharedParts & GitOriginParts;
   private readonly monorepos = new Map<string, MonorepoModules>();
 
   /** @param hostname in the addresses of the modules */
   constructor(
-    private readonly parts: SharedParts,
+    parts: SharedParts,
     private readonly repositories: Repositories,
     bindings: Bindings,
     readonly hostname: string,
   ) {
-    const { config, stateStore, upstreamClient, parsers, timing } = parts;
+    const { config, stateStore, timing } = parts;
     this.templates = readTemplates(config.modules);
     const refreshes = new Refreshes(stateStore);
-    this.originParts = {
-      bindings,
-      refreshes,
-      tagLists: new TagLists(refreshes, config.freshness.versions, timing.incompleteMs),
-      gitHosts: config.git,
-      upstreamClient,
-      workers: parsers,
-      logger: parts.logger,
-      loggedAsHeld: new LRUCache(upTo(10_000)),
-      timing,
-    };
+    const tagLists = new TagLists(refreshes, config.freshness.versions, timing.incompleteMs);
+    this.parts = { ...parts, bindings, refreshes, tagLists, loggedAsHeld: new LRUCache(upTo(10_000)) };
   }
 
   /** Clears cached "not found" results after a refresh request at any replica: a module may have its first tag now. */
   start(background: Background): void {
-    const { refreshes } = this.originParts;
+    const { refreshes } = this.parts;
     let isSame = refreshes.watch();
     background.every('noticing refresh requests', NOTICE_EVERY_MS, () => {
       if (isSame()) return;
@@ -69,7 +60,7 @@ export class OwnModules {
   originOf(module: Module): ModuleInGit {
     const templates = this.templates.get(module.namespace);
     if (module.hostname === this.hostname && templates?.admits(module))
-      return new ModuleInGit(this.originParts, module, templates, this.open(templates.repositoryOf(module)));
+      return new ModuleInGit(this.parts, module, templates, this.open(templates.repositoryOf(module)));
     const reason = templates?.explainRefusal(module);
     throw new LarderError('NOT_FOUND', `there is no own module ${module}${reason ? `; ${reason}` : ''}`);
   }
@@ -93,7 +84,7 @@ export class OwnModules {
    * @throws STORAGE
    */
   async expire(repositories?: readonly string[]): Promise<void> {
-    await this.originParts.refreshes.request(repositories);
+    await this.parts.refreshes.request(repositories);
     this.parts.views.forMaintenance().metadata.forgetAbsent();
   }
 
@@ -103,7 +94,7 @@ export class OwnModules {
    * @throws what git throws
    */
   async fetch(repository: MirroredRepository): Promise<string[]> {
-    const tags = await this.originParts.tagLists.read(repository);
+    const tags = await this.parts.tagLists.read(repository);
     const { address } = repository;
     const own = [...this.templates.values()].filter(
       ({ monorepo }) => monorepo && this.open(monorepo).address === address,
@@ -148,7 +139,7 @@ export class OwnModules {
     const addMonorepo = async ([namespace, templates]: [string, Templates]): Promise<void> => {
       const { monorepo } = templates;
       if (!monorepo) return;
-      const { tagLists, timing } = this.originParts;
+      const { tagLists, timing } = this.parts;
       const create = () => new MonorepoModules(templates, () => this.open(monorepo), tagLists, timing.incompleteMs);
       const { modules: tagged, problem } = await remember(this.monorepos, namespace, create).read();
       for (const { name, system, version, date } of tagged) {
@@ -169,7 +160,7 @@ export class OwnModules {
       const found = isWanted(namespace) && !templates.monorepo && templates.findRepository(url);
       if (!found) continue;
       const repository = this.open(found);
-      const tagged = await findTaggedModules(templates, repository, await this.originParts.tagLists.read(repository));
+      const tagged = await findTaggedModules(templates, repository, await this.parts.tagLists.read(repository));
       modules.push(...tagged.map(({ name, system }) => Module.parse(this.hostname, namespace, name, system)));
     }
     return modules;
@@ -191,8 +182,7 @@ export class OwnModules {
     if (known.length === 0) return;
     const repositories = known.map(({ repository }) => repository.address);
     await this.expire(repositories); // so that no replica binds from tags that it has fetched earlier
-    for (const { module } of known)
-      await this.originParts.bindings.remove(module.path, byAddress.get(`${module}`) ?? []);
+    for (const { module } of known) await this.parts.bindings.remove(module.path, byAddress.get(`${module}`) ?? []);
     await this.expire(repositories); // for lists that were made meanwhile, which report the old conflicts
   }
 
@@ -210,7 +200,7 @@ export class OwnModules {
   }
 
   private async readKnown(): Promise<{ known: { module: Module; bound: Bound }[]; failures: unknown[] }> {
-    const { modules, failures } = await this.originParts.bindings.readAll();
+    const { modules, failures } = await this.parts.bindings.readAll();
     const known = [...modules].flatMap(([path, bound]) => {
       const [namespace = '', name = '', system = ''] = path.split('/');
       const isKnown = this.templates.get(namespace)?.admits({ name, system }) && Object.keys(bound).length > 0;

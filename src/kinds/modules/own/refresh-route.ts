@@ -5,14 +5,15 @@ import * as z from 'zod';
 import { Module } from '../../../address/address.ts';
 import { unlessLate } from '../../../common/async.ts';
 import { explain, ignoreNotFound, LarderError } from '../../../common/errors.ts';
-import type { Timing } from '../../../common/timing.ts';
 import { clientOf } from '../../../http/access.ts';
 import { addToAudit, type Route, route } from '../../../http/route.ts';
-import type { Offer } from '../../../mirror/offer.ts';
-import { type Client, EVERYTHING } from '../../../policy/identity/client.ts';
+import type { View } from '../../../mirror/view.ts';
+import { type Client, EVERYTHING, OPERATOR } from '../../../policy/identity/client.ts';
 import type { OwnNamespaces } from '../../../policy/rules/own-namespaces.ts';
 import type { Infer } from '../../../schemas.ts';
+import type { SharedParts } from '../../kind.ts';
 import type { MirroredRepository } from '../../repositories/mirrored-repository.ts';
+import type { MirroredModule } from '../mirrored-module.ts';
 import type { OwnModules } from './own-modules.ts';
 import { type Releases, readReleases, releasesSchema } from './releases.ts';
 
@@ -49,16 +50,10 @@ const refreshedSchema = z.object({
 });
 export type Refreshed = Infer<typeof refreshedSchema>;
 
-interface RefreshParts {
+interface RefreshParts extends Pick<SharedParts, 'ownNamespaces' | 'views' | 'timing'> {
   /** Undefined unless the settings have a namespace with a repository. */
   readonly own: OwnModules | undefined;
-  readonly namespaces: OwnNamespaces;
-  readonly isSealed: () => boolean;
-  /** Lists the versions of a module into the cache. */
-  readonly list: (module: Module) => Promise<unknown>;
-  /** Lists the versions of a module with all rules applied. */
-  readonly listOffered: (module: Module) => Promise<{ value: Offer }>;
-  readonly timing: Timing;
+  readonly open: (module: Module, view: View) => MirroredModule;
 }
 
 /** The request with which a pipeline or a webhook says that a tag has been pushed. */
@@ -79,17 +74,18 @@ export function refreshRoute(parts: RefreshParts): Route {
     body: eventSchema,
     answer: refreshedSchema,
     handle: async ({ query, body, req, res }) => {
-      const { own, namespaces } = parts;
+      const { own, ownNamespaces, views } = parts;
       if (!own)
         throw new LarderError('INVALID_REQUEST', 'this mirror makes no modules from git tags', {
           hint: 'see modules.namespaces',
         });
       const client = clientOf(res);
-      const modules = [query.module ?? []].flat().map((text) => parseOwn(text, own, namespaces));
+      const modules = [query.module ?? []].flat().map((text) => parseOwn(text, own, ownNamespaces));
       const beyond = modules.find((module) => !mayRefresh(client, `${module}`));
       if (beyond) throw new LarderError('FORBIDDEN', `${client.name} may not refresh ${beyond}`);
       try {
-        if (parts.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
+        if (views.forMaintenance().isSealed())
+          throw new LarderError('SEALED', 'the mirror is sealed and asks no git host');
         const selection = await select(own, client, modules, body);
         addToAudit(res, {
           modules: [...new Set([...modules, ...selection.known].map(String))].sort(),
@@ -151,7 +147,7 @@ async function select(own: OwnModules, client: Client, modules: readonly Module[
 /** Fetches repositories, and lists their known modules, which binds new versions and finds moved tags. */
 async function refresh(
   own: OwnModules,
-  { list, listOffered, timing }: RefreshParts,
+  { open, views, timing }: RefreshParts,
   selection: Selection,
 ): Promise<Refreshed> {
   const { modules, known, repositories, isAll } = selection;
@@ -164,8 +160,8 @@ async function refresh(
   const look = (module: Module): Promise<void> =>
     limit.execute(async () => {
       await own.originOf(module).versions(undefined); // reports the failures that an old list would hide
-      await list(module);
-      found.set(`${module}`, await readReleases(`${module}`, () => listOffered(module)));
+      await open(module, views.forMaintenance()).versions(); // puts the list into the cache
+      found.set(`${module}`, await readReleases(`${module}`, () => open(module, views.for(OPERATOR)).versions()));
     });
   const work = async (): Promise<true> => {
     const fetches = repositories.map((repository) =>

@@ -1,21 +1,15 @@
 import { LarderError } from '../../../common/errors.ts';
-import type { Logger } from '../../../common/logger.ts';
-import type { Views } from '../../../mirror/view.ts';
 import { OPERATOR } from '../../../policy/identity/client.ts';
-import type { Files } from '../../../storage/files.ts';
+import type { SharedParts } from '../../kind.ts';
 import { packagePath } from '../layout.ts';
 import type { Modules } from '../modules.ts';
 import { ModuleContents, type Parse } from './contents.ts';
 import { type Described, DescriptionIndex } from './description-index.ts';
 import { readReadme } from './readme.ts';
 
-interface PageParts {
+interface PageParts extends Pick<SharedParts, 'views' | 'files' | 'logger' | 'confirmPackage'> {
   readonly modules: Modules;
-  readonly views: Views;
-  readonly files: Files;
-  readonly logger: Logger;
   readonly parse: Parse;
-  readonly confirmPackage: (path: string) => Promise<void>;
   /** Finds the description in a README, in a worker thread. */
   readonly summarize: (readme: string) => Promise<string>;
 }
