@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { list } from 'tar';
 import { expect, test } from 'vitest';
 import { checkOutModule } from '../../../src/kinds/modules/own/check-out.ts';
-import { describeOmissions } from '../../../src/kinds/modules/own/omissions.ts';
 import { parseFile } from '../../../src/terraform/syntax/parse.ts';
 import { repack } from '../../../src/upstream/archives/repack.ts';
 import { GitRepositories } from '../../support/git-host.ts';
@@ -108,13 +107,15 @@ async function pack(name: string, include: string[] = []) {
   const omissions: string[] = [];
   const source = {
     include,
-    onOmissions: (found) => omissions.push(...describeOmissions(found)),
     url: new URL('https://git.example.test/mono.git'),
     revision: { directory: join(repositories.root, 'mono.git/.git'), commit },
     directory: `modules/${name}`,
     openSubmodule: () => Promise.reject(new Error('a submodule was fetched')),
     workers: { run: async (_task, file) => parseFile(file) },
-    onExtraDirectories: (directories) => extra.push(...directories),
+    warn: (_message, { directories = [], paths = [] }) => {
+      extra.push(...directories);
+      omissions.push(...paths);
+    },
   };
   const layout = await checkOutModule(source, { scratch, limits, signal: new AbortController().signal });
   const { leftOut } = await repack({ directory: scratch, limits, ...layout });

@@ -9,7 +9,7 @@ import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import { listWay } from '../../../upstream/archives/unpack.ts';
 import { isWithin, writeTrees } from '../../../upstream/git/checkout.ts';
-import { type Omission, type Reason, writeOmissions } from './omissions.ts';
+import { describeOmissions, type Omission, type Reason, writeOmissions } from './omissions.ts';
 import { type Commit, joinPath, PartialCheckout } from './partial-checkout.ts';
 
 /** The nested modules that clients may name as a subdirectory. Any other may be an example or a test, whatever its name. */
@@ -22,10 +22,8 @@ interface Source extends Commit {
   /** The setting `include`: further paths for the package. */
   readonly include: readonly string[];
   readonly workers: Workers;
-  /** Is called with the paths outside the module that only its nested modules call or read, if there are any. */
-  readonly onExtraDirectories: (directories: string[]) => void;
-  /** Is called with the paths that the module refers to and the package lacks, if there are any. */
-  readonly onOmissions: (omissions: Omission[]) => void;
+  /** Logs a warning about the package. */
+  readonly warn: (message: string, fields: Record<string, string[]>) => void;
 }
 
 /** What the configuration files of one directory refer to. */
@@ -50,7 +48,7 @@ export async function checkOutModule(source: Source, workspace: Workspace): Prom
   const { packed, omissions } = selection;
   if (omissions.length > 0) {
     packed.add(await writeOmissions(files, omissions));
-    source.onOmissions(omissions);
+    source.warn('a package lacks paths that its module names', { paths: describeOmissions(omissions) });
   }
   return { subdir: directory, stripTop: false, only: [...packed] };
 }
@@ -88,7 +86,8 @@ class Selection {
       if (NESTED_MODULE.test(below) && !NOT_INSTALLED.test(below)) await this.addModule(directory, top, false);
     }
     const extra = [...this.reached].filter((path) => !needed.has(path) && !isWithin(top, path));
-    if (extra.length > 0) this.source.onExtraDirectories(extra);
+    if (extra.length > 0)
+      this.source.warn('a package has directories that only its nested modules call', { directories: extra });
   }
 
   /**

@@ -19,7 +19,6 @@ import type { ModuleOrigin, VersionFacts } from '../origin.ts';
 import type { BoundLocation } from '../record.ts';
 import { type Bindings, type Bound, bind, type Candidate, describeConflicts, shortCommit } from './bindings.ts';
 import { checkOutModule } from './check-out.ts';
-import { describeOmissions, type Omission } from './omissions.ts';
 import type { Refreshes } from './refreshes.ts';
 import { selectHeld } from './releases.ts';
 import type { TagList, TagLists } from './tag-lists.ts';
@@ -119,7 +118,7 @@ export class ModuleInGit implements ModuleOrigin {
   }
 
   async fetchFiles({ source, subdir }: ModulePackage, workspace: Workspace, version: Version): Promise<Layout> {
-    const { config, upstreamClient: client, parsers: workers } = this.parts;
+    const { config, upstreamClient: client, parsers: workers, logger } = this.parts;
     const hosts = config.git;
     const { repository, module } = this;
     const commit = 'git' in source ? source.ref : undefined;
@@ -135,28 +134,12 @@ export class ModuleInGit implements ModuleOrigin {
       rightsOf({ hostname: module.hostname, privateNetwork: Object.hasOwn(hosts, url.host) }, hosts, url);
     const openSubmodule = (url: URL, ref: string | undefined): Promise<Revision> =>
       fetchRevision(url, ref, { ...workspace, hosts, client, rightsFor });
-    const onExtraDirectories = (directories: string[]): void => {
-      const message = 'a package has directories that only its nested modules call';
-      this.parts.logger.warn(message, { module: `${module} ${version}`, directories });
-    };
-    const onOmissions = (omissions: Omission[]): void => {
-      const paths = describeOmissions(omissions);
-      this.parts.logger.warn('a package lacks paths that its module names', { module: `${module} ${version}`, paths });
+    const warn = (message: string, fields: object): void => {
+      logger.warn(message, { module: `${module} ${version}`, ...fields });
     };
     const { include = [] } = this.templates.settings;
-    const layout = await checkOutModule(
-      {
-        url: repository.url,
-        revision,
-        directory: subdir,
-        include,
-        openSubmodule,
-        workers,
-        onExtraDirectories,
-        onOmissions,
-      },
-      workspace,
-    );
+    const inGit = { url: repository.url, revision, directory: subdir, include, openSubmodule, workers, warn };
+    const layout = await checkOutModule(inGit, workspace);
     await this.confirmBinding(version, revision.commit);
     return layout;
   }
