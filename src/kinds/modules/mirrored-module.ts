@@ -212,8 +212,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
   private async checkShared(path: string, isImport: boolean): Promise<void> {
     for (const record of await this.stored.listRecords()) {
       if (!record.isDamaged && record.path !== this.stored.placeOf(path).path) continue;
-      if (isImport) this.rules.select(record.version);
-      else await this.checkWithCooldown(record.version);
+      if (isImport) this.rules.select(record.content.version);
+      else await this.checkWithCooldown(record.content.version);
     }
   }
 

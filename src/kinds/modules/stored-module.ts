@@ -72,10 +72,10 @@ export class StoredModule {
   async listVersions(): Promise<Version[]> {
     const { artifacts, catalog } = this.parts;
     const versions = new Set<Version>();
-    for (const { version, path } of await this.listRecords()) {
+    for (const { content, path } of await this.listRecords()) {
       catalog.relate(this.directory, posix.dirname(path));
       const [file, digest] = await Promise.all([catalog.find(path), catalog.find(moduleLayout.hashPathOf(path))]);
-      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(version);
+      if (digest?.size === 64 && artifacts.stored.seemsIntact(path, file)) versions.add(content.version);
     }
     return [...versions];
   }

@@ -2,6 +2,7 @@ import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
 import { LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
+import { remember } from '../../common/remember.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 import { type Content, isInLayout } from '../../storage/layout.ts';
@@ -22,7 +23,7 @@ import { type ModuleRelease, moduleReleaseSchema } from './record.ts';
 
 /** What the record of a module's version says about its package. */
 export interface ModuleRecord {
-  readonly version: Version;
+  readonly content: Content;
   /** The path of its package, stored or not. For a damaged record it is the package beside it, which a purge then removes. */
   readonly path: string;
   readonly isDamaged: boolean;
@@ -63,11 +64,12 @@ export class StoredPackages extends StoredFiles {
 
   /** Returns the records in the listing of a module's directory. */
   readRecords(directory: string, listing: Listing): Promise<ModuleRecord[]> {
+    const address = directory.slice(moduleLayout.root.length + 1);
     const read = async (version: Version, entry: Entry): Promise<ModuleRecord> => {
       const record = `${directory}/${recordName(version)}`;
       const { package: name, anyCase = false } = await this.index.get(record, entry);
       const path = name ? packagePath(hostnameIn(directory), name) : packageBeside(record);
-      return { version, path, isDamaged: !name, anyCase };
+      return { content: { kind: 'module', address, version }, path, isDamaged: !name, anyCase };
     };
     const reading = [...listing].flatMap(([name, entry]) => {
       const version = parseRecordName(name);
@@ -78,24 +80,17 @@ export class StoredPackages extends StoredFiles {
 
   override async list(): Promise<StoredFile[]> {
     const byPackage = new Map<string, Content[]>();
-    const reading = (await this.listDirectories()).map(async ([directory]) => {
-      for (const { version, path } of await this.readRecords(directory, await this.catalog.recall(directory))) {
-        const contents = byPackage.get(path) ?? [];
-        contents.push(contentOf(directory, version));
-        byPackage.set(path, contents);
-      }
-    });
-    await Promise.all(reading);
+    for (const { content, path } of await this.readAllRecords()) remember(byPackage, path, () => []).push(content);
     return (await super.list()).map((file) => ({ ...file, contents: byPackage.get(file.path) ?? [] }));
   }
 
   /** Lists the stored package of each version of a module, so a shared package may be listed several times. */
   override async listIn(directory: string, listing: Listing): Promise<StoredFile[]> {
     const files: StoredFile[] = [];
-    for (const { version, path } of await this.readRecords(directory, listing)) {
+    for (const { content, path } of await this.readRecords(directory, listing)) {
       const [owner, name] = splitPath(path);
       const file = this.describe(owner, name, owner === directory ? listing : await this.catalog.recall(owner));
-      if (file?.size) files.push({ ...file, contents: [contentOf(directory, version)] });
+      if (file?.size) files.push({ ...file, contents: [content] });
     }
     return files;
   }
@@ -108,11 +103,7 @@ export class StoredPackages extends StoredFiles {
 
   /** Lists the versions whose records name no package. */
   async listDamaged(): Promise<Content[]> {
-    const reading = (await this.listDirectories()).map(async ([directory]) => {
-      const records = await this.readRecords(directory, await this.catalog.recall(directory));
-      return records.filter(({ isDamaged }) => isDamaged).map(({ version }) => contentOf(directory, version));
-    });
-    return (await Promise.all(reading)).flat();
+    return (await this.readAllRecords()).filter(({ isDamaged }) => isDamaged).map(({ content }) => content);
   }
 
   override async countIn(directory: string): Promise<number> {
@@ -131,8 +122,11 @@ export class StoredPackages extends StoredFiles {
   close(): Promise<void> {
     return this.index.save();
   }
-}
 
-function contentOf(directory: string, version: Version): Content {
-  return { kind: 'module', address: directory.slice(moduleLayout.root.length + 1), version };
+  private async readAllRecords(): Promise<ModuleRecord[]> {
+    const reading = (await this.listDirectories()).map(async ([directory]) =>
+      this.readRecords(directory, await this.catalog.recall(directory)),
+    );
+    return (await Promise.all(reading)).flat();
+  }
 }
