@@ -2,6 +2,7 @@ import { LRUCache } from 'lru-cache';
 import * as z from 'zod';
 import { SingleFlight } from '../../common/async.ts';
 import { parseDisposable } from '../../common/json.ts';
+import { upTo } from '../../common/remember.ts';
 import type { Files } from '../../storage/files.ts';
 import type { Entry } from '../../storage/listing.ts';
 
@@ -19,10 +20,7 @@ const indexSchema = z.array(z.tuple([z.string(), linkSchema.extend({ tag: z.stri
  */
 export class PackageIndex {
   /** By the path of the record. */
-  private readonly links = new LRUCache<string, PackageLink & { tag: string }>({
-    maxSize: 100_000,
-    sizeCalculation: () => 1,
-  });
+  private readonly links = new LRUCache<string, PackageLink & { tag: string }>(upTo(100_000));
   private readonly loading = new SingleFlight<void>();
   private loadedAt: number | undefined;
   private saving: NodeJS.Timeout | undefined;

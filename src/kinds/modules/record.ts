@@ -2,7 +2,7 @@ import * as z from 'zod';
 import type { ModuleLocation } from '../../upstream/registry/module-source.ts';
 
 export const SHA256 = /^[0-9a-f]{64}$/;
-const COMMIT = /^[0-9a-f]{40,64}$/;
+export const COMMIT = /^[0-9a-f]{40,64}$/;
 
 /** A git tag, and the commit that it leads to. */
 export const taggedSchema = z.object({ tag: z.string(), commit: z.string().regex(COMMIT) });

@@ -1,7 +1,6 @@
 import type { ModuleDetails } from './details.ts';
-import type { ModuleRelease } from './record.ts';
+import { COMMIT, type ModuleRelease } from './record.ts';
 
-const COMMIT = /^[0-9a-f]{40,64}$/;
 /** These hosts have the web page of a repository at the same path as its ssh address. */
 const PUBLIC_HOSTS = ['github.com', 'gitlab.com', 'bitbucket.org'];
 const GITHUB_ARCHIVE = /^https:\/\/api\.github\.com\/repos\/([\w.-]+\/[\w.-]+)\/(?:tar|zip)ball\/([\w.+-]+)(?:\?|$)/;

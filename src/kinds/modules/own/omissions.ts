@@ -5,6 +5,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { parseDisposable } from '../../../common/json.ts';
 import type { OpenFile } from '../../../storage/files.ts';
 import { scanPackage } from '../page/scan-package.ts';
 
@@ -38,11 +39,7 @@ export function describeOmission({ path, reason }: Omission): string {
 
 /** Returns undefined for a list that is too large or damaged. */
 export function parseOmissions(text: string): Omission[] | undefined {
-  try {
-    return text.length > MAX_BYTES ? undefined : z.array(omissionSchema).parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return text.length > MAX_BYTES ? undefined : parseDisposable(z.array(omissionSchema), text);
 }
 
 /** Returns sentences for the log and for the page of the version. */
