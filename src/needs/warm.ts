@@ -22,22 +22,15 @@ const UNSEAL = '; run larder unseal first, or import it';
  * @param progress is updated for each item; an item that an earlier attempt has stored keeps the state `stored`
  */
 export async function warm(needs: Needs, progress: Progress, options: WarmOptions): Promise<void> {
-  const { signal, timing } = options;
-  await countJob(progress, options, async () => {
-    for (const pauseMs of [...timing.warmPausesMs, 0]) {
-      const isUnreachable = await fetchAll(needs, progress, options);
-      if (isUnreachable && pauseMs > 0) await delay(pauseMs, undefined, { signal }).catch(() => {});
-      if (!isUnreachable || signal.aborted) return;
-    }
-  });
-}
-
-/** Runs a warm job, and counts it and its items. */
-async function countJob(progress: Progress, { metrics, signal }: WarmOptions, run: () => Promise<void>): Promise<void> {
+  const { metrics, signal, timing } = options;
   let state = 'failed';
   metrics.runningJobs.inc();
   try {
-    await run();
+    for (const pauseMs of [...timing.warmPausesMs, 0]) {
+      const isUnreachable = await fetchAll(needs, progress, options);
+      if (isUnreachable && pauseMs > 0) await delay(pauseMs, undefined, { signal }).catch(() => {});
+      if (!isUnreachable || signal.aborted) break;
+    }
     state = 'finished';
   } finally {
     metrics.runningJobs.dec();

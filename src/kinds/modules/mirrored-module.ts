@@ -16,7 +16,6 @@ import type { OpenFile } from '../../storage/files.ts';
 import type { Workspace } from '../../upstream/archives/module-packer.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import type { SecretPaths } from '../../upstream/network/secret-paths.ts';
-import type { ModuleSource } from '../../upstream/registry/module-source.ts';
 import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import type { SharedParts } from '../kind.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
@@ -271,10 +270,8 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       .at(-1);
     // One damaged record must not fail the list of all versions.
     const release = newest && (await this.store.withoutOutage(this.stored.find(newest).catch(ignoreDamage)));
-    return release && 'source' in release.location ? this.findFileHost(release.location.source) : undefined;
-  }
-
-  private findFileHost(source: ModuleSource): URL {
+    if (!release || !('source' in release.location)) return undefined;
+    const { source } = release.location;
     const hosts = this.parts.config.git;
     const url = new URL('git' in source ? source.git : source.archive);
     return 'git' in source ? targetOf(hosts, url, rightsOf(this.upstream, hosts, url)) : url;

@@ -1,11 +1,9 @@
 import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
-import type { Version } from '../../address/version.ts';
-import { parseVersion } from '../../address/version.ts';
+import { parseVersion, type Version } from '../../address/version.ts';
 import { ignoreNotFound, LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
-import type { ParsedPath } from '../../storage/layout.ts';
-import { isInLayout } from '../../storage/layout.ts';
+import { isInLayout, type ParsedPath } from '../../storage/layout.ts';
 import { type AdminApi, isBefore04, type TransferState } from '../../transfer/admin-api.ts';
 import { refuseRecord } from '../../transfer/export-reader.ts';
 import type { ExportWriter } from '../../transfer/export-writer.ts';
@@ -16,8 +14,7 @@ import type { StoredVersion, Transfer } from '../../transfer/transfer.ts';
 import { upgradeModuleRecord } from './format-1.ts';
 import { hostnameIn, moduleLayout, packagePath, parseModulePath, recordBeside, recordPath } from './layout.ts';
 import { rebindCommand } from './own/bindings.ts';
-import type { ExportedVersion } from './record.ts';
-import { exportedVersionSchema, isPrivateVersion } from './record.ts';
+import { type ExportedVersion, exportedVersionSchema, isPrivateVersion } from './record.ts';
 
 /**
  * An export's record of a private version. The commands of 0.3 and 0.4 would drop unknown fields, and pass the module
@@ -33,7 +30,7 @@ function roleOf(path: string): ParsedPath['role'] | undefined {
 /** The item of a version is its record, which names its package. A package is an item only when no record names it. */
 export const moduleTransfer: Transfer = {
   owns: (path) => roleOf(path) !== undefined,
-  pathsOf: (stored) => [recordOf(stored)],
+  pathsOf: ({ address, version }) => [recordPath(address, version)],
   isUnlisted: (path) => roleOf(path) === 'artifact',
   isItem: (path) => roleOf(path) === 'record',
   normalize: (item) => (roleOf(item) === 'artifact' ? recordBeside(item) : item),
@@ -55,10 +52,6 @@ export const moduleTransfer: Transfer = {
   hasEarlier: async (item, importer) => (await importer.findTag(routeOfPackage(item))) !== undefined,
 };
 
-function recordOf({ address, version }: StoredVersion): string {
-  return recordPath(address, version);
-}
-
 /** Reads the path of a version's record or package. @throws INVALID_ADDRESS */
 function versionAt(path: string): { module: Module; version: Version } {
   const { module, last } = parseModulePath(path);
@@ -75,8 +68,8 @@ function routeOfPackage(item: string): string {
   return `/admin/packages/${module}/${version}.tar.gz`;
 }
 
-async function exportVersion(stored: StoredVersion, writer: ExportWriter): Promise<TransferState> {
-  const path = recordOf(stored);
+async function exportVersion({ address, version }: StoredVersion, writer: ExportWriter): Promise<TransferState> {
+  const path = recordPath(address, version);
   const found = await writer.server.json<ExportedVersion>(`/admin/files/${path}`);
   if (!found.sha256) throw new LarderError('NOT_FOUND', 'its package is not intact', { hint: 'run larder verify' });
   const file = packagePath(hostnameIn(path), found.package);

@@ -18,13 +18,7 @@ export const GIT_MS = 30_000;
 export function examineGitHosts(parts: DoctorParts, targets: readonly string[]): Examination[] {
   const repositories = targets.filter(isRepositoryUrl).map(parseRepository);
   const hosts = new Set([...Object.keys(parts.config.git), ...repositories.map(({ host }) => host)]);
-  const examinations = Array.from(hosts, (host) =>
-    ofGitHost(
-      parts,
-      host,
-      repositories.filter((url) => url.host === host),
-    ),
-  );
+  const examinations = Array.from(hosts, (host) => ofGitHost(parts, host, repositories));
   return [...examinations, ...examineGitLimit(parts)];
 }
 
@@ -59,8 +53,9 @@ function parseRepository(text: string): URL {
   throw new LarderError('INVALID_ADDRESS', 'write a repository like https://HOST/PATH.git, without a password');
 }
 
-function ofGitHost(parts: DoctorParts, host: string, repositories: URL[]): Examination {
+function ofGitHost(parts: DoctorParts, host: string, named: URL[]): Examination {
   const { config, client } = parts;
+  const repositories = named.filter((url) => url.host === host);
   const settings = settingsOf(config.git, { host });
   const { url: replacementUrl, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };

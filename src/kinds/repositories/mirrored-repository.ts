@@ -170,11 +170,6 @@ export class MirroredRepository {
     yield* this.uploadPack(body, protocol);
   }
 
-  /** Replaces a damaged bundle without contacting the host. @throws as `Clones.repair` */
-  repair(): Promise<void> {
-    return this.parts.clones.repair(this.address);
-  }
-
   /** Fetches everything from the host and stores it, however fresh the clone is. @throws as `update` */
   async fetchAgain(): Promise<void> {
     if (this.view.isSealed()) throw new LarderError('SEALED', 'the mirror is sealed');

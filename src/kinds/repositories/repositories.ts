@@ -101,7 +101,7 @@ export class Repositories implements Kind {
     const address = addressOfBundle(path);
     const repository = this.open(new URL(`https://${address}`), this.parts.views.forMaintenance());
     try {
-      await repository.repair();
+      await this.clones.repair(repository.address);
     } catch (withoutHost) {
       await this.parts.catalog.remove(hashPath); // so that exports and imports do not treat the bundle as intact
       await repository.fetchAgain().catch((error) => {
