@@ -8,8 +8,7 @@ import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import type { Config } from '../settings/schema.ts';
 import { LOCK_FILE } from '../terraform/file-kinds.ts';
 import { FileTree } from '../terraform/file-tree.ts';
-import type { CliName, ConfigFile } from '../terraform/input.ts';
-import { CLI_NAMES, problemOf } from '../terraform/input.ts';
+import { CLI_NAMES, type CliName, type ConfigFile, problemOf } from '../terraform/input.ts';
 import { type Coverage, LIST_KINDS, type ListKind, type Needs } from '../terraform/needs.ts';
 import { filesOf, findRoots, findUnread } from '../terraform/roots.ts';
 import { DEFAULT_HOSTS, parseProviderSource } from '../terraform/sources.ts';
@@ -109,14 +108,15 @@ class Planner {
     this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
     const parser = new Parser(workers, signal);
     const resolver = new Resolver(mirror, parser, this.platforms, signal, options.store);
+    const ownNamespaces = new OwnNamespaces(config);
     this.context = {
       parser,
       resolver,
       findings,
       readPaths: new ReadPaths(findings),
       comparesHashes,
-      registriesByName: registriesByName(config),
-      ownNamespaces: new OwnNamespaces(config),
+      registriesByName: registriesByName(config, ownNamespaces),
+      ownNamespaces,
       reached: new Set(),
       recording: options.recording,
     };
@@ -238,10 +238,9 @@ class Planner {
   }
 }
 
-function registriesByName(config: Planning['config']): Map<string, string> {
+function registriesByName(config: Planning['config'], { hostname: own }: OwnNamespaces): Map<string, string> {
   const { warm, upstreams, publicUrl } = config;
   // With own namespaces, the registry behind a name of the mirror depends on the namespace.
-  const { hostname: own } = new OwnNamespaces(config);
   const names = ['', ...warm.mirrorNames, ...(own ? [own] : []), ...(publicUrl ? [new URL(publicUrl).host] : [])];
   return new Map(names.map((name) => [name, Object.hasOwn(upstreams.hosts, name) ? name : (own ?? upstreams.default)]));
 }

@@ -6,8 +6,7 @@ import type { WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
 import { BINDING_HEADER, PRIVATE_MARK, writeBindingHeader } from './chain.ts';
 import type { MirroredModule } from './mirrored-module.ts';
-import type { ModuleParams, OpenModule } from './params.ts';
-import { moduleIn } from './params.ts';
+import { type ModuleParams, moduleIn, type OpenModule } from './params.ts';
 
 /**
  * The module registry protocol. Clients download modules from the mirror, wherever their registry keeps them.

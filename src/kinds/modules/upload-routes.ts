@@ -1,7 +1,6 @@
 import * as z from 'zod';
 import { parseVersion } from '../../address/version.ts';
-import type { Route } from '../../http/route.ts';
-import { route } from '../../http/route.ts';
+import { type Route, route } from '../../http/route.ts';
 import { ifStored, sendStored } from '../../http/transfer.ts';
 import {
   agree,
