@@ -40,7 +40,7 @@ interface References {
 export async function checkOutModule(source: Source, workspace: Workspace): Promise<Layout> {
   const checkout = await PartialCheckout.open(source, workspace);
   const { directory } = source;
-  await checkout.add([directory], directory === '' ? 'all' : 'directory');
+  await checkout.add(directory, directory === '' ? 'all' : 'directory');
   const selection = new Selection(checkout, source, workspace.signal);
   if (directory !== '') await selection.collect();
   const files = join(workspace.scratch, 'files');
@@ -100,7 +100,7 @@ class Selection {
     if (this.modules.has(directory)) return true;
     // Take only the configuration files of a parent directory, because it may contain the whole monorepo.
     const isAbove = !isWithin(top, directory) && (isWithin(directory, caller) || isWithin(directory, top));
-    await checkout.add([directory], isAbove ? 'configuration' : 'directory');
+    await checkout.add(directory, isAbove ? 'configuration' : 'directory');
     if (!checkout.has(directory)) return false;
     this.modules.add(directory);
     this.reached.add(directory);
@@ -131,7 +131,7 @@ class Selection {
       if (name === '') continue;
       if (!isWithin('..', name)) {
         // A script may read the files beside it, so the links of its whole subdirectory are followed.
-        await this.checkout.add([isAbove ? path : joinPath(directory, name.replace(/\/.*/, ''))], 'all');
+        await this.checkout.add(isAbove ? path : joinPath(directory, name.replace(/\/.*/, '')), 'all');
         if (isAbove) this.packed.add(path);
       } else if (!isOfRoot) {
         const reason = await this.addOutside(path, directory, isComputed && written !== firstWord);
@@ -156,7 +156,7 @@ class Selection {
 
   /** Adds a file or a directory. Links in its subdirectories add nothing. @returns whether the commit has it */
   private async addPath(path: string): Promise<boolean> {
-    await this.checkout.add([path], 'directory');
+    await this.checkout.add(path, 'directory');
     if (this.checkout.has(path)) this.packed.add(path);
     return this.packed.has(path);
   }

@@ -76,8 +76,8 @@ export class PartialCheckout {
   }
 
   /** @throws RangeError past a limit */
-  async add(paths: readonly string[], extent: Extent): Promise<void> {
-    let wishes: Wish[] = paths.map((path) => ({ path, extent, hops: 0 }));
+  async add(path: string, extent: Extent): Promise<void> {
+    let wishes: Wish[] = [{ path, extent, hops: 0 }];
     while (wishes.length > 0) {
       const added = wishes.filter((wish) => wish.hops <= MAX_HOPS && this.note(wish));
       while (this.reachSubmodules(added)) await this.listCommit();
