@@ -30,7 +30,6 @@ import { ModuleAtLarder } from './own/chained-origin.ts';
 import { examineNamespaces } from './own/doctor.ts';
 import { OwnModules } from './own/own-modules.ts';
 import { refreshRoute } from './own/refresh-route.ts';
-import { describeStranded } from './own/stranded.ts';
 import type { OpenModule } from './params.ts';
 import { RecordChecks } from './record-checks.ts';
 import { moduleRegistry } from './registry-protocol.ts';
@@ -121,7 +120,7 @@ export class Modules implements Kind {
         ofRecords,
         (more) => `${more} more records of modules are damaged or disagree with a binding; run larder verify`,
       ),
-      ...(await describeStranded(this.stored, this.parts.ownNamespaces)),
+      ...(await this.stored.describeStranded(this.parts.ownNamespaces)),
       ...this.parts.policy.listWarnings(),
     ];
   }

@@ -1,8 +1,9 @@
 import type { Module } from '../../address/address.ts';
 import type { Version } from '../../address/version.ts';
-import { LarderError } from '../../common/errors.ts';
+import { explain, hasCode, LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import { remember } from '../../common/remember.ts';
+import type { OwnNamespaces } from '../../policy/rules/own-namespaces.ts';
 import type { Catalog } from '../../storage/catalog.ts';
 import type { Files } from '../../storage/files.ts';
 import { type Content, isInLayout } from '../../storage/layout.ts';
@@ -104,6 +105,24 @@ export class StoredPackages extends StoredFiles {
   /** Lists the versions whose records name no package. */
   async listDamaged(): Promise<Content[]> {
     return (await this.readAllRecords()).filter(({ isDamaged }) => isDamaged).map(({ content }) => content);
+  }
+
+  /**
+   * Returns one warning for each earlier name of an own namespace that packages are still stored under. Returns none while
+   * the store fails, which `status` reports by itself.
+   */
+  async describeStranded(namespaces: OwnNamespaces): Promise<string[]> {
+    const warnings = new Set<string>();
+    try {
+      for (const [directory] of await this.listDirectories()) {
+        const [, hostname = '', namespace = ''] = directory.split('/');
+        const error = namespaces.explainEarlierName({ hostname, namespace });
+        if (error && (await this.countIn(directory)) > 0) warnings.add(explain(error));
+      }
+    } catch (error) {
+      if (!hasCode(error, 'STORAGE')) throw error;
+    }
+    return [...warnings].sort();
   }
 
   override async countIn(directory: string): Promise<number> {
