@@ -28,7 +28,7 @@ interface Source extends Commit {
 
 /** What the configuration files of one directory refer to. */
 interface References {
-  readonly calls: readonly { readonly file: string; readonly target: string }[];
+  readonly calls: readonly { readonly file: string; readonly source: string }[];
   readonly paths: readonly (NamedPath & { readonly file: string })[];
 }
 
@@ -111,9 +111,9 @@ class Selection {
     for (const path of isAbove ? files.map(({ path }) => path) : [directory]) this.packed.add(path);
     const { calls, paths } = await readReferences(files, this.parser, this.signal, report);
     for (const named of paths) await this.addNamedPath(directory, isAbove, named);
-    for (const { file, target } of calls) {
-      const called = joinPath(directory, target.replaceAll('\\', '/'));
-      const call = `${file} calls ${JSON.stringify(target)}`;
+    for (const { file, source } of calls) {
+      const called = joinPath(directory, source.replaceAll('\\', '/'));
+      const call = `${file} calls ${JSON.stringify(source)}`;
       if (isWithin('..', called)) report(`${call}, which is outside the repository`);
       else if (!(await this.addModule(called, directory, isNeeded))) report(`${call}, which the commit does not have`);
     }
@@ -179,9 +179,8 @@ async function readReferences(
   }
   const byName = new Map(files.map((file) => [posix.basename(file.path), file]));
   const read = await Promise.all(CLI_NAMES.map((cli) => readModule(byName, { cli, tests: false, parser })));
-  const calls = read.flatMap(({ modules }) => modules).filter(({ source }) => isLocal(source));
   return {
-    calls: calls.map(({ file, source }) => ({ file, target: source })),
+    calls: read.flatMap(({ modules }) => modules).filter(({ source }) => isLocal(source)),
     paths: files.flatMap(({ path: file, text }) => findNamedPaths(text).map((named) => ({ ...named, file }))),
   };
 }
