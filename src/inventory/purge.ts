@@ -6,8 +6,7 @@ import { LarderError } from '../common/errors.ts';
 import { type Infer, patterns } from '../schemas.ts';
 import { duration } from '../settings/units.ts';
 import type { Content } from '../storage/layout.ts';
-import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
-import { listStoredFiles, removeStored } from '../storage/stored-files.ts';
+import { listStoredFiles, removeStored, type StoredFile, type StoredFiles } from '../storage/stored-files.ts';
 import type { Store } from './inventory.ts';
 
 export const purgeRequestSchema = z.strictObject({

@@ -7,8 +7,7 @@ import type { Metrics } from '../common/metrics.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { Files } from '../storage/files.ts';
 import { type State, type StateFile, textAcceptedBy } from '../storage/state.ts';
-import type { StoredFile } from '../storage/stored-files.ts';
-import { removeStored } from '../storage/stored-files.ts';
+import { removeStored, type StoredFile } from '../storage/stored-files.ts';
 
 /** Eviction frees up to this fraction of the limit more than it must, to leave room for records and the next file. */
 const SPARE = 0.05;

@@ -6,8 +6,7 @@ import { type Damage, type Kind, listStores } from '../kinds/kind.ts';
 import { type Infer, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
-import type { StoredFile } from '../storage/stored-files.ts';
-import { listStoredFiles } from '../storage/stored-files.ts';
+import { listStoredFiles, type StoredFile } from '../storage/stored-files.ts';
 
 interface VerifyOptions {
   readonly files: Files;

@@ -3,8 +3,7 @@ import { parseHostname } from '../address/address.ts';
 import { type Access, clientOf } from '../http/access.ts';
 import type { Upstreams } from '../mirror/upstreams.ts';
 import { passOn } from './pass-on.ts';
-import type { RegistryApiParts } from './registry-api-target.ts';
-import { locateApi } from './registry-api-target.ts';
+import { locateApi, type RegistryApiParts } from './registry-api-target.ts';
 
 type Params = { hostname: string };
 

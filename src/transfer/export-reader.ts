@@ -1,8 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LarderError } from '../common/errors.ts';
-import type { Manifest } from './manifest.ts';
-import { hashFile, MANIFEST_FILE } from './manifest.ts';
+import { hashFile, MANIFEST_FILE, type Manifest } from './manifest.ts';
 
 const AGAIN = 'copy or export it again';
 

@@ -4,8 +4,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { LarderError } from '../common/errors.ts';
 import type { AdminApi, TransferState } from './admin-api.ts';
-import type { Manifest } from './manifest.ts';
-import { hashBytes, hashFile, writeWhole } from './manifest.ts';
+import { hashBytes, hashFile, type Manifest, writeWhole } from './manifest.ts';
 
 /** What earlier exports have carried to the importing mirror, as `--since` tells. */
 export interface Carried extends Pick<Manifest, 'since'> {

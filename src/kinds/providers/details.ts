@@ -1,8 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import * as z from 'zod';
 import type { Build } from '../../address/format.ts';
-import type { Signer } from '../../upstream/registry/signature.ts';
-import { verifySignature } from '../../upstream/registry/signature.ts';
+import { type Signer, verifySignature } from '../../upstream/registry/signature.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { Release } from './release.ts';
 

@@ -6,11 +6,9 @@ import type { Platform } from '../../address/address.ts';
 import { type Archive, archiveName, type Program } from '../../address/archive.ts';
 import type { Version } from '../../address/version.ts';
 import { parseDisposable } from '../../common/json.ts';
-import type { Claim } from '../../transfer/format-1.ts';
-import { claimSchema } from '../../transfer/format-1.ts';
+import { type Claim, claimSchema } from '../../transfer/format-1.ts';
 import { digestsIn } from './registry.ts';
-import type { Release } from './release.ts';
-import { releaseSchema } from './release.ts';
+import { type Release, releaseSchema } from './release.ts';
 
 /** `VERSION.json` of a provider. */
 const archivesSchema = z.object({

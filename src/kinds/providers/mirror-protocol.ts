@@ -6,8 +6,7 @@ import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import { isOpenTofuBefore112 } from '../../http/user-agent.ts';
-import type { OpenProvider, ProviderParams } from './params.ts';
-import { archiveIn, programIn } from './params.ts';
+import { archiveIn, type OpenProvider, type ProviderParams, programIn } from './params.ts';
 import { zipHashFirst } from './release.ts';
 
 /**

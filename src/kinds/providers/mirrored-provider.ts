@@ -8,22 +8,19 @@ import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { unlessLate } from '../../common/async.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
-import type { VersionParts } from '../../mirror/mirrored.ts';
-import { Mirrored } from '../../mirror/mirrored.ts';
+import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
 import type { OwnNamespaces } from '../../policy/rules/own-namespaces.ts';
 import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
-import type { ProviderDetails } from './details.ts';
-import { describeRelease } from './details.ts';
+import { describeRelease, type ProviderDetails } from './details.ts';
 import { providerLayout, recordName, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import type { ProviderOrigin } from './origin.ts';
 import { ProviderRecords, type RecordParts } from './records.ts';
-import type { Release } from './release.ts';
-import { releaseSchema } from './release.ts';
+import { type Release, releaseSchema } from './release.ts';
 import { lacksChecksums, NO_CHECKSUMS } from './signed-checksums.ts';
 
 /** An archive of a release, with its SHA-256 in hexadecimal and its size in bytes. */

@@ -11,8 +11,7 @@ import type { Policy } from '../../policy/rules/policy.ts';
 import type { Files } from '../../storage/files.ts';
 import { ociPath } from './layout.ts';
 import type { ArchiveFile, MirroredProvider } from './mirrored-provider.ts';
-import type { OpenProvider, ProviderParams } from './params.ts';
-import { archiveIn, programIn } from './params.ts';
+import { archiveIn, type OpenProvider, type ProviderParams, programIn } from './params.ts';
 
 /** The first part of the name of every OCI repository here. */
 const PREFIX = 'providers';

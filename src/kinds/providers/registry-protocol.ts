@@ -9,8 +9,7 @@ import { beginEarly, isFromLarder, sendArtifact, sendJson } from '../../http/sen
 import { describeWithheld } from '../../mirror/withheld.ts';
 import { toBinarySignature } from '../../upstream/registry/signature.ts';
 import { PRIVATE_MARK } from '../modules/chain.ts';
-import type { OpenProvider, ProviderParams } from './params.ts';
-import { archiveIn, programIn } from './params.ts';
+import { archiveIn, type OpenProvider, type ProviderParams, programIn } from './params.ts';
 import type { Checksums } from './release.ts';
 import { NO_CHECKSUMS } from './signed-checksums.ts';
 

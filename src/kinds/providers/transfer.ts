@@ -2,8 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { basename, join, posix } from 'node:path';
 import { type Archive, archiveName, type Program, parseArchiveName, parseProgram } from '../../address/archive.ts';
 import { type Build, findFormat } from '../../address/format.ts';
-import type { Version } from '../../address/version.ts';
-import { isVersion } from '../../address/version.ts';
+import { isVersion, type Version } from '../../address/version.ts';
 import { explain, hasCode, ignoreNotFound, LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import { isInLayout } from '../../storage/layout.ts';
@@ -18,8 +17,7 @@ import { moduleLayout } from '../modules/layout.ts';
 import { repositoryLayout } from '../repositories/layout.ts';
 import { parseClaims, readOldRelease } from './format-1.ts';
 import { archivePath, exportedPath, parseRecordName, recordName, recordPath } from './layout.ts';
-import type { ExportedRelease, Release } from './release.ts';
-import { exportedReleaseSchema, unwrapRelease, zipHashFirst } from './release.ts';
+import { type ExportedRelease, exportedReleaseSchema, type Release, unwrapRelease, zipHashFirst } from './release.ts';
 import { lacksChecksums, NO_CHECKSUMS, NO_CHECKSUMS_HINT } from './signed-checksums.ts';
 
 /** The directory of a provider that is not in a zip, or its program in the layout before Terraform 0.13. */

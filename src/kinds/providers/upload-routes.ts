@@ -1,8 +1,7 @@
 import * as z from 'zod';
 import { parseVersion } from '../../address/version.ts';
 import { hasCode } from '../../common/errors.ts';
-import type { Route } from '../../http/route.ts';
-import { route } from '../../http/route.ts';
+import { type Route, route } from '../../http/route.ts';
 import { ifStored } from '../../http/transfer.ts';
 import {
   agree,
@@ -17,8 +16,7 @@ import {
 } from '../../http/uploads.ts';
 import { addPackage, toRelease } from './format-1.ts';
 import { archiveIn, programIn } from './params.ts';
-import type { ProviderTransferParts } from './transfer-routes.ts';
-import { sendArchive } from './transfer-routes.ts';
+import { type ProviderTransferParts, sendArchive } from './transfer-routes.ts';
 
 const ARCHIVE = '/archives/:hostname/:namespace/:type/:file';
 const RELEASE = '/releases/:hostname/:namespace/:type/:version';
