@@ -124,6 +124,15 @@ export function ignoreNotFound(error: unknown): undefined {
   if (!hasCode(error, 'NOT_FOUND')) throw error;
 }
 
+/** Returns what `compute` returns; undefined when it throws, whatever the error. */
+export function unlessThrown<T>(compute: () => T): T | undefined {
+  try {
+    return compute();
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns the message of an error with its hint. Describes Node.js's connection errors in plain words. */
 export function explain(error: unknown): string {
   const { message, hint } = error as LarderError;

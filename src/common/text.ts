@@ -1,3 +1,5 @@
+import { unlessThrown } from './errors.ts';
+
 /** Decodes a file as editors and shells save it: UTF-8 or UTF-16, with or without a byte order mark. */
 export function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;
@@ -40,9 +42,5 @@ export function formatTime(time: string | number): string {
 
 /** Decodes `%C3%BC` to `ü`. Returns a text with an invalid escape as it is. */
 export function percentDecode(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return unlessThrown(() => decodeURIComponent(text)) ?? text;
 }

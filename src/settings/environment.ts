@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { unlessThrown } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
 import type { Tree } from '../terraform/syntax/yaml.ts';
 import { type Reporter, readSecret } from './named-files.ts';
@@ -55,10 +56,7 @@ export function addRegistryTokens(config: Config, env: NodeJS.ProcessEnv, warn: 
 function isOwnToken({ access }: Config, candidate: string): boolean {
   return access.tokens.some(({ token, tokenFile, sha256 }) => {
     if (!tokenFile) return token === candidate || sha256 === hash('sha256', candidate);
-    try {
-      return decodeText(readFileSync(tokenFile)).trim() === candidate;
-    } catch {
-      return true; // the file may hold this token
-    }
+    // A file that cannot be read may hold this token.
+    return unlessThrown(() => decodeText(readFileSync(tokenFile)).trim() === candidate) ?? true;
   });
 }

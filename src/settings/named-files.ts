@@ -2,6 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { unlessThrown } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
 import { toPem } from './pem.ts';
 
@@ -53,11 +54,7 @@ export function checkFile(setting: string, file: string, reporter: Reporter): vo
 /** Whether a key belongs to a certificate. True if one of the files cannot be used, which `checkFile` reports. */
 export function isKeyOf({ cert, key }: Record<string, unknown>): boolean {
   const read = (file: unknown): string => toPem(readFileSync(`${file}`));
-  try {
-    return new X509Certificate(read(cert)).checkPrivateKey(createPrivateKey(read(key)));
-  } catch {
-    return true;
-  }
+  return unlessThrown(() => new X509Certificate(read(cert)).checkPrivateKey(createPrivateKey(read(key)))) ?? true;
 }
 
 /** Returns a secret without the white space that `echo`, an editor or a YAML block has added; a key in PEM format. */
@@ -78,9 +75,5 @@ function checkContent(setting: string, text: string, { fail, warn }: Reporter): 
   // The CA of a host is trusted beside the public ones, so the host may work without it.
   const report = setting.endsWith('.ca') && setting !== 'redis.ca' ? warn : fail;
   const [, test, problem = ''] = CONTENTS.find(([name]) => name.test(setting)) ?? [];
-  try {
-    if (test && !test(text)) report(problem);
-  } catch {
-    report(problem);
-  }
+  if (test && !unlessThrown(() => test(text))) report(problem);
 }

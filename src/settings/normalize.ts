@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { parseHostname } from '../address/address.ts';
+import { ifValid, parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
 import { checkFile, isKeyOf, type Reporter, readSecret } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
@@ -128,9 +128,5 @@ function reporterFor(path: PropertyKey[], subject: string, { fail, warn }: Conte
 
 /** Returns a text that is no hostname as it is. */
 export function canonicalHostname(text: string): string {
-  try {
-    return parseHostname(text);
-  } catch {
-    return text;
-  }
+  return ifValid(() => parseHostname(text)) ?? text;
 }

@@ -1,4 +1,6 @@
 /** Decides whether the target of a symbolic link is sent. A link named `main.tf` may lead to any file of the machine. */
+
+import { unlessThrown } from '../common/errors.ts';
 import { type FileKind, kindOf } from './file-kinds.ts';
 
 const KINDS_WITH_BLOCKS: readonly FileKind[] = ['module', 'test', 'lock', 'unit', 'stack', 'shared'];
@@ -39,9 +41,6 @@ function listLines(text: string): string[] {
 }
 
 function hasOnlyBlocksInJson(text: string): boolean {
-  try {
-    return Object.keys(JSON.parse(text)).every((key) => key === '//' || BLOCKS.includes(key));
-  } catch {
-    return false;
-  }
+  const keys = unlessThrown(() => Object.keys(JSON.parse(text)));
+  return keys?.every((key) => key === '//' || BLOCKS.includes(key)) ?? false;
 }

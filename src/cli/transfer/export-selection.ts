@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { platformOf } from '../../address/format.ts';
 import { parsePatterns } from '../../address/pattern.ts';
+import { unlessThrown } from '../../common/errors.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
 import type { Gaps } from '../../needs/gaps.ts';
 import type { Problem } from '../../terraform/input.ts';
@@ -73,9 +74,5 @@ async function selectNeeded(
 
 /** Returns false also for a text that is no pattern. */
 function fitsAny(text: string, entries: readonly InventoryEntry[]): boolean {
-  try {
-    return entries.some(parsePatterns([text]));
-  } catch {
-    return false;
-  }
+  return unlessThrown(() => entries.some(parsePatterns([text]))) ?? false;
 }

@@ -6,10 +6,9 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import type { BulkheadPolicy } from 'cockatiel';
 import * as z from 'zod';
-import type { Provider } from '../../address/address.ts';
+import { ifValid, type Provider } from '../../address/address.ts';
 import { type Archive, archiveName, parseArchiveName } from '../../address/archive.ts';
 import { isVersion, type Version } from '../../address/version.ts';
-import { hasCode } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import { packageRecordSchema } from '../../kinds/modules/format-1.ts';
 import { moduleLayout, packagePath, recordBeside } from '../../kinds/modules/layout.ts';
@@ -201,9 +200,6 @@ function isWholeGzip(path: string): Promise<boolean> {
 
 /** Returns undefined unless the path is the directory of a provider. */
 function providerAt(path: string): Provider | undefined {
-  try {
-    return path.startsWith('providers/') ? parseProviderAddress(path.slice('providers/'.length)) : undefined;
-  } catch (error) {
-    if (!hasCode(error, 'INVALID_ADDRESS')) throw error;
-  }
+  if (!path.startsWith('providers/')) return undefined;
+  return ifValid(() => parseProviderAddress(path.slice('providers/'.length)));
 }

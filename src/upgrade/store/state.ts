@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import * as z from 'zod';
 import { parsePatterns } from '../../address/pattern.ts';
-import { explain, LarderError } from '../../common/errors.ts';
+import { explain, LarderError, unlessThrown } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import type { Logger } from '../../common/logger.ts';
 import { moduleLayout } from '../../kinds/modules/layout.ts';
@@ -82,9 +82,5 @@ export async function upgradeAuthority(files: Files, local: Files, logger: Logge
 }
 
 function isPair(key: string, certificate: string): boolean {
-  try {
-    return new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key));
-  } catch {
-    return false;
-  }
+  return unlessThrown(() => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key))) ?? false;
 }

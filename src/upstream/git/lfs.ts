@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import * as z from 'zod';
 import { LarderError } from '../../common/errors.ts';
+import { parseDisposable } from '../../common/json.ts';
 import type { Connection } from './connection.ts';
 import { findObjects, runGit } from './process.ts';
 import { overHttps, type Remote, type RemoteOptions } from './remote.ts';
@@ -86,12 +87,10 @@ async function open(
 }
 
 function readAction(json: string, { host }: URL): z.infer<typeof action> {
-  let reason = 'no https link to it';
-  try {
-    const [object] = batchAnswer.parse(JSON.parse(json)).objects;
-    if (object?.actions?.download) return object.actions.download;
-    if (object?.error) reason = JSON.stringify(object.error.message.slice(0, 200));
-  } catch {} // a response that is not an LFS batch response has no link either
+  // A response that is not an LFS batch response has no link either.
+  const [object] = parseDisposable(batchAnswer, json)?.objects ?? [];
+  if (object?.actions?.download) return object.actions.download;
+  const reason = object?.error ? JSON.stringify(object.error.message.slice(0, 200)) : 'no https link to it';
   throw new LarderError('UPSTREAM_INVALID', `${host} answered with ${reason}`);
 }
 

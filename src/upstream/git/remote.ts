@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../common/async.ts';
-import { explain, LarderError } from '../../common/errors.ts';
+import { explain, LarderError, unlessThrown } from '../../common/errors.ts';
 import { storing } from '../../storage/files.ts';
 import { GITHUB_HOST } from '../credentials/github-credential.ts';
 import { identityOf } from '../health/identity.ts';
@@ -279,11 +279,9 @@ export class Remote {
 
 /** Whether git has begun to write a pack into a repository. */
 function isReceiving(directory: string): boolean {
-  try {
-    return readdirSync(resolve(directory, 'objects/pack')).some((name) => name.startsWith('tmp_'));
-  } catch {
-    return false; // it is no repository, as for `ls-remote`
-  }
+  // The directory may be no repository, as for `ls-remote`.
+  const names = unlessThrown(() => readdirSync(resolve(directory, 'objects/pack'))) ?? [];
+  return names.some((name) => name.startsWith('tmp_'));
 }
 
 /** Returns the settings of a repository's host; none when it is not configured. */

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { LarderError } from '../../common/errors.ts';
+import { LarderError, unlessThrown } from '../../common/errors.ts';
 import { toPem } from '../../settings/pem.ts';
 import type { Certificates } from '../upstream.ts';
 
@@ -57,11 +57,7 @@ export function readCertificates(owner: string, { ca, clientCertificate: own }: 
 
 /** Returns the certificates in a file that an environment variable names; none when it cannot be read, as in Go. */
 export function readAuthorities(file: string): string[] {
-  try {
-    return splitCertificates(toPem(readFileSync(file)));
-  } catch {
-    return [];
-  }
+  return unlessThrown(() => splitCertificates(toPem(readFileSync(file)))) ?? [];
 }
 
 export function splitCertificates(pem: string): string[] {
@@ -69,9 +65,5 @@ export function splitCertificates(pem: string): string[] {
 }
 
 function listFiles(directory: string): string[] {
-  try {
-    return readdirSync(directory).map((name) => join(directory, name));
-  } catch {
-    return [];
-  }
+  return unlessThrown(() => readdirSync(directory))?.map((name) => join(directory, name)) ?? [];
 }
