@@ -119,10 +119,14 @@ export function hasCode(error: unknown, ...codes: ErrorCode[]): error is LarderE
   return error instanceof LarderError && codes.includes(error.code);
 }
 
-/** Rethrows the error unless it is NOT_FOUND. */
-export function ignoreNotFound(error: unknown): undefined {
-  if (!hasCode(error, 'NOT_FOUND')) throw error;
+/** Returns a handler for `catch` that rethrows the error unless it has one of the codes. */
+export function ignore(...codes: ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasCode(error, ...codes)) throw error;
+  };
 }
+
+export const ignoreNotFound = ignore('NOT_FOUND');
 
 /** Returns what `compute` returns; undefined when it throws, whatever the error. */
 export function unlessThrown<T>(compute: () => T): T | undefined {

@@ -7,7 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import type { Request, Response } from 'express';
 import * as z from 'zod';
 import type { Incoming } from '../cache/artifact.ts';
-import { hasCode } from '../common/errors.ts';
+import { ignore } from '../common/errors.ts';
 import { type Chunks, computeSha256, storing } from '../storage/files.ts';
 import type { Route } from './route.ts';
 
@@ -87,9 +87,7 @@ export function setOutcome(res: Response, isNew: boolean): Outcome {
   return isNew ? 'imported' : 'present';
 }
 
-export function ignoreAbsent(error: unknown): undefined {
-  if (!hasCode(error, 'SEALED', 'NOT_FOUND')) throw error;
-}
+export const ignoreAbsent = ignore('SEALED', 'NOT_FOUND');
 
 /** Wraps a route, so that a thrown `Refusal` is sent with its own status and code. */
 export function withRefusals(declared: Route): Route {

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { Cli } from '../address/cli.ts';
 import { PLURALS, parsePatterns, type Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
-import { explain, hasCode } from '../common/errors.ts';
+import { explain, hasCode, ignore } from '../common/errors.ts';
 import { readWithdrawn } from '../mirror/withdrawn.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
@@ -59,10 +59,8 @@ export async function listDatedInventory(
     const entries = computed.get(listing) ?? toEntries(await kind.listIn(directory, listing));
     if (kind.isSelfContained) computed.set(listing, entries);
     if (!listing.has(WITHDRAWN_FILE)) return entries;
-    return markWithdrawn(catalog, directory, entries).catch((error) => {
-      if (!hasCode(error, 'INTEGRITY')) throw error;
-      return entries; // `status` names the damaged note
-    });
+    const marked = await markWithdrawn(catalog, directory, entries).catch(ignore('INTEGRITY'));
+    return marked ?? entries; // `status` names the damaged note
   };
   const readKind = async (kind: StoredFiles): Promise<DatedEntry[]> => {
     if (only) return kind.layout.kind === only.kind ? read(kind, kind.layout.directoryOf(only.address)) : [];

@@ -5,7 +5,7 @@ import { compareVersions, isVersion, type Version } from '../../address/version.
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Fetched } from '../../cache/metadata-cache.ts';
 import { type SingleFlight, unlessLate } from '../../common/async.ts';
-import { hasCode, LarderError } from '../../common/errors.ts';
+import { hasCode, ignore, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
 import type { News } from '../../mirror/new-versions.ts';
@@ -269,7 +269,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
       .sort(compareVersions)
       .at(-1);
     // One damaged record must not fail the list of all versions.
-    const release = newest && (await this.store.withoutOutage(this.stored.find(newest).catch(ignoreDamage)));
+    const release = newest && (await this.store.withoutOutage(this.stored.find(newest).catch(ignore('INTEGRITY'))));
     if (!release || !('source' in release.location)) return undefined;
     const { source } = release.location;
     const hosts = this.parts.config.git;
@@ -392,10 +392,6 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const file = await this.parts.packer.pack(nameOf(location.source, this.parts.secrets), fetchFiles, { signal });
     return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
   }
-}
-
-function ignoreDamage(error: unknown): undefined {
-  if (!hasCode(error, 'INTEGRITY')) throw error;
 }
 
 /** Removes the secret paths of configured URLs from a location, before it is stored. Returns undefined when it has none. */

@@ -4,7 +4,7 @@ import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import * as z from 'zod';
 import { Turns } from '../../common/async.ts';
-import { hasCode, LarderError } from '../../common/errors.ts';
+import { ignore, LarderError } from '../../common/errors.ts';
 import { parseDisposable } from '../../common/json.ts';
 import type { Logger } from '../../common/logger.ts';
 import { withLock } from '../../storage/file-lock.ts';
@@ -182,7 +182,7 @@ export class Clones {
     return this.withFile(async (file) => {
       await writeFile(file, bytes);
       await this.inTurn(address, async () => {
-        await this.load(address).catch(ignoreDamage);
+        await this.load(address).catch(ignore('INTEGRITY')); // a damaged bundle is replaced
         const kept = await this.edit(address, async (directory) => {
           const refs = await readBundle(directory, file, false).catch((error) => {
             throw error instanceof GitError ? invalid(error.cause) : error;
@@ -237,7 +237,7 @@ export class Clones {
   private async write(address: string): Promise<void> {
     if (await this.isSaved(address)) return;
     await this.withLease(address, async (confirm) => {
-      await this.load(address).catch(ignoreDamage);
+      await this.load(address).catch(ignore('INTEGRITY')); // a damaged bundle is replaced
       if (!(await this.isSaved(address))) await this.replace(address, confirm);
     });
   }
@@ -344,9 +344,4 @@ export class Clones {
 /** Returns the directory for temporary files beside a clone, which may have a file system of its own. */
 function partialOf(directory: string): string {
   return join(dirname(directory), 'partial');
-}
-
-/** Rethrows the error unless it is about a damaged bundle, which the caller replaces. */
-function ignoreDamage(error: unknown): void {
-  if (!hasCode(error, 'INTEGRITY')) throw error;
 }
