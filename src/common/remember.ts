@@ -9,6 +9,13 @@ export function remember<Key, Value>(
   return value;
 }
 
+/** Like `Map.groupBy`, which Node.js 20 lacks. */
+export function groupBy<Item, Key>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
+  const groups = new Map<Key, Item[]>();
+  for (const item of items) remember(groups, keyOf(item), () => []).push(item);
+  return groups;
+}
+
 /**
  * Returns the options for an `LRUCache` with at most this many entries. With the option `max`, the cache would allocate all of
  * its slots at once, which for all caches together took a third of the time of creating the server.

@@ -7,7 +7,7 @@ import type { Subject } from '../address/pattern.ts';
 import { compareVersions, newestRelease } from '../address/version.ts';
 import { unlessLate } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
-import { remember } from '../common/remember.ts';
+import { groupBy } from '../common/remember.ts';
 import type { Timing } from '../common/timing.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { OwnModules } from '../kinds/modules/own/own-modules.ts';
@@ -56,10 +56,8 @@ export class CatalogRows {
     isVisible: (subject: Subject) => boolean,
   ): Promise<{ rows: Found[]; warnings: string[] }> {
     const [downloads, tagged] = await Promise.all([this.countDownloads(), this.listTagged(client)]);
-    const byName = new Map<string, DatedEntry[]>();
-    for (const entry of stored) remember(byName, nameKey(entry), () => []).push(entry);
     const rows = new Map<string, Found>();
-    for (const [key, entries] of byName) {
+    for (const [key, entries] of groupBy(stored, nameKey)) {
       const row = this.describeCached(entries, isVisible, downloads);
       if (row) rows.set(key, row);
     }

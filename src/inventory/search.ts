@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
+import { groupBy } from '../common/remember.ts';
 import { pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
@@ -99,13 +100,9 @@ function isInAddress(word: string, address: string): boolean {
 
 /** Keeps one result for each name of a provider or a module. */
 function mergeNames(all: readonly Found[]): Found[] {
-  const byName = new Map<string, Found[]>();
-  for (const item of all) {
-    const { kind, address } = item;
-    const key = `${kind} ${kind === 'provider' || kind === 'module' ? nameOf(address) : address}`;
-    byName.set(key, [...(byName.get(key) ?? []), item]);
-  }
-  return [...byName.values()].flatMap((items) => {
+  const keyOf = ({ kind, address }: Found): string =>
+    `${kind} ${kind === 'provider' || kind === 'module' ? nameOf(address) : address}`;
+  return [...groupBy(all, keyOf).values()].flatMap((items) => {
     const [first, ...others] = items.sort(byPreference);
     return first && others.length > 0 ? [{ ...first, alsoAt: others.map(({ address }) => address) }] : items;
   });

@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
-import { remember } from '../../common/remember.ts';
+import { groupBy } from '../../common/remember.ts';
 import { decodeText } from '../../common/text.ts';
 import type { Problem } from '../../terraform/input.ts';
 import type { Coverage, ListKind, Needs } from '../../terraform/needs.ts';
@@ -84,9 +84,7 @@ export function describeCoverage({ clients, platforms }: Pick<Coverage, 'clients
 const LISTED_FILES = 5;
 
 export function describeUnchecked(problems: readonly Problem[]): string[][] {
-  const groups = new Map<string, Problem[]>();
-  for (const problem of problems) remember(groups, problem.message, () => []).push(problem);
-  return [...groups].flatMap(([cause, group]) => {
+  return [...groupBy(problems, ({ message }) => message)].flatMap(([cause, group]) => {
     const rows = describeProblems(group.map((problem) => ({ ...problem, message: `not checked: ${cause}` })));
     const others = rows.length - LISTED_FILES;
     return others > 1 ? [...rows.slice(0, LISTED_FILES), [`and ${others} more`, 'the same; --json lists them']] : rows;

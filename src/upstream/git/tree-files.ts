@@ -1,4 +1,4 @@
-import { remember } from '../../common/remember.ts';
+import { groupBy } from '../../common/remember.ts';
 import { type Count, MAX_PATH_BYTES } from '../archives/unpack.ts';
 import { readBlobs } from './blobs.ts';
 import type { Tree } from './checkout.ts';
@@ -99,9 +99,7 @@ export async function readTreeFiles(
   signal: AbortSignal | undefined,
 ): Promise<{ path: string; text: string }[]> {
   const read = [];
-  const byRepository = new Map<string, TreeFile[]>();
-  for (const file of files) remember(byRepository, file.directory, () => []).push(file);
-  for (const [directory, own] of byRepository) {
+  for (const [directory, own] of groupBy(files, (file) => file.directory)) {
     const texts = await readBlobs(directory, own, signal);
     read.push(own.map(({ path }, index) => ({ path, text: texts[index] ?? '' })));
   }

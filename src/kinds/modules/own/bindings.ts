@@ -1,7 +1,7 @@
 import { bulkhead } from 'cockatiel';
 import * as z from 'zod';
 import type { Version } from '../../../address/version.ts';
-import { remember } from '../../../common/remember.ts';
+import { groupBy } from '../../../common/remember.ts';
 import { updateText } from '../../../storage/file-lock.ts';
 import { parseStored } from '../../../storage/state.ts';
 import type { StateStore } from '../../../storage/state-store.ts';
@@ -37,9 +37,8 @@ export type Candidate = Omit<Binding, 'conflicts'> & { readonly version: Version
  * @param candidates all tags that the module has now
  */
 export function bind(bound: Bound, candidates: readonly Candidate[]): Bound {
-  const byVersion = new Map<Version, Candidate[]>();
-  for (const candidate of candidates.toSorted((a, b) => b.tag.length - a.tag.length || (a.tag < b.tag ? -1 : 1)))
-    remember(byVersion, candidate.version, () => []).push(candidate);
+  const inOrder = candidates.toSorted((a, b) => b.tag.length - a.tag.length || (a.tag < b.tag ? -1 : 1));
+  const byVersion = groupBy(inOrder, ({ version }) => version);
   const result: Record<Version, Binding> = {};
   for (const version of new Set([...Object.keys(bound), ...byVersion.keys()])) {
     const tags = byVersion.get(version) ?? [];
