@@ -15,11 +15,10 @@ import { fetchKeys, type IssuerConfig } from '../policy/identity/issuer-keys.ts'
 import type { SignIn } from '../policy/identity/sign-in.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { hasCooldowns } from '../policy/rules/rules.ts';
-import type { SealState } from '../policy/rules/seal.ts';
+import { SEAL_FILE } from '../policy/rules/seal.ts';
 import type { Files } from '../storage/files.ts';
 import { isActingForOwner } from '../storage/owner.ts';
 import type { Redis } from '../storage/redis.ts';
-import type { State } from '../storage/state.ts';
 import { dayOf } from '../upstream/doctor/connection-steps.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/doctor/examination.ts';
 import { runGit } from '../upstream/git/process.ts';
@@ -40,7 +39,6 @@ export interface Dependencies extends DoctorParts {
   readonly files: Files;
   readonly redis: Redis | undefined;
   readonly signIn: SignIn | null;
-  readonly sealState: State<SealState>;
   readonly isSealed: () => boolean;
   /** Returns the server's certificate in PEM format, if it is in a file. */
   readonly readCertificate: () => Promise<string | undefined>;
@@ -104,7 +102,8 @@ function single(subject: string, ...step: Step): Examination {
 }
 
 /** Says why no upstream may be asked; undefined when they may. */
-async function explainSeal({ config, sealState }: Dependencies): Promise<string | undefined> {
+async function explainSeal({ config, store }: Dependencies): Promise<string | undefined> {
+  const sealState = store.follow(SEAL_FILE);
   const state = await sealState.read().catch(() => undefined); // the check "state" reports this error
   if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
   return state ? undefined : 'state/seal.json cannot be read, so the mirror may be sealed; see the check "state"';

@@ -89,8 +89,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
   // A bucket charges for each request, so there the proof of the last poll counts.
   const files = new ProvenFiles(unproven, s3.bucket ? () => store.requireLastProof() : () => store.prove());
   for (const file of listStateFiles(config)) store.follow(file);
-  const sealState = store.follow(SEAL_FILE);
-  const seal = new Seal(sealState, config.sealed);
+  const seal = new Seal(store.follow(SEAL_FILE), config.sealed);
   const { isSealed } = seal;
 
   const client = new UpstreamClient({
@@ -130,7 +129,6 @@ export async function createBase(config: Config, logger: Logger, environment: En
     files,
     redis,
     store,
-    sealState,
     seal,
     isSealed,
     client,

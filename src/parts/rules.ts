@@ -6,6 +6,7 @@ import { INHERITED_BLOCKS_FILE, InheritedBlocks, mirrorIdOf } from '../policy/ru
 import { NAMESPACE_HISTORY_FILE } from '../policy/rules/namespace-history.ts';
 import { Policy } from '../policy/rules/policy.ts';
 import { type Rules, readRules } from '../policy/rules/rules.ts';
+import { SEAL_FILE } from '../policy/rules/seal.ts';
 import type { ActivityParts } from './activity.ts';
 
 export interface RuleParts extends ActivityParts {
@@ -22,7 +23,7 @@ export async function createRules(parts: ActivityParts): Promise<RuleParts> {
   const inheritedBlocks = store.follow(INHERITED_BLOCKS_FILE);
   const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
   // Nothing can be served without these four. Without other state, only the requests that need it are refused.
-  for (const state of [parts.sealState, blocks, inheritedBlocks, namespaceHistory])
+  for (const state of [store.follow(SEAL_FILE), blocks, inheritedBlocks, namespaceHistory])
     if (!state.isKnown) await state.read();
   const rules = readRules(config, namespaceHistory);
   const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
