@@ -79,7 +79,7 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
       return services;
     },
     permissions: createCache(),
-    createLocalCache: (timing) => createCache(undefined, timing),
+    createLocalCache: (timing) => createCache().fork(timing),
     requireRoom: (bytes) => parts.retention.selectEvicted(bytes),
     firstSeen,
     usedLists: new UsedLists(documents),

@@ -25,10 +25,7 @@ const CLEAN_EVERY_MS = 3_600_000;
 export interface StorageParts extends Base {
   readonly documents: Documents;
   /** Creates a cache of upstreams' responses. It keeps them in this replica's memory, unless it gets `documents`. */
-  readonly createCache: (
-    documents?: Pick<Documents, 'get' | 'set'>,
-    timing?: { deadlineMs: number; patienceMs: number },
-  ) => MetadataCache;
+  readonly createCache: (documents?: Documents) => MetadataCache;
   readonly catalog: Catalog;
   /** Each kind adds its files when it is created. The kinds need the cache, and the cache's disk limit needs their files. */
   readonly inventory: { readonly catalog: Catalog; readonly kinds: StoredFiles[] };
@@ -54,8 +51,7 @@ export async function createStorage(base: Base): Promise<StorageParts> {
   const deadlineMs = upstreamDeadline(config);
   const patienceMs = Math.min(timing.slowMs, deadlineMs);
   const cacheTiming = { deadlineMs, patienceMs, absentMs, keepMs, incompleteMs: timing.incompleteMs };
-  const createCache: StorageParts['createCache'] = (kept = inMemory(), ownTiming = undefined) =>
-    new MetadataCache(kept, { ...cacheTiming, ...ownTiming }, metrics);
+  const createCache = (kept = inMemory()): MetadataCache => new MetadataCache(kept, cacheTiming, metrics);
   background.every('removing old answers', CLEAN_EVERY_MS, () => removeOld(metadataFiles, keepMs), 0);
 
   const layouts = KIND_CLASSES.flatMap(({ layout, ownLayout }) => (ownLayout ? [layout, ownLayout] : layout));
