@@ -88,7 +88,6 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
     backgroundParsers: workers,
     packer: new Packer({
       ...parts,
-      findSpareScratch: parts.spareScratch.find,
       limits: config.modules.limits,
       repack: (job, options) => workers.run('repack', job, options),
     }),

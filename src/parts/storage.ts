@@ -65,13 +65,8 @@ export async function createStorage(base: Base): Promise<StorageParts> {
   metrics.storedLimit.set(config.limits.disk ?? 0);
 
   const spareScratch = new SpareScratch(base.requireData);
-  const artifacts = new ArtifactCache({
-    ...base,
-    catalog,
-    findSpareScratch: spareScratch.find,
-    add: retention.add,
-    maxDownloads: config.limits.downloads,
-  });
+  const maxDownloads = config.limits.downloads;
+  const artifacts = new ArtifactCache({ ...base, catalog, spareScratch, add: retention.add, maxDownloads });
   return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
 }
 

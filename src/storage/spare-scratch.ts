@@ -11,7 +11,7 @@ export class SpareScratch {
   constructor(private readonly requireData: () => Promise<void>) {}
 
   /** Returns the temporary directory, or undefined if the usual scratch directory can be used. @throws STORAGE */
-  readonly find = async (): Promise<string | undefined> => {
+  async find(): Promise<string | undefined> {
     try {
       await this.requireData();
       return undefined;
@@ -22,7 +22,7 @@ export class SpareScratch {
         throw outage;
       });
     }
-  };
+  }
 
   async close(): Promise<void> {
     await this.directory?.then((directory) => rm(directory, { recursive: true, force: true })).catch(() => {});

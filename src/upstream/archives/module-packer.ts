@@ -4,14 +4,14 @@ import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import type { Metrics } from '../../common/metrics.ts';
 import { storageError } from '../../storage/files.ts';
+import type { SpareScratch } from '../../storage/spare-scratch.ts';
 import type { Layout, RepackJob, RepackResult } from './repack.ts';
 import type { Limits } from './unpack.ts';
 
 interface PackerOptions {
   /** An existing directory for temporary files. */
   readonly scratch: string;
-  /** Returns another directory while `scratch` must not be used. */
-  readonly findSpareScratch?: () => Promise<string | undefined>;
+  readonly spareScratch?: SpareScratch;
   readonly limits: Limits;
   /** Calls the function `repack` in another thread. */
   readonly repack: (job: RepackJob, options: { signal: AbortSignal; timeoutMs: number }) => Promise<RepackResult>;
@@ -72,7 +72,7 @@ export class Packer {
    */
   async work<T>(name: string, use: (workspace: Workspace) => Promise<T>, stopping?: AbortSignal): Promise<T> {
     const { limits } = this.options;
-    const parent = (await this.options.findSpareScratch?.()) ?? this.options.scratch;
+    const parent = (await this.options.spareScratch?.find()) ?? this.options.scratch;
     const scratch = await mkdtemp(resolve(parent, 'module-'));
     const deadline = AbortSignal.timeout(Math.ceil(limits.time));
     try {
