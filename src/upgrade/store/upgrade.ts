@@ -64,7 +64,7 @@ export async function upgradeStore(store: Store, release: string, logger: Logger
   }
   if (isOld && survey) {
     await upgradePins(files);
-    await upgradeArtifacts(store, files === local ? data : undefined, survey, logger);
+    await upgradeArtifacts(store, survey, logger);
   }
   for (const path of survey?.spellings ?? []) await mergeFirstSeen(files, path, await files.readText(path));
   for (const place of outdated) {
@@ -92,16 +92,12 @@ async function isCurrent(files: Files, release: string): Promise<boolean> {
   );
 }
 
-async function upgradeArtifacts(
-  { files, scratch }: Store,
-  root: string | undefined,
-  { directories, lastUses }: Survey,
-  logger: Logger,
-): Promise<void> {
+async function upgradeArtifacts(store: Store, { directories, lastUses }: Survey, logger: Logger): Promise<void> {
+  const { files, local, data, scratch } = store;
   const counts = { upgraded: 0, unverified: 0, total: lastUses.size };
   const upgrade: Upgrade = {
     files,
-    root,
+    root: files === local ? data : undefined,
     scratch,
     limit: bulkhead(VERSIONS_AT_ONCE, Number.POSITIVE_INFINITY),
     report(path, problem) {
