@@ -235,12 +235,24 @@ export abstract class Mirrored<
   }
 
   /** Describes an artifact without fetching it. Each step of its download has a deadline of its own. */
-  protected downloadOf(artifact: Artifact): Promise<Download> {
-    return this.store.downloadOf({
-      ...artifact,
-      expectedSha256: () => this.withNewDeadline(() => artifact.expectedSha256()),
-      fetch: (offset, signal) => this.withNewDeadline(() => artifact.fetch(offset, signal)),
-    });
+  protected async downloadOf(original: Artifact): Promise<Download> {
+    const { artifacts } = this.parts;
+    const artifact: Artifact = {
+      ...original,
+      expectedSha256: () => this.withNewDeadline(() => original.expectedSha256()),
+      fetch: (offset, signal) => this.withNewDeadline(() => original.fetch(offset, signal)),
+    };
+    const stored = await this.store.withoutOutage(artifacts.stored.find(artifact));
+    return {
+      size: stored?.size,
+      sha256: stored?.sha256,
+      open: () => artifacts.open(artifact),
+      store: (onBytes) => artifacts.store(artifact, onBytes),
+      beginEarly: () => {
+        if (!stored && !this.store.outage && !this.view.isSealed()) artifacts.beginEarly(artifact);
+      },
+      link: () => artifacts.link(artifact),
+    };
   }
 
   /**

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
 import type * as z from 'zod';
-import type { Artifact } from '../cache/artifact.ts';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { within } from '../common/async.ts';
@@ -12,7 +11,6 @@ import type { Timing } from '../common/timing.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import type { OpenFile } from '../storage/files.ts';
-import type { Download } from './download.ts';
 import type { View } from './view.ts';
 
 export interface StoreParts {
@@ -88,22 +86,6 @@ export class RequestStore {
   /** Rethrows an error. During an outage of the store, throws the store's error instead of NOT_FOUND. */
   rethrow(error: unknown): never {
     throw (hasCode(error, 'NOT_FOUND') && this.outage) || error;
-  }
-
-  /** Describes an artifact without fetching it. */
-  async downloadOf(artifact: Artifact): Promise<Download> {
-    const { artifacts } = this.parts;
-    const stored = await this.withoutOutage(artifacts.stored.find(artifact));
-    return {
-      size: stored?.size,
-      sha256: stored?.sha256,
-      open: () => artifacts.open(artifact),
-      store: (onBytes) => artifacts.store(artifact, onBytes),
-      beginEarly: () => {
-        if (!stored && !this.outage && !this.view.isSealed()) artifacts.beginEarly(artifact);
-      },
-      link: () => artifacts.link(artifact),
-    };
   }
 
   /** Returns undefined when the record is missing or damaged. @throws STORAGE */
