@@ -14,7 +14,6 @@ import type { Upstreams } from '../mirror/upstreams.ts';
 import type { View, Views } from '../mirror/view.ts';
 import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import type { Config } from '../settings/schema.ts';
-import type { Files } from '../storage/files.ts';
 import type { Layout } from '../storage/layout.ts';
 import type { Redis } from '../storage/redis.ts';
 import type { StateStore } from '../storage/state-store.ts';
@@ -32,7 +31,6 @@ export interface SharedParts extends VersionParts, RegistryParts {
   readonly views: Views;
   readonly upstreams: Upstreams;
   readonly ownNamespaces: OwnNamespaces;
-  readonly files: Files;
   readonly stateStore: StateStore;
   readonly redis: Redis | undefined;
   /** A local directory for temporary files. */

@@ -5,15 +5,10 @@ import type { Artifact } from '../cache/artifact.ts';
 import type { Place } from '../cache/stored-artifacts.ts';
 import { explain, hasCode, LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
-import type { Files } from '../storage/files.ts';
 import type { Layout } from '../storage/layout.ts';
 import type { RequestStore, StoreParts } from './request-store.ts';
 
 const SHA256 = /(?<=")[0-9a-f]{64}(?=")/g;
-
-export interface FirstReleaseParts extends StoreParts {
-  readonly files: Files;
-}
 
 /** The release to record, and the files for which the origin now gives other checksums than the record. */
 export interface Merged<R> {
@@ -42,7 +37,7 @@ export interface ReleaseForm<R> {
  */
 export class FirstReleases<R> {
   constructor(
-    protected readonly parts: FirstReleaseParts,
+    protected readonly parts: StoreParts,
     protected readonly store: RequestStore,
     private readonly form: ReleaseForm<R>,
   ) {}

@@ -10,10 +10,11 @@ import type { Metrics } from '../common/metrics.ts';
 import type { Timing } from '../common/timing.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
-import type { OpenFile } from '../storage/files.ts';
+import type { Files, OpenFile } from '../storage/files.ts';
 import type { View } from './view.ts';
 
 export interface StoreParts {
+  readonly files: Files;
   readonly catalog: Catalog;
   readonly artifacts: ArtifactCache;
   readonly logger: Logger;

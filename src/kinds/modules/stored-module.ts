@@ -4,14 +4,13 @@ import { isVersion, type Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { parseDisposable } from '../../common/json.ts';
 import type { StoreParts } from '../../mirror/request-store.ts';
-import { computeSha256, type Files } from '../../storage/files.ts';
+import { computeSha256 } from '../../storage/files.ts';
 import { moduleLayout, packagePath, recordName } from './layout.ts';
 import { type ExportedVersion, type ModuleRelease, moduleReleaseSchema, SHA256 } from './record.ts';
 import type { ModuleRecord, StoredPackages } from './stored-packages.ts';
 
 export interface StoredModuleParts extends StoreParts {
   readonly packages: StoredPackages;
-  readonly files: Files;
 }
 
 /** The record of a version whose package is stored, with the SHA-256 of that package. */

@@ -4,8 +4,8 @@ import { type Build, formatOf, ZIP } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { hasCode } from '../../common/errors.ts';
-import { type FirstReleaseParts, FirstReleases } from '../../mirror/first-releases.ts';
-import type { RequestStore } from '../../mirror/request-store.ts';
+import { FirstReleases } from '../../mirror/first-releases.ts';
+import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
 import { storing, withLocalCopy } from '../../storage/files.ts';
 import type { Layout } from '../../storage/layout.ts';
 import type { SharedParts } from '../kind.ts';
@@ -13,7 +13,7 @@ import { archivePath, parseArchivePath, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
 import { type Release, releaseSchema } from './release.ts';
 
-export type RecordParts = FirstReleaseParts & Pick<SharedParts, 'scratch' | 'hashZip'>;
+export type RecordParts = StoreParts & Pick<SharedParts, 'scratch' | 'hashZip'>;
 
 /** The records of the releases of one provider or CLI. */
 export class ProviderRecords extends FirstReleases<Release> {

@@ -2,8 +2,8 @@ import type { Tool, ToolList } from '../../address/tool.ts';
 import type { Version } from '../../address/version.ts';
 import type { Place } from '../../cache/stored-artifacts.ts';
 import { LarderError } from '../../common/errors.ts';
-import { type FirstReleaseParts, FirstReleases, type Merged } from '../../mirror/first-releases.ts';
-import type { RequestStore } from '../../mirror/request-store.ts';
+import { FirstReleases, type Merged } from '../../mirror/first-releases.ts';
+import type { RequestStore, StoreParts } from '../../mirror/request-store.ts';
 import { splitPath } from '../../storage/listing.ts';
 import { Checksums, type Proof } from './checksums.ts';
 import { assetPath, firstHashPath, parseAssetName, recordPath, toolLayout } from './layout.ts';
@@ -11,7 +11,7 @@ import { mergeRelease, type Release, type ReleaseFile, releaseSchema } from './r
 
 const SHA256 = /^[0-9a-f]{64}$/;
 
-export interface RecordParts extends FirstReleaseParts {
+export interface RecordParts extends StoreParts {
   readonly tools: ToolList;
 }
 
