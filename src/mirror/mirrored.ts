@@ -16,7 +16,7 @@ import { type Ages, type CooldownParts, findRefusal, readAges } from './cooldown
 import { type DatedAddress, type Publication, readDates } from './dates.ts';
 import type { Download } from './download.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
-import { hasAdditions, type News, noteAdditions, selectDisplacing } from './new-versions.ts';
+import { hasAdditions, noteAdditions, selectDisplacing } from './new-versions.ts';
 import { findOmission, leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
 import type { DateSource, Origin } from './origin.ts';
 import { RequestStore, type StoreParts } from './request-store.ts';
@@ -113,7 +113,7 @@ export abstract class Mirrored<
    * @param isSufficient whether a cached list has what the caller needs. If not, the list expires within seconds.
    * @throws NOT_FOUND, SEALED
    */
-  async versions(isSufficient?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
+  async versions(isSufficient?: (versions: Version[]) => boolean): Promise<Fetched<Offer>> {
     const stored = await this.listStoredIfKnown();
     if (stored.length === 0) refuseIfSealed(this.view, `${this.address}`);
     const result = await this.readList(this.view.isSealed() ? undefined : isSufficient);
@@ -129,7 +129,7 @@ export abstract class Mirrored<
    * are not stored and that the client might prefer to a stored one. So an `init` that has worked before still works.
    * @throws as `versions`; UPSTREAM_UNREACHABLE when all versions are held back because their dates cannot be read
    */
-  async offer(): Promise<Fetched<Offer & News>> {
+  async offer(): Promise<Fetched<Offer>> {
     const result = await this.versions();
     const { kind, address } = this.subject;
     const { usedLists } = this.parts;

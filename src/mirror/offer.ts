@@ -13,9 +13,8 @@ const SEALED_WARNING = 'This mirror is sealed and lists only what is stored.';
 const OUTAGE_WARNING = 'Not stored, and left out while';
 
 /** The versions that are listed for a client, and those that the policy withholds from it. */
-export interface Offer extends VersionList {
+export interface Offer extends VersionList, News {
   readonly withheld: readonly Withheld[];
-  readonly stored: readonly ListedVersion[];
   /** The stored versions that are offered without the origin, because it does not list them or the mirror is sealed. */
   readonly unlisted: readonly Version[];
   /** Why publication dates could not be read. Set only if versions are held back for that reason. */
@@ -40,7 +39,7 @@ export function makeOffer(
   { list, stored, ages, isSealed, listsBlocked }: Sources,
   rules: ClientRules,
   validity: Validity,
-): Offer & News {
+): Offer {
   const { since, missingDates } = ages;
   const versions = new Map((isSealed ? [] : list.versions).map((listed) => [listed.version, listed]));
   const unlisted = stored.map(({ version }) => version).filter((version) => !versions.has(version));
@@ -93,11 +92,11 @@ interface Hosts {
  * stale for another reason than a slow host. A shortened offer is never reused, and a full one only until an outage begins.
  */
 export function leaveOutInOutage(
-  offer: Fetched<Offer & News>,
+  offer: Fetched<Offer>,
   unstored: readonly Version[],
   { hostname, listHost, fileHost }: Hosts,
   validity: Validity,
-): Fetched<Offer & News> {
+): Fetched<Offer> {
   const findFailure = (): LarderError | undefined =>
     [listHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
   const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : offer.stale);

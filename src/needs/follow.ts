@@ -125,7 +125,7 @@ function selectWanted(address: string, news: News): Version[] {
 }
 
 /** Returns undefined for a release that is built for none of the platforms for which other versions are stored. */
-function needsOf({ kind, address }: ListUse, version: Version, { versions, stored }: Offer & News): Needs | undefined {
+function needsOf({ kind, address }: ListUse, version: Version, { versions, stored }: Offer): Needs | undefined {
   const release = `${address} ${version}`;
   if (kind === 'repository') return undefined; // it has no versions
   if (kind === 'module') return { modules: [release] };

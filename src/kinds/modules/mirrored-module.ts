@@ -8,7 +8,6 @@ import { type SingleFlight, unlessLate } from '../../common/async.ts';
 import { hasCode, ignore, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
-import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed, type View } from '../../mirror/view.ts';
 import { OPERATOR } from '../../policy/identity/client.ts';
@@ -62,7 +61,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     return this.parts.ownNamespaces.isPrivate(`${this.address}`);
   }
 
-  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer>> {
     const answer = await super.versions(suffices);
     this.origin.noteWithheld?.(answer.value.withheld);
     return answer;

@@ -9,7 +9,6 @@ import { unlessLate } from '../../common/async.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
-import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
@@ -51,7 +50,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
   }
 
   /** Also begins to fetch the release of the newest version, which the client will probably request next. */
-  override async offer(): Promise<Fetched<Offer & News>> {
+  override async offer(): Promise<Fetched<Offer>> {
     const answer = await super.offer();
     if (!answer.stale && !this.view.isSealed()) this.beginRelease(answer.value.versions).catch(() => {});
     return answer;

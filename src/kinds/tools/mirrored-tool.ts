@@ -8,7 +8,6 @@ import { refuseIfDisputed } from '../../cache/stored-artifacts.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Download } from '../../mirror/download.ts';
 import { Mirrored, type VersionParts } from '../../mirror/mirrored.ts';
-import type { News } from '../../mirror/new-versions.ts';
 import type { Offer } from '../../mirror/offer.ts';
 import type { DateSource } from '../../mirror/origin.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
@@ -50,7 +49,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   }
 
   /** Leaves out withdrawn releases, so that only a client that names the exact version gets one. */
-  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer & News>> {
+  override async versions(suffices?: (versions: Version[]) => boolean): Promise<Fetched<Offer>> {
     const answer = await super.versions(suffices);
     const withdrawn = await this.listWithdrawn(answer.value.withdrawn);
     // With only the first page, a stored release from a later page could be mistaken for the newest of its series.
