@@ -8,7 +8,7 @@ import { compareVersions } from '../address/version.ts';
 import { within } from '../common/async.ts';
 import { LarderError } from '../common/errors.ts';
 import { KIND_CLASSES } from '../kinds/index.ts';
-import type { DoctorParts } from '../kinds/kind.ts';
+import type { DoctorParts, SharedParts } from '../kinds/kind.ts';
 import { withCooldown } from '../mirror/cooldown-check.ts';
 import { checkFirstSeen } from '../mirror/first-seen.ts';
 import { fetchKeys, type IssuerConfig } from '../policy/identity/issuer-keys.ts';
@@ -16,9 +16,7 @@ import type { SignIn } from '../policy/identity/sign-in.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { hasCooldowns } from '../policy/rules/rules.ts';
 import { SEAL_FILE } from '../policy/rules/seal.ts';
-import type { Files } from '../storage/files.ts';
 import { isActingForOwner } from '../storage/owner.ts';
-import type { Redis } from '../storage/redis.ts';
 import { dayOf } from '../upstream/doctor/connection-steps.ts';
 import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/doctor/examination.ts';
 import { runGit } from '../upstream/git/process.ts';
@@ -35,9 +33,7 @@ const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 const STATE_FAILED = { notChecked: 'the check "state" has failed' };
 
-export interface Dependencies extends DoctorParts {
-  readonly files: Files;
-  readonly redis: Redis | undefined;
+export interface Dependencies extends DoctorParts, Pick<SharedParts, 'files' | 'redis'> {
   readonly signIn: SignIn | null;
   readonly isSealed: () => boolean;
   /** Returns the server's certificate in PEM format, if it is in a file. */
@@ -76,7 +72,7 @@ export async function diagnose(
       ...config.access.issuers.flatMap(ofAdminRules),
       ...(signIn ? [ofSignIn(signIn)] : []),
       single('git', 'program', checkGit),
-      single('Redis', 'write', () => checkRedis(dependencies.redis)),
+      single('Redis', 'write', () => checkRedis(dependencies)),
       {
         subject: store,
         steps: [],
@@ -195,7 +191,7 @@ async function checkGit(): Outcome {
   throw new LarderError('INVALID_REQUEST', `${found} is too old`, { hint: `install ${OLDEST_GIT} or newer` });
 }
 
-async function checkRedis(redis: Redis | undefined): Outcome {
+async function checkRedis({ redis }: Dependencies): Outcome {
   if (!redis) return { notChecked: 'redis.url is not set; one replica needs none' };
   await redis.ready;
   const writing = redis.client.set('larder1:lease:doctor', '', { expiration: { type: 'PX', value: REDIS_MS } });

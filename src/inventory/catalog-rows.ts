@@ -8,15 +8,13 @@ import { compareVersions, newestRelease } from '../address/version.ts';
 import { unlessLate } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import { groupBy } from '../common/remember.ts';
-import type { Timing } from '../common/timing.ts';
+import type { SharedParts } from '../kinds/kind.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { OwnModules } from '../kinds/modules/own/own-modules.ts';
 import { type Client, OPERATOR } from '../policy/identity/client.ts';
 import { overlap } from '../policy/rules/block-list.ts';
 import { KIND_RULES } from '../policy/rules/kind-rules.ts';
-import type { Policy } from '../policy/rules/policy.ts';
 import type { Rules } from '../policy/rules/rules.ts';
-import type { Config } from '../settings/schema.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import type { DatedEntry } from './inventory.ts';
 import { type Found, nameKey, type SearchResult, sumUp } from './search.ts';
@@ -27,16 +25,13 @@ const VERSIONS_WAIT_MS = 1_500;
 const MAX_LISTED = 50;
 const AT_ONCE = 4;
 
-interface CatalogParts {
-  readonly config: Pick<Config, 'upstreams'>;
+interface CatalogParts extends Pick<SharedParts, 'config' | 'policy' | 'timing'> {
   readonly rules: Rules;
-  readonly policy: Policy;
   readonly mirrors: Mirrors;
   /** Undefined unless the settings have a namespace with a repository. */
   readonly own: OwnModules | undefined;
   readonly usage: Usage;
   readonly isSealed: () => boolean;
-  readonly timing: Timing;
 }
 
 export class CatalogRows {

@@ -2,15 +2,12 @@ import * as z from 'zod';
 import type { KindName } from '../address/pattern.ts';
 import { explain } from '../common/errors.ts';
 import type { ItemProgress, Job } from '../jobs/jobs.ts';
-import { type Damage, type Kind, listStores } from '../kinds/kind.ts';
+import { type Damage, type Kind, listStores, type SharedParts } from '../kinds/kind.ts';
 import { type Infer, time } from '../schemas.ts';
-import type { Catalog } from '../storage/catalog.ts';
 import { computeSha256, type Files } from '../storage/files.ts';
 import { listStoredFiles, type StoredFile } from '../storage/stored-files.ts';
 
-interface VerifyOptions {
-  readonly files: Files;
-  readonly catalog: Catalog;
+interface VerifyOptions extends Pick<SharedParts, 'files' | 'catalog'> {
   readonly kinds: Readonly<Record<KindName, Kind>>;
   readonly signal: AbortSignal;
 }

@@ -3,11 +3,11 @@ import { Background } from '../common/background.ts';
 import type { Environment } from '../common/environment.ts';
 import type { Logger } from '../common/logger.ts';
 import { Metrics } from '../common/metrics.ts';
-import type { Timing } from '../common/timing.ts';
 import type { Dependencies } from '../doctor/doctor.ts';
 import { AUTHORITY_FILE, readCertificate } from '../http/certificates.ts';
 import { PINS_FILE } from '../inventory/retention.ts';
 import { listReplacementUrls } from '../kinds/index.ts';
+import type { SharedParts } from '../kinds/kind.ts';
 import { Upstreams } from '../mirror/upstreams.ts';
 import { ADDED_ROLES_FILE, PUBLISHERS_FILE } from '../policy/identity/added-roles.ts';
 import { ADMIN_TOKEN_FILE } from '../policy/identity/clients.ts';
@@ -40,13 +40,9 @@ import { Workers } from '../workers.ts';
 const UPSTREAM_SHARE = 7 / 8;
 
 /** The parts that reach outside. Creating them needs nothing to work, so `doctor` can use them without a server. */
-export interface Base extends Dependencies {
+export interface Base extends Dependencies, Pick<SharedParts, 'timing' | 'logger' | 'metrics' | 'scratch'> {
   readonly environment: Environment;
-  readonly timing: Timing;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   readonly background: Background;
-  readonly scratch: string;
   /** The data directory, also beside a bucket. */
   readonly local: Files;
   /** Rejects while the data directory should be the store and is not. Nothing may be written to it then. */
