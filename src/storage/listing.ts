@@ -1,14 +1,10 @@
-import type { Files } from './files.ts';
+import type { FileInfo, Files } from './files.ts';
 
 /** This file in an address's directory lists the versions that the publisher has withdrawn. */
 export const WITHDRAWN_FILE = 'withdrawn.json';
 
 /** The catalog's information about one file. */
-export interface Entry {
-  /** In bytes. */
-  readonly size: number;
-  /** In milliseconds since the epoch. */
-  readonly modifiedAt: number;
+export interface Entry extends Pick<FileInfo, 'size' | 'modifiedAt'> {
   /** Changes when the content changes. */
   readonly tag: string;
 }
