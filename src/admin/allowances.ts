@@ -1,13 +1,13 @@
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import type { Browse } from '../inventory/browse.ts';
-import { type Allowances, allowanceSchema } from '../policy/rules/allowances.ts';
+import { allowanceSchema } from '../policy/rules/allowances.ts';
 import { resolveMirrorName } from '../policy/rules/mirror-names.ts';
 import { proposeAllRegistries } from '../policy/rules/other-registries.ts';
 import type { Infer } from '../schemas.ts';
-import { blockReason, type Config } from '../settings/schema.ts';
+import { blockReason } from '../settings/schema.ts';
 import { allowanceOutcomeSchema, findOutcomes } from './allowance-outcomes.ts';
+import type { AdminParts } from './parts.ts';
 import { proposalQuery, proposals } from './proposals.ts';
 
 const patterns = z.array(z.string()).min(1).max(100).describe('Each names one version: "*/hashicorp/aws 5.1.0"');
@@ -20,7 +20,7 @@ const outcomeListSchema = z.object({
 });
 export type OutcomeList = Infer<typeof outcomeListSchema>;
 
-export function allowanceRoutes(allowances: Allowances, browse: Browse, config: Config): Route[] {
+export function allowanceRoutes({ allowances, browse, config }: AdminParts): Route[] {
   const registries = Object.keys(config.upstreams.hosts);
   /** @param listed stored patterns, which stay as they are, so that they can be removed after a change of hostname */
   const resolveAll = (texts: string[], host: string | undefined, listed: string[] = []): Map<string, string> =>

@@ -1,11 +1,12 @@
 import * as z from 'zod';
-import { type Access, clientOf } from '../http/access.ts';
+import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { blockListSchema } from '../policy/rules/block-list.ts';
-import { type Blocks, blockSchema } from '../policy/rules/blocks.ts';
+import { blockSchema } from '../policy/rules/blocks.ts';
 import { importedBlocksSchema } from '../policy/rules/inherited-blocks.ts';
 import type { Infer } from '../schemas.ts';
 import { blockReason } from '../settings/schema.ts';
+import type { AdminParts } from './parts.ts';
 import { proposalQuery, proposals } from './proposals.ts';
 
 const patterns = z.array(z.string()).min(1);
@@ -18,7 +19,7 @@ export type BlocksInForce = Infer<typeof blocksInForceSchema>;
 
 const common = { path: '/blocks', role: 'admin', answer: blocksInForceSchema } as const;
 
-export function blockRoutes(blocks: Blocks, access: Access): Route[] {
+export function blockRoutes({ policy: { blocks }, access }: AdminParts): Route[] {
   const list = (): BlocksInForce => {
     const lifted = blocks.inherited.listLifted().map(({ pattern, reason, origin }) => ({ pattern, reason, origin }));
     return { blocks: blocks.list(), lifted: lifted.length > 0 ? lifted : undefined };

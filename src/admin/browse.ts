@@ -3,17 +3,12 @@ import { parseVersion } from '../address/version.ts';
 import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import {
-  type Browse,
-  datesSchema,
-  releaseQuerySchema,
-  versionsQuerySchema,
-  versionsSchema,
-} from '../inventory/browse.ts';
+import { datesSchema, releaseQuerySchema, versionsQuerySchema, versionsSchema } from '../inventory/browse.ts';
 import { searchQuerySchema, searchResultSchema } from '../inventory/search.ts';
 import { detailsSchema } from '../kinds/index.ts';
 import { contentsQuerySchema, contentsSchema } from '../kinds/modules/page/contents.ts';
 import type { Infer } from '../schemas.ts';
+import type { AdminParts } from './parts.ts';
 
 const userSchema = z.object({
   name: z.string(),
@@ -22,7 +17,7 @@ const userSchema = z.object({
 });
 export type User = Infer<typeof userSchema>;
 
-export function browseRoutes(browse: Browse): Route[] {
+export function browseRoutes({ browse }: AdminParts): Route[] {
   return [
     route({
       method: 'get',

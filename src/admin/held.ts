@@ -5,13 +5,10 @@ import { compareVersions } from '../address/version.ts';
 import { unlessLate } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import { type Route, route } from '../http/route.ts';
-import type { Kind } from '../kinds/kind.ts';
-import type { Mirrors } from '../kinds/mirrors.ts';
-import { mostUsedFirst, type UsedLists } from '../mirror/used-lists.ts';
+import { mostUsedFirst } from '../mirror/used-lists.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
-import type { Policy } from '../policy/rules/policy.ts';
 import { type Infer, kind, time } from '../schemas.ts';
-import type { Config } from '../settings/schema.ts';
+import type { AdminParts } from './parts.ts';
 
 const LONGEST_MS = 8_000;
 const AT_ONCE = 8;
@@ -34,20 +31,8 @@ const heldListSchema = z.object({
 });
 export type HeldList = Infer<typeof heldListSchema>;
 
-interface HeldParts {
-  readonly config: Config;
-  readonly kinds: readonly Kind[];
-  readonly mirrors: Mirrors;
-  readonly policy: Policy;
-  readonly usedLists: UsedLists;
-  readonly isSealed: () => boolean;
-}
-
-export function heldRoutes(parts: HeldParts): Route[] {
-  const { allow, patterns, default: age } = parts.config.cooldown;
-  const rules = [...allow.map((address) => ({ address, age: null })), ...patterns, { address: '*', age }].map(
-    (rule) => ({ pattern: rule.address, ageMs: rule.age ?? 0 }),
-  );
+export function heldRoutes(parts: AdminParts): Route[] {
+  const rules = parts.rules.ages.map(({ pattern, age }) => ({ pattern: pattern.text, ageMs: age ?? 0 }));
   return [
     route({
       method: 'get',
@@ -68,10 +53,10 @@ export function heldRoutes(parts: HeldParts): Route[] {
  * directory in the store, for its first-seen dates.
  * @throws STORAGE
  */
-async function listCandidates({ kinds, policy, usedLists }: HeldParts): Promise<Subject[]> {
+async function listCandidates({ allKinds, policy, shared: { usedLists } }: AdminParts): Promise<Subject[]> {
   await usedLists.share(); // a replica that has just started has not read the lists yet
   const subjects: Subject[] = [...usedLists.list()].sort(mostUsedFirst).map(({ kind, address }) => ({ kind, address }));
-  for (const { stored, versioned } of kinds) {
+  for (const { stored, versioned } of allKinds) {
     const { kind, root } = stored.layout;
     if (!versioned) continue;
     for (const [directory] of await stored.listDirectories()) {
@@ -93,7 +78,7 @@ async function listCandidates({ kinds, policy, usedLists }: HeldParts): Promise<
 }
 
 async function listHeld(
-  { mirrors, policy }: HeldParts,
+  { mirrors, policy }: AdminParts,
   subjects: readonly Subject[],
 ): Promise<Pick<HeldList, 'held' | 'unchecked'>> {
   const unchecked = new Set(subjects.map(({ address }) => address));

@@ -14,6 +14,7 @@ import {
 } from '../jobs/jobs.ts';
 import { countFailures, outcomeOf } from '../jobs/outcome.ts';
 import type { Infer } from '../schemas.ts';
+import type { AdminParts } from './parts.ts';
 
 /** How often the events of a job tell what has changed. */
 const EVENTS_EVERY_MS = 500;
@@ -22,7 +23,7 @@ const EVENTS_EVERY_MS = 500;
 export const startedJobSchema = z.object({ job: z.string().describe('The ID of the job') });
 export type StartedJob = Infer<typeof startedJobSchema>;
 
-export function jobRoutes(jobs: Jobs): Route[] {
+export function jobRoutes({ jobs }: AdminParts): Route[] {
   /** @throws NOT_FOUND, FORBIDDEN */
   const getOwn = async (id: string, res: Response): Promise<Job> => {
     const job = await jobs.get(id);

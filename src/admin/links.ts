@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
-import type { Tickets } from '../policy/identity/tickets.ts';
+import type { AdminParts } from './parts.ts';
 
-export function linkRoutes(tickets: Tickets): Route[] {
+export function linkRoutes({ tickets }: AdminParts): Route[] {
   return [
     route({
       method: 'post',

@@ -3,16 +3,13 @@ import type { Response } from 'express';
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import type { Jobs } from '../jobs/jobs.ts';
-import type { Mirrors } from '../kinds/mirrors.ts';
 import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
 import { completedLockFileSchema, completeLockFile, lockOptionsSchema } from '../needs/lock-hashes.ts';
-import type { Planning } from '../needs/plan.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
-import type { Catalog } from '../storage/catalog.ts';
 import { needsSchema } from '../terraform/needs.ts';
 import { startedJobSchema } from './jobs.ts';
 import { keepAlive, writeNow } from './keep-alive.ts';
+import type { AdminParts } from './parts.ts';
 
 /** Further requests for gaps wait in a queue. */
 const CONCURRENT_CHECKS = 4;
@@ -24,7 +21,7 @@ const lockRequest = lockOptionsSchema.extend({
   files: z.tuple([z.strictObject({ path: z.string(), text: z.string() })]),
 });
 
-export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, planning: Planning): Route[] {
+export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminParts): Route[] {
   const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
   const operatorMirror = mirrors.for(OPERATOR);
   return [
@@ -60,7 +57,7 @@ export function needsRoutes(jobs: Jobs, mirrors: Mirrors, catalog: Catalog, plan
           progress = text;
         };
         const checking = untilDeadline(res, (signal) =>
-          queue.execute(() => findGaps(body, { ...planning, client, mirror, signal, onProgress })),
+          queue.execute(() => findGaps(body, { workers, config, client, mirror, signal, onProgress })),
         );
         const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
         return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);

@@ -1,13 +1,12 @@
 import * as z from 'zod';
-import type { TokenUses } from '../activity/token-uses.ts';
 import { LarderError } from '../common/errors.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/identity/issued-tokens.ts';
+import { createdTokenSchema, issuedTokenSchema } from '../policy/identity/issued-tokens.ts';
 import { checkReadable } from '../policy/rules/rules.ts';
 import type { Infer } from '../schemas.ts';
-import type { Config } from '../settings/schema.ts';
 import { duration } from '../settings/units.ts';
+import type { AdminParts } from './parts.ts';
 import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 
 /** Keeps state/tokens.json small: any person can add to it, and every replica reads all of it after each change. */
@@ -21,7 +20,7 @@ const ownTokenListSchema = z.object({
 export type OwnTokenList = Infer<typeof ownTokenListSchema>;
 
 /** The routes with which people manage their own tokens. Each needs the token of a sign-in to the web UI or a command. */
-export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Config): Route[] {
+export function ownTokenRoutes({ issued, counts, config }: AdminParts): Route[] {
   const common = { path: '/own-tokens', role: 'read' } as const;
   const longestMs = (): number => {
     if (config.access.login) return config.access.login.lifetime;
@@ -36,7 +35,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Co
       answer: ownTokenListSchema,
       handle: async ({ res }) => ({
         longestLifetime: formatDuration(longestMs()),
-        ...(await uses.addTo(await tokens.listOwn(clientOf(res).id))),
+        ...(await counts.tokenUses.addTo(await issued.listOwn(clientOf(res).id))),
       }),
     }),
     route({
@@ -67,7 +66,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Co
         }
         for (const address of addresses ?? []) checkReadable(address, config);
         res.set('Cache-Control', 'no-store');
-        return tokens.createOwn(clientOf(res).id, label, addresses, lifetime);
+        return issued.createOwn(clientOf(res).id, label, addresses, lifetime);
       },
     }),
     route({
@@ -77,7 +76,7 @@ export function ownTokenRoutes(tokens: IssuedTokens, uses: TokenUses, config: Co
       isChange: true,
       body: z.strictObject({ ids: z.array(z.string()).min(1) }),
       answer: z.object({ revoked: z.array(issuedTokenSchema) }),
-      handle: async ({ body, res }) => ({ revoked: await tokens.revokeOwn(clientOf(res).id, body.ids) }),
+      handle: async ({ body, res }) => ({ revoked: await issued.revokeOwn(clientOf(res).id, body.ids) }),
     }),
   ];
 }

@@ -1,12 +1,12 @@
 import * as z from 'zod';
 import { type Route, route } from '../http/route.ts';
 import type { Infer } from '../schemas.ts';
-import type { HostHealth } from '../upstream/health/health.ts';
+import type { AdminParts } from './parts.ts';
 
 const resumedSchema = z.object({ ended: z.array(z.object({ host: z.string(), message: z.string() })) });
 export type Resumed = Infer<typeof resumedSchema>;
 
-export function pauseRoutes(health: HostHealth): Route[] {
+export function pauseRoutes({ client }: AdminParts): Route[] {
   const hosts = z.array(z.string()).max(100).describe('As the status names them; by default all hosts');
   return [
     route({
@@ -17,7 +17,7 @@ export function pauseRoutes(health: HostHealth): Route[] {
       isChange: true,
       body: z.strictObject({ hosts: hosts.default([]) }).prefault({}),
       answer: resumedSchema,
-      handle: async ({ body }) => ({ ended: await health.endPauses(body.hosts) }),
+      handle: async ({ body }) => ({ ended: await client.health.endPauses(body.hosts) }),
     }),
   ];
 }

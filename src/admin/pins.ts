@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { Pattern, parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
 import { type Infer, patterns } from '../schemas.ts';
-import type { State } from '../storage/state.ts';
+import type { AdminParts } from './parts.ts';
 
 const pinList = z.strictObject({ patterns });
 export type PinList = Infer<typeof pinList>;
@@ -10,7 +10,7 @@ export type PinList = Infer<typeof pinList>;
 const unpinned = pinList.extend({ removed: patterns });
 export type Unpinned = Infer<typeof unpinned>;
 
-export function pinRoutes(pins: State<readonly string[]>): Route[] {
+export function pinRoutes({ pins }: AdminParts): Route[] {
   return [
     route({
       method: 'get',

@@ -1,9 +1,10 @@
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { type Seal, sealStatusSchema } from '../policy/rules/seal.ts';
+import { sealStatusSchema } from '../policy/rules/seal.ts';
+import type { AdminParts } from './parts.ts';
 
-export function sealRoutes(seal: Seal): Route[] {
+export function sealRoutes({ seal }: AdminParts): Route[] {
   return [
     route({
       method: 'get',

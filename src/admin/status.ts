@@ -1,18 +1,19 @@
-import type { Days } from '../activity/days.ts';
-import type { Usage } from '../activity/usage.ts';
-import { type Status, statusSchema } from '../doctor/status.ts';
+import { readStatus, statusSchema } from '../doctor/status.ts';
 import { type Route, route } from '../http/route.ts';
-import { listInventory, type Store } from '../inventory/inventory.ts';
+import { listInventory } from '../inventory/inventory.ts';
 import { overviewSchema, summarize } from '../inventory/overview.ts';
-import type { Blocks } from '../policy/rules/blocks.ts';
+import { describeExpiring } from '../policy/identity/issued-tokens.ts';
+import type { AdminParts } from './parts.ts';
 
-export function statusRoutes(
-  getStatus: () => Promise<Status>,
-  days: Days,
-  usage: Usage,
-  inventory: Store,
-  blocks: Blocks,
-): Route[] {
+export function statusRoutes(parts: AdminParts): Route[] {
+  const { allKinds, inventory, counts, background, artifacts, issued } = parts;
+  const { blocks } = parts.policy;
+  const listWarnings = async (): Promise<string[]> => [
+    ...background.failures(),
+    ...(await artifacts.disputes.describe()),
+    ...((await issued.listExpiring()) ?? []).map(describeExpiring),
+    ...(await Promise.all(allKinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
+  ];
   return [
     route({
       method: 'get',
@@ -20,7 +21,7 @@ export function statusRoutes(
       summary: 'Get the state of the store and the registries, and the traffic of the last hour',
       role: 'admin',
       answer: statusSchema,
-      handle: getStatus,
+      handle: () => readStatus(inventory, blocks, counts.traffic, parts, listWarnings),
     }),
     route({
       method: 'get',
@@ -29,12 +30,12 @@ export function statusRoutes(
       role: 'admin',
       answer: overviewSchema,
       handle: async () => {
-        const [period, counts, stored] = await Promise.all([
-          days.readPeriod(),
-          usage.read(),
+        const [period, usage, stored] = await Promise.all([
+          counts.days.readPeriod(),
+          counts.usage.read(),
           listInventory(inventory, []),
         ]);
-        return summarize({ period, usage: counts, stored, findBlock: (subject) => blocks.find(subject)?.reason });
+        return summarize({ period, usage, stored, findBlock: (subject) => blocks.find(subject)?.reason });
       },
     }),
   ];

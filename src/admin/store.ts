@@ -1,22 +1,13 @@
 import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
-import { inventoryEntrySchema, listInventory, type Store } from '../inventory/inventory.ts';
+import { inventoryEntrySchema, listInventory } from '../inventory/inventory.ts';
 import { purge, purgedSchema, purgeRequestSchema } from '../inventory/purge.ts';
 import { damagedFileSchema, listDamaged } from '../inventory/verify.ts';
-import type { Jobs } from '../jobs/jobs.ts';
-import type { Blocks } from '../policy/rules/blocks.ts';
-import type { Files } from '../storage/files.ts';
-import type { State } from '../storage/state.ts';
 import { startedJobSchema } from './jobs.ts';
+import type { AdminParts } from './parts.ts';
 
-export function storeRoutes(
-  files: Files,
-  store: Store,
-  pins: State<readonly string[]>,
-  jobs: Jobs,
-  blocks: Blocks,
-): Route[] {
+export function storeRoutes({ files, inventory, pins, jobs, policy: { blocks } }: AdminParts): Route[] {
   return [
     route({
       method: 'get',
@@ -30,7 +21,7 @@ export function storeRoutes(
       answer: z.array(inventoryEntrySchema),
       handle: async ({ query: { pattern = '*', unused } }) => {
         const isWanted = parsePatterns([pattern].flat());
-        const entries = (await listInventory(store, pins.value)).filter(isWanted);
+        const entries = (await listInventory(inventory, pins.value)).filter(isWanted);
         return entries
           .filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused)
           .map((entry) =>
@@ -56,7 +47,7 @@ export function storeRoutes(
       isChange: true,
       body: purgeRequestSchema,
       answer: purgedSchema,
-      handle: async ({ body }) => purge(store, await pins.read(), body),
+      handle: async ({ body }) => purge(inventory, await pins.read(), body),
     }),
     route({
       method: 'post',

@@ -1,16 +1,15 @@
 import * as z from 'zod';
-import type { TokenUses } from '../activity/token-uses.ts';
 import { LarderError } from '../common/errors.ts';
 import { clientOf, tokenIn } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { beginSession, endSession, sessionKeyIn } from '../http/session.ts';
-import { createdTokenSchema, type IssuedTokens, issuedTokenSchema } from '../policy/identity/issued-tokens.ts';
-import type { JobNames } from '../policy/identity/job-names.ts';
+import { createdTokenSchema, issuedTokenSchema } from '../policy/identity/issued-tokens.ts';
 import { checkReadable } from '../policy/rules/rules.ts';
 import { type Infer, time } from '../schemas.ts';
-import { type Config, rights } from '../settings/schema.ts';
+import { rights } from '../settings/schema.ts';
 import { duration } from '../settings/units.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
+import type { AdminParts } from './parts.ts';
 import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
 
 const LONGEST_LIFETIME_MS = 730 * 86_400_000;
@@ -45,7 +44,9 @@ const revokedTokensSchema = z.object({
 });
 export type RevokedTokens = Infer<typeof revokedTokensSchema>;
 
-export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: JobNames, config: Config): Route[] {
+export function tokenRoutes(parts: AdminParts): Route[] {
+  const { issued, counts, config } = parts;
+  const { jobNames } = parts.issuers;
   const common = { path: '/tokens', role: 'admin' } as const;
   return [
     route({
@@ -54,7 +55,7 @@ export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: Job
       summary: 'List the tokens that the mirror has issued, the newest first',
       answer: tokenListSchema,
       handle: async () => ({
-        ...(await uses.addTo(await tokens.list())),
+        ...(await counts.tokenUses.addTo(await issued.list())),
         jobs: (await jobNames.list()).map(({ name, until }) => ({ name, expiresAt: new Date(until).toISOString() })),
       }),
     }),
@@ -73,7 +74,7 @@ export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: Job
           });
         for (const address of grant.addresses ?? []) checkReadable(address, config);
         res.set('Cache-Control', 'no-store');
-        return tokens.create(grant, lifetime, clientOf(res).name);
+        return issued.create(grant, lifetime, clientOf(res).name);
       },
     }),
     route({
@@ -91,14 +92,14 @@ export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: Job
       handle: async ({ body }) => {
         const active = (await jobNames.list()).map(({ name }) => name);
         const findJobs = (text: string): string[] => active.filter((name) => name.toLowerCase() === text.toLowerCase());
-        const revoked = await tokens.revoke(body.tokens, (text) => findJobs(text).length > 0);
+        const revoked = await issued.revoke(body.tokens, (text) => findJobs(text).length > 0);
         const jobs = [...new Set(body.tokens.flatMap(findJobs))];
         if (jobs.length > 0) await jobNames.revoke(jobs, config.access.jobTokens.lifetime);
         const owners = new Set<string | undefined>([...revoked.map(({ name }) => name), ...jobs]);
-        return { revoked, jobs, remaining: (await tokens.list()).filter(({ by }) => owners.has(by)) };
+        return { revoked, jobs, remaining: (await issued.list()).filter(({ by }) => owners.has(by)) };
       },
     }),
-    ...ownTokenRoutes(tokens, uses, config),
+    ...ownTokenRoutes(parts),
     route({
       method: 'post',
       path: '/session',
@@ -125,7 +126,7 @@ export function tokenRoutes(tokens: IssuedTokens, uses: TokenUses, jobNames: Job
       answer: z.object({}),
       handle: async ({ req, res }) => {
         const { id, name } = clientOf(res);
-        if (await tokens.signOut(id)) req.app.locals.audit.recordToken('signed out', req, name);
+        if (await issued.signOut(id)) req.app.locals.audit.recordToken('signed out', req, name);
         endSession(res);
         return {};
       },

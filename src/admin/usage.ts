@@ -1,11 +1,12 @@
 import * as z from 'zod';
-import { type Failures, recentFailuresSchema } from '../activity/failures.ts';
-import { type Usage, usageReportSchema } from '../activity/usage.ts';
+import { recentFailuresSchema } from '../activity/failures.ts';
+import { usageReportSchema } from '../activity/usage.ts';
 import { type Route, route } from '../http/route.ts';
 import { pagingSchema } from '../paging.ts';
 import { patterns } from '../schemas.ts';
+import type { AdminParts } from './parts.ts';
 
-export function usageRoutes(usage: Usage, failures: Failures): Route[] {
+export function usageRoutes({ counts: { usage, failures } }: AdminParts): Route[] {
   return [
     route({
       method: 'get',

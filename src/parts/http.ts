@@ -35,15 +35,7 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
   metrics.info.set({ version }, 1);
   const responses = new AnswerCache(parts.clients, parts.policy, audit, metrics, background);
   const { router: healthRoutes, leave } = health(store, config, parts.isSealed, background, metrics);
-  const adminRoutes = listAdminRoutes({
-    ...parts,
-    ...counts,
-    base: parts,
-    kinds: allKinds,
-    usedLists: shared.usedLists,
-    disputes: parts.artifacts.disputes,
-    jobNames: parts.issuers.jobNames,
-  });
+  const adminRoutes = listAdminRoutes(parts);
   const discoverByName = (hostname: string) => shared.discover(parts.upstreams.get(hostname));
 
   const app = answerConditionally(express().disable('x-powered-by'));
