@@ -2,13 +2,10 @@ import type { Route } from '../http/route.ts';
 import { allowanceRoutes } from './allowances.ts';
 import { blockRoutes } from './blocks.ts';
 import { browseRoutes } from './browse.ts';
-import { doctorRoutes } from './doctor.ts';
 import { heldRoutes } from './held.ts';
 import { jobRoutes } from './jobs.ts';
-import { linkRoutes } from './links.ts';
 import { needsRoutes } from './needs.ts';
 import type { AdminParts } from './parts.ts';
-import { pauseRoutes } from './pauses.ts';
 import { pinRoutes } from './pins.ts';
 import { sealRoutes } from './seal.ts';
 import { statusRoutes } from './status.ts';
@@ -20,11 +17,11 @@ import { usageRoutes } from './usage.ts';
 export function listAdminRoutes(parts: AdminParts): Route[] {
   const groups: Record<string, Route[]> = {
     'Warming and jobs': [...needsRoutes(parts), ...jobRoutes(parts)],
-    Status: [...statusRoutes(parts), ...doctorRoutes(parts), ...pauseRoutes(parts), ...usageRoutes(parts)],
+    Status: [...statusRoutes(parts), ...usageRoutes(parts)],
     'The cache': [...storeRoutes(parts), ...pinRoutes(parts), ...sealRoutes(parts)],
     Browsing: browseRoutes(parts),
     Rules: [...blockRoutes(parts), ...allowanceRoutes(parts), ...heldRoutes(parts)],
-    Tokens: [...tokenRoutes(parts), ...linkRoutes(parts)],
+    Tokens: tokenRoutes(parts),
     'Export and import': parts.allKinds.flatMap((kind) => kind.adminRoutes()),
   };
   return Object.entries(groups).flatMap(([group, routes]) => routes.map((route) => ({ group, ...route })));

@@ -1,12 +1,27 @@
+import type { Request } from 'express';
+import * as z from 'zod';
+import { type Dependencies, diagnose } from '../doctor/doctor.ts';
+import type { Arrival } from '../doctor/public-url.ts';
 import { readStatus, statusSchema } from '../doctor/status.ts';
 import { type Route, route } from '../http/route.ts';
 import { listInventory } from '../inventory/inventory.ts';
 import { overviewSchema, summarize } from '../inventory/overview.ts';
+import { OPERATOR } from '../policy/identity/client.ts';
 import { describeExpiring } from '../policy/identity/issued-tokens.ts';
+import type { Infer } from '../schemas.ts';
+import { checkSchema } from '../upstream/doctor/examination.ts';
 import type { AdminParts } from './parts.ts';
 
+const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
+
+const diagnosisSchema = z.object({ checks: z.array(checkSchema) });
+export type Diagnosis = Infer<typeof diagnosisSchema>;
+
+const resumedSchema = z.object({ ended: z.array(z.object({ host: z.string(), message: z.string() })) });
+export type Resumed = Infer<typeof resumedSchema>;
+
 export function statusRoutes(parts: AdminParts): Route[] {
-  const { allKinds, inventory, counts, background, artifacts, issued } = parts;
+  const { allKinds, inventory, counts, background, artifacts, issued, mirrors, client } = parts;
   const { blocks } = parts.policy;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
@@ -14,6 +29,13 @@ export function statusRoutes(parts: AdminParts): Route[] {
     ...((await issued.listExpiring()) ?? []).map(describeExpiring),
     ...(await Promise.all(allKinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
   ];
+  const dependencies: Dependencies = {
+    ...parts,
+    listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
+    describeModule: (module, version) => mirrors.for(OPERATOR).openModule(module).describe(version),
+  };
+  const targets = z.array(z.string()).max(100).describe('Private addresses and URLs of repositories, for credentials');
+  const hosts = z.array(z.string()).max(100).describe('As the status names them; by default all hosts');
   return [
     route({
       method: 'get',
@@ -38,5 +60,29 @@ export function statusRoutes(parts: AdminParts): Route[] {
         return summarize({ period, usage, stored, findBlock: (subject) => blocks.find(subject)?.reason });
       },
     }),
+    route({
+      method: 'post',
+      path: '/doctor',
+      summary: 'Check upstreams, sign-in, git, Redis, the store, the audit log, the certificate and publicUrl',
+      role: 'admin',
+      body: z.strictObject({ targets: targets.default([]) }).prefault({}),
+      answer: diagnosisSchema,
+      handle: async ({ body, req }) => ({ checks: await diagnose(dependencies, body.targets, arrivalOf(req)) }),
+    }),
+    route({
+      method: 'post',
+      path: '/resume',
+      summary: 'End the pauses that upstream hosts have asked for, at all replicas',
+      role: 'admin',
+      isChange: true,
+      body: z.strictObject({ hosts: hosts.default([]) }).prefault({}),
+      answer: resumedSchema,
+      handle: async ({ body }) => ({ ended: await client.health.endPauses(body.hosts) }),
+    }),
   ];
+}
+
+function arrivalOf(req: Request): Arrival {
+  const hasProxyHeaders = PROXY_HEADERS.some((name) => name in req.headers);
+  return { host: req.get('host'), askedAt: req.get('larder-url'), hasProxyHeaders };
 }

@@ -45,7 +45,7 @@ const revokedTokensSchema = z.object({
 export type RevokedTokens = Infer<typeof revokedTokensSchema>;
 
 export function tokenRoutes(parts: AdminParts): Route[] {
-  const { issued, counts, config } = parts;
+  const { issued, tickets, counts, config } = parts;
   const { jobNames } = parts.issuers;
   const common = { path: '/tokens', role: 'admin' } as const;
   return [
@@ -129,6 +129,19 @@ export function tokenRoutes(parts: AdminParts): Route[] {
         if (await issued.signOut(id)) req.app.locals.audit.recordToken('signed out', req, name);
         endSession(res);
         return {};
+      },
+    }),
+    route({
+      method: 'post',
+      path: '/links/rotate',
+      summary: 'Use a new key for download links',
+      role: 'admin',
+      isChange: true,
+      body: z.strictObject({ revoke: z.boolean().default(false).describe('Refuse the links of earlier keys') }),
+      answer: z.object({ revoked: z.boolean() }),
+      handle: async ({ body }) => {
+        await tickets.rotate(body.revoke);
+        return { revoked: body.revoke };
       },
     }),
   ];

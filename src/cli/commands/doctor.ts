@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Diagnosis } from '../../admin/doctor.ts';
+import type { Diagnosis } from '../../admin/status.ts';
 import type { Check } from '../../upstream/doctor/examination.ts';
 import { type Report, serverCommand } from '../command.ts';
 

@@ -1,4 +1,4 @@
-import type { Resumed } from '../../admin/pauses.ts';
+import type { Resumed } from '../../admin/status.ts';
 import { serverCommand } from '../command.ts';
 
 export const resumeCommand = serverCommand(
