@@ -13,7 +13,7 @@ import { identifySession, sessionKeyIn } from './session.ts';
 export class Access {
   constructor(
     private readonly config: Pick<Config, 'publicUrl' | 'access'>,
-    private readonly clients: Clients,
+    readonly clients: Clients,
     private readonly tickets: Tickets,
   ) {}
 
@@ -33,11 +33,6 @@ export class Access {
     res.locals['client'] = await this.tickets.redeem(req.params.ticket, decodePath(req.path));
     next();
   };
-
-  /** Returns a token for the length of a CI job in exchange for its OIDC token. @throws UNAUTHENTICATED, STORAGE */
-  exchange(idToken: string | undefined): Promise<{ token: string; expiresAt: Date }> {
-    return this.clients.exchange(idToken);
-  }
 
   /** Returns the URL of the mirror, without a slash at the end. */
   origin(req: Request): string {

@@ -36,7 +36,7 @@ export function setup(
   router.post('/setup/token', access.identify, async (req, res) => {
     const { name, refusal } = clientOf(res);
     if (refusal) throw refusal;
-    const issued = await access.exchange(tokenIn(req));
+    const issued = await access.clients.exchange(tokenIn(req));
     req.app.locals.audit.recordToken('job token issued', req, name, { expiresAt: issued.expiresAt });
     res.set('Cache-Control', 'no-store').json(issued);
   });
