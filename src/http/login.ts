@@ -9,7 +9,7 @@ import * as z from 'zod';
 import { LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
 import type { IssuedTokens } from '../policy/identity/issued-tokens.ts';
-import type { SignIn } from '../policy/identity/sign-in.ts';
+import { attemptSchema, type SignIn } from '../policy/identity/sign-in.ts';
 import { parse } from './route.ts';
 import { findCookie, LONGEST_SESSION_MS } from './session.ts';
 
@@ -28,10 +28,7 @@ const authorization = z.object({
 type Authorization = z.infer<typeof authorization>;
 
 /** The state of a sign-in. It is kept in the browser, so that any replica can handle the callback. */
-const cookie = z.object({
-  request: authorization,
-  attempt: z.object({ state: z.string(), nonce: z.string(), verifier: z.string() }),
-});
+const cookie = z.object({ request: authorization, attempt: attemptSchema });
 
 const exchange = z.object({
   grant_type: z.literal('authorization_code'),

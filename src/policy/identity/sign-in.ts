@@ -1,6 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import type * as oidc from 'openid-client';
 import { fetch } from 'undici';
+import * as z from 'zod';
 import { atStep } from '../../common/connection-errors.ts';
 import { LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
@@ -19,11 +20,8 @@ const DISCOVERY_MS = 300_000;
 const REFUSALS = ['invalid_scope', 'unauthorized_client', 'unsupported_response_type'];
 
 /** The values that tie the provider's response to the browser that began the sign-in. */
-export interface Attempt {
-  readonly state: string;
-  readonly nonce: string;
-  readonly verifier: string;
-}
+export const attemptSchema = z.object({ state: z.string(), nonce: z.string(), verifier: z.string() });
+type Attempt = z.infer<typeof attemptSchema>;
 
 /** Signs people in at the company's OIDC provider. It is no upstream, so this also works while the mirror is sealed. */
 export class SignIn {

@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { selectFiles } from '../configuration.ts';
 import type { Directory } from '../file-tree.ts';
-import { type CliName, type ConfigFile, type Problem, problemOf } from '../input.ts';
+import { type CliName, type ConfigFile, type Problem, problemOf, problemSchema } from '../input.ts';
 import { OVERRIDE } from '../syntax/blocks.ts';
 import { isIdentifier } from '../syntax/format.ts';
 import type { Declaration, Declarations, ProviderDeclaration } from './declarations.ts';
@@ -27,7 +27,7 @@ export const interfaceSchema = z.object({
   providers: z.array(providerSchema),
   cliVersion: z.string().describe('The constraints of required_version; empty without any'),
   problems: z
-    .array(z.object({ file: z.string(), line: z.number().optional(), message: z.string() }))
+    .array(problemSchema)
     .describe('What could not be read. The lists are incomplete unless this one is empty'),
 });
 export type ModuleInterface = z.infer<typeof interfaceSchema>;
