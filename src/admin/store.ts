@@ -24,7 +24,7 @@ export function storeRoutes({ files, inventory, pins, jobs, policy: { blocks } }
         const entries = (await listInventory(inventory, pins.value)).filter(isWanted);
         return entries
           .filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused)
-          .map((entry) =>
+          .map(({ cachedAt: _cachedAt, ...entry }) =>
             blocks.find({ ...entry, version: entry.version || undefined })
               ? { ...entry, blocked: true as const }
               : entry,

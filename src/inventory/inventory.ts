@@ -40,15 +40,6 @@ const computed = new WeakMap<Listing, DatedEntry[]>();
  * @throws STORAGE
  */
 export async function listInventory(
-  store: Store,
-  pins: readonly string[],
-  only?: Pick<Subject, 'kind' | 'address'>,
-): Promise<InventoryEntry[]> {
-  return (await listDatedInventory(store, pins, only)).map(({ cachedAt: _cachedAt, ...entry }) => entry);
-}
-
-/** Like `listInventory`, with the time at which each version was cached. */
-export async function listDatedInventory(
   { catalog, kinds }: Store,
   pins: readonly string[],
   only?: Pick<Subject, 'kind' | 'address'>,

@@ -1,6 +1,6 @@
 import { Browse } from '../inventory/browse.ts';
 import { CatalogRows } from '../inventory/catalog-rows.ts';
-import { listDatedInventory } from '../inventory/inventory.ts';
+import { listInventory } from '../inventory/inventory.ts';
 import { createKinds, type Kinds } from '../kinds/index.ts';
 import { type Kind, listStores, type SharedParts } from '../kinds/kind.ts';
 import { Mirrors } from '../kinds/mirrors.ts';
@@ -50,7 +50,7 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
     summarize: (readme) => workers.run('summarize', readme, { background: true }),
   });
   const rows = new CatalogRows({ ...parts, mirrors, own: kinds.module.own, usage: parts.counts.usage });
-  const browse = new Browse(mirrors, policy, (only) => listDatedInventory(inventory, pins.value, only), pages, rows);
+  const browse = new Browse(mirrors, policy, (only) => listInventory(inventory, pins.value, only), pages, rows);
   // If this update fails, the next periodic one removes the purged descriptions.
   parts.catalog.on('purge', () => void browse.updateDescriptions({ readsPackages: false }).catch(() => {}));
   return { ...parts, shared, kinds, allKinds, mirrors, pages, browse };
