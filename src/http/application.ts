@@ -5,6 +5,7 @@ import express, { type Request, Router } from 'express';
 import { HASHICORP } from '../address/cli.ts';
 import { parseToolPatterns, Tool, ToolList } from '../address/tool.ts';
 import { unlessLate } from '../common/async.ts';
+import { decodeText } from '../common/text.ts';
 import { renovatePreset } from '../connect/renovate.ts';
 import type { Connection } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
@@ -69,7 +70,7 @@ export function application(
   }
   for (const { hostname, name } of listClis(config.clis)) {
     const key = config.clis[hostname]?.key;
-    if (key) router.use(`/${name}/key.asc`, express.static(key));
+    if (key) router.get(`/${name}/key.asc`, async (_req, res) => res.type('asc').send(decodeText(await readFile(key))));
   }
   router.use(express.static(join(programDirectory, 'ui'), { setHeaders: (res) => void res.set(HEADERS) }));
   return router;

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import * as z from 'zod';
 import type { Build } from '../../address/format.ts';
+import { decodeText } from '../../common/text.ts';
 import { type Signer, verifySignature } from '../../upstream/registry/signature.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { Release } from './release.ts';
@@ -30,6 +31,6 @@ async function findSigner(
   { shasums, signature, signingKeys }: Release,
 ): Promise<Signer | undefined> {
   if (!signature) return undefined;
-  const keys = key ? [await readFile(key, 'utf8')] : signingKeys.gpg_public_keys.map((each) => each.ascii_armor);
+  const keys = key ? [decodeText(await readFile(key))] : signingKeys.gpg_public_keys.map((each) => each.ascii_armor);
   return verifySignature('', Buffer.from(shasums), Buffer.from(signature, 'base64'), keys).catch(() => undefined);
 }

@@ -1,12 +1,16 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, inject, test } from 'vitest';
 import { startInProcess } from '../../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../../support/larder.ts';
 import { sign, startRegistry, status, wrongBit } from '../../support/registry.ts';
+import { temporaryDirectory } from '../../support/resources.ts';
 
 const trust = { ca: join(inject('identity'), 'ca.pem'), key: join(inject('identity'), 'key.asc') };
-const hashicorp = { ...trust, products: ['packer', 'vault'] };
+// Windows PowerShell saves the output of `gpg --export --armor` as UTF-16.
+const keyInUtf16 = join(temporaryDirectory(), 'key.asc');
+writeFileSync(keyInUtf16, `\uFEFF${readFileSync(trust.key)}`, 'utf16le');
+const hashicorp = { ...trust, key: keyInUtf16, products: ['packer', 'vault'] };
 const config = { clis: { 'releases.hashicorp.com': hashicorp, 'get.opentofu.org': trust } };
 const registry = await startRegistry();
 const files = new Map([
