@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
@@ -138,7 +139,7 @@ test('the table has a row for every route of every protocol', () => {
   config.clis['releases.hashicorp.com'].products = ['packer'];
   const kinds = createKinds({
     config,
-    catalog: {},
+    catalog: new EventEmitter(),
     upstreamClient: createUpstreamClient(),
     scratch: '',
     createLocalCache() {},
