@@ -19,6 +19,8 @@ export interface Timing {
   readonly slowMs: number;
   /** When a download has had no response for this long, its host is probed. Some hosts first fetch the file themselves. */
   readonly suspectMs: number;
+  /** A git host that has not listed its refs after this time counts as silent. */
+  readonly silentGitMs: number;
   /** The longest pause after a 5xx with `Retry-After`. Then a probe finds out whether the host is back. */
   readonly unavailableMs: number;
   /** For this long, GitHub may refuse a token that it has just issued to an App. */
@@ -48,6 +50,7 @@ export const TIMING: Timing = {
   countsMs: 30_000,
   slowMs: 1_500,
   suspectMs: 5_000,
+  silentGitMs: 7_000,
   unavailableMs: 30_000,
   newTokenMs: 5_000,
   storeMs: 3_000,

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
-import { askEach, config, OTHER_FAULTS, prepareFaults } from '../support/faults-table.ts';
+import { askEach, config, OTHER_FAULTS, prepareFaults, SLOW_FAULTS } from '../support/faults-table.ts';
 import { BuiltLarder } from '../support/larder.ts';
 import { atEnd, freePort } from '../support/resources.ts';
 
@@ -12,6 +12,10 @@ const { registries, expectPromised, startOnCopy, doors } = await prepareFaults(
 const [registry] = registries;
 
 test.for(OTHER_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault));
+
+test('clients get what is promised within the default deadline: silence and dribble', async () => {
+  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index])));
+});
 
 /** What clients get of something new while the disk has a fault, in the order of the table. */
 const DISK_PROMISES = 'ok ok 500   ok ok ok 500   ok ok 500   ok ok   ok ok 500   500'.split(/ +/);

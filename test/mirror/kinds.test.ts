@@ -286,7 +286,7 @@ describe.for(ENTRIES)('$name', (entry) => {
 
 test('every kind is served while its hosts accept connections and never answer', async () => {
   const freshness = { discovery: '0s', versions: '0s', packages: '0s' };
-  const larder = await startInProcess({ registry, config: { ...SETTINGS, freshness } });
+  const larder = await startInProcess({ registry, config: { ...SETTINGS, freshness }, timing: { slowMs: 700 } });
   const all = await Promise.all(ENTRIES.map(sampleOf));
   for (const sample of all) await sample.upload?.(larder);
   await Promise.all(all.map((sample) => sample.fetch(larder)));

@@ -150,18 +150,22 @@ export function publish(registry: Registry, namespace: string): Door[] {
   ];
 }
 
+/** The default of `limits.metadataDeadline`. */
+const DEADLINE_MS = 8_000;
+
 const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
 /** The CLIs wait 10 s for a document. Git waits for as long as it takes, so a busy machine may delay its answer. */
-function patienceMs(door: Door, promised: string): number {
-  if (door.path.startsWith('/git/') && promised !== 'wait') return 60_000;
+function patienceMs(door: Door, promised: string, deadlineMs: number): number {
+  if (promised === 'wait') return deadlineMs * 1.75;
+  if (door.path.startsWith('/git/')) return 60_000;
   return isFile(door) ? 14_000 : 10_000;
 }
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
-async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string> {
+async function ask(larder: Larder, door: Door, promised = 'ok', deadlineMs = DEADLINE_MS): Promise<string> {
   const asking = larder.get(door.path).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
-  const answer = await Promise.race([asking, delay(patienceMs(door, promised), 'wait', { ref: false })]);
+  const answer = await Promise.race([asking, delay(patienceMs(door, promised, deadlineMs), 'wait', { ref: false })]);
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;
   const culprit = status === 500 ? /storage failed/ : /(?:registry|files)\.example\.test|hashicorp\.com|opentofu\.org/;
@@ -172,8 +176,13 @@ async function ask(larder: Larder, door: Door, promised = 'ok'): Promise<string>
   return headers.warning && promised !== 'ok' ? 'old' : 'ok';
 }
 
-export function askEach(larder: Larder, doors: Door[], promised: string[] = []): Promise<string[]> {
-  return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell])));
+export function askEach(
+  larder: Larder,
+  doors: Door[],
+  promised: string[] = [],
+  deadlineMs?: number,
+): Promise<string[]> {
+  return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell], deadlineMs)));
 }
 
 /** Publishes everything and fills a store, for the tests of one file. @param create makes a Larder without starting it */
@@ -225,15 +234,19 @@ export async function prepareFaults(create: (port: number, options: LarderOption
     await larder.start();
   }
 
-  async function expectPromised(fault: string, registry = registries[0]): Promise<void> {
-    const larder = create(await freePort(), { registry, config, env: await preventConnections(fault) });
+  /** @param deadlineMs replaces the default of `limits.metadataDeadline` */
+  async function expectPromised(fault: string, registry = registries[0], deadlineMs?: number): Promise<void> {
+    const limits = deadlineMs && { metadataDeadline: `${deadlineMs}ms` };
+    const env = await preventConnections(fault);
+    const larder = create(await freePort(), { registry, config: { ...config, limits }, env });
     await startOnCopy(larder);
     const repair = registry.on(partOf(fault), FAULTS[fault]);
     const [, ...tables] = PROMISES.trimEnd().split(/\n(?=\w)/);
     const checks = [unknown, known, stored].map(async (doors, index) => {
       const [state, ...rows] = tables[index]?.split('\n').map((line) => line.trim().split(/ {2,}/)) ?? [];
       const [, ...promised] = rows.find(([faults]) => faults?.split(', ').includes(fault)) ?? rows[0] ?? [];
-      expect.soft((await askEach(larder, doors, promised)).join(' '), `${fault}, ${state}`).toBe(promised.join(' '));
+      const results = await askEach(larder, doors, promised, deadlineMs);
+      expect.soft(results.join(' '), `${fault}, ${state}`).toBe(promised.join(' '));
     });
     await Promise.all(checks);
     const elsewhere = { path: `/providers/${registry.provider('acme/healthy')}/index.json`, content: '1.0.0' };

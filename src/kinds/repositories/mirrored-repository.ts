@@ -12,7 +12,7 @@ import { fetchAll } from '../../upstream/git/fetch.ts';
 import { fetchLargeFiles, type Pointer, refOf } from '../../upstream/git/lfs.ts';
 import { listMoves, MOVES } from '../../upstream/git/moves.ts';
 import { findObjects, runGit, streamGit } from '../../upstream/git/process.ts';
-import { SILENT_GIT_MS, targetOf } from '../../upstream/git/remote.ts';
+import { targetOf } from '../../upstream/git/remote.ts';
 import { explainBypass } from '../../upstream/git/spelling.ts';
 import { keepTaggedCommits, listTags, type Tag } from '../../upstream/git/tags.ts';
 import { listTreeFiles, type TreeFile } from '../../upstream/git/tree-files.ts';
@@ -79,7 +79,7 @@ export class MirroredRepository {
       );
     }
     // A fetch from a silent host must end soon, or it would keep the next one waiting when the host is back.
-    const firstAnswerMs = isComplete ? SILENT_GIT_MS : undefined;
+    const firstAnswerMs = isComplete ? this.parts.timing.silentGitMs : undefined;
     // A refusal is cached too, so that not every client request reaches the host.
     const load = (): Promise<unknown> =>
       this.fetch((remote, directory) => fetchAll(remote, directory, firstAnswerMs)).catch((error: Error) => {
@@ -126,7 +126,7 @@ export class MirroredRepository {
    */
   async fetchTags(): Promise<Tag[]> {
     await this.restore();
-    const firstAnswerMs = this.hasClone() ? SILENT_GIT_MS : undefined;
+    const firstAnswerMs = this.hasClone() ? this.parts.timing.silentGitMs : undefined;
     let tags: Tag[] = [];
     await this.fetch(async (remote, directory) => {
       tags = await listTags(directory, await fetchAll(remote, directory, firstAnswerMs));

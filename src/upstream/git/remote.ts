@@ -18,9 +18,6 @@ import { requestRefs } from './ls-refs.ts';
 import { GitError, runGit } from './process.ts';
 import { readTrace, TRACING, type TracedAnswer } from './trace.ts';
 
-/** A git host that has not listed its refs after this time counts as silent. */
-export const SILENT_GIT_MS = 7_000;
-
 export interface RemoteOptions {
   /** By hostname, with the port unless it is the usual one. */
   readonly hosts: Readonly<Record<string, GitHost>>;
@@ -88,7 +85,7 @@ export class Remote {
     const until = limitMs ? withTimeout(signal, limitMs) : signal;
     const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...prefixes.map((prefix) => `${prefix}*`)];
     const withoutGit = (connection: Connection, ended: AbortSignal): Promise<string | undefined> =>
-      requestRefs(client, connection, prefixes, withTimeout(ended, SILENT_GIT_MS));
+      requestRefs(client, connection, prefixes, withTimeout(ended, client.timing.silentGitMs));
     return this.watchTrouble(() => this.runWatched(directory, args, { signal: until, isDownload: false, withoutGit }));
   }
 
@@ -150,8 +147,8 @@ export class Remote {
 
   /** Requests the repository's HEAD to test the host. This may run long after the failed fetch has ended. */
   private async probe(destination: Destination): Promise<void> {
-    const { scratch } = this.options;
-    const signal = AbortSignal.timeout(SILENT_GIT_MS);
+    const { client, scratch } = this.options;
+    const signal = AbortSignal.timeout(client.timing.silentGitMs);
     const wasRemoved = await mkdir(scratch).then(
       () => true,
       () => false,

@@ -14,7 +14,7 @@ atEnd(() => repositories.remove());
 registry.on('.git/', repositories.serve);
 const ca = join(inject('identity'), 'ca.pem');
 const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
-const timing = { suspectMs: 1_500 };
+const timing = { suspectMs: 1_500, silentGitMs: 3_000 };
 const start = () => startInProcess({ registry, config: { git, freshness: { versions: '0s' } }, timing });
 const [larder, forModules] = await Promise.all([start(), start()]);
 

@@ -427,7 +427,8 @@ test('doctor counts the tags that fit, looks for the directory in the newest one
 });
 
 test('while the git host never answers, it counts as in trouble, and known lists and their packages are served', async () => {
-  const larder = await startOwn({ freshness: { versions: '0s' } });
+  const timing = { suspectMs: 1_500, silentGitMs: 3_000 };
+  const larder = await startOwn({ freshness: { versions: '0s' } }, undefined, { timing });
   release('silent', 'v1.0.0');
   repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');
   const modules = ['platform/silent/aws', 'infra/queue/aws'];

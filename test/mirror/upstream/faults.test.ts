@@ -10,7 +10,7 @@ const [registry] = registries;
 test.for(TYPICAL_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault));
 
 test('clients get what is promised: silence and dribble', async () => {
-  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index])));
+  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index], 5_000)));
 });
 
 test('what is missing or damaged in the store is fetched again', async () => {
