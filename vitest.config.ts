@@ -8,8 +8,9 @@ export const shared = {
 
 const withServers = {
   ...shared,
-  // All cores are busy with tests, so helper threads of the garbage collector only add work.
-  execArgv: ['--single-threaded-gc'],
+  // All cores are busy with tests, so helper threads of the garbage collector only add work. Little code runs often
+  // enough to repay its optimization.
+  execArgv: ['--single-threaded-gc', '--no-opt'],
   // A worker starts git thousands of times, and each start costs more the more memory pages the worker has.
   env: { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1' },
   // These end a test that hangs. How fast something is belongs in bench/.
@@ -28,8 +29,12 @@ const projects = [
     isolate: false,
     testTimeout: 30_000,
   },
-  { name: 'mirror', include: ['test/mirror/**/*.test.ts'], ...withServers, isolate: false },
-  { name: 'journeys', include: ['test/clients/journeys/*.test.ts'], ...withServers },
+  {
+    name: 'mirror',
+    include: ['test/mirror/**/*.test.ts', 'test/clients/journeys/*.test.ts'],
+    ...withServers,
+    isolate: false,
+  },
   { name: 'clients', include: ['test/clients/**/*.test.ts'], exclude: ['test/clients/journeys'], ...withServers },
   { name: 'recipes', include: ['test/recipes/**/*.test.ts'], ...withServers },
 ];

@@ -14,6 +14,7 @@ import { Turns } from '../../src/common/async.ts';
 import type { CreateThreads, Environment } from '../../src/common/environment.ts';
 import { remember } from '../../src/common/remember.ts';
 import { TIMING, type Timing } from '../../src/common/timing.ts';
+import { Network } from '../../src/upstream/network/network.ts';
 import { startThreads } from '../../src/workers.ts';
 import { type CommandResult, Larder, type LarderOptions } from './larder.ts';
 import { PROGRAM_DIRECTORY } from './parts.ts';
@@ -22,19 +23,30 @@ import { atEnd, freePort } from './resources.ts';
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'));
 
 /**
- * Polls and retries come sooner than in the program. `slowMs` and `incompleteMs` stay, because they decide what a client
+ * Probes and retries come sooner than in the program. `slowMs` and `incompleteMs` stay, because they decide what a client
  * gets, and a busy machine must not change that. A test that has to outlast them passes shorter ones.
  */
 const QUICK: Timing = {
   ...TIMING,
-  statePollMs: 250,
-  changesPollMs: 200,
   listingMs: 1_000,
   countsMs: 500,
   probeMs: 300,
   retryMs: 10,
   newTokenMs: 100,
   warmPausesMs: [100, 300],
+};
+
+/**
+ * For a Larder that has to notice what another one, or the test, changes in its store. Polling is most of what an idle
+ * Larder costs, so the others poll as rarely as the program does. A Larder that is given a `data` directory always gets these.
+ */
+const QUICK_POLLS: Partial<Timing> = { statePollMs: 250, changesPollMs: 200 };
+
+// Git parses all trusted CAs at each start, which costs more than the rest of a small fetch. No stand-in has a
+// certificate from a public CA, so one of them stands for all. The tests of the built program have the whole list.
+const otherPublicAuthorities = new Set(new Network({}).authorities().slice(1));
+Network.prototype.gitAuthorities = function (ca) {
+  return this.authorities(ca).filter((pem) => !otherPublicAuthorities.has(pem));
 };
 
 // Larder lowers the priority of git and of its worker threads. Beside other test files they would then get too little of
@@ -63,6 +75,11 @@ export async function startInProcess(options: InProcessOptions): Promise<InProce
   return larder;
 }
 
+/** Starts a Larder with `QUICK_POLLS`, because others are going to use its store. */
+export function startReplica(options: InProcessOptions): Promise<InProcessLarder> {
+  return startInProcess({ ...options, timing: { ...QUICK_POLLS, ...options.timing } });
+}
+
 export class InProcessLarder extends Larder {
   private readonly environment: Environment;
   private app: App | undefined;
@@ -75,7 +92,7 @@ export class InProcessLarder extends Larder {
     const log = collect((text) => {
       this.log += text;
     });
-    const timing = { ...QUICK, ...options.timing };
+    const timing = { ...QUICK, ...(options.config?.['data'] !== undefined && QUICK_POLLS), ...options.timing };
     this.environment = { ...INSTALLATION, variables: this.env, log, timing };
     atEnd(() => this.kill());
   }
@@ -125,7 +142,7 @@ export const program = createProgram({
     return process.env;
   },
   log: collect(writeOutput),
-  timing: QUICK,
+  timing: { ...QUICK, ...QUICK_POLLS },
 });
 
 /**

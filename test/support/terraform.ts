@@ -6,9 +6,6 @@ import { startDeadEnd } from './proxy.ts';
 import type { Registry } from './registry.ts';
 import { start, temporaryDirectory } from './resources.ts';
 
-const deadEnd = await startDeadEnd();
-const noAuthorities = temporaryDirectory();
-
 interface InitOptions {
   /** `SOURCE` or `SOURCE CONSTRAINT`, such as `hashicorp/aws ~> 5.0`. */
   providers?: (string | { toString(): string })[];
@@ -42,6 +39,7 @@ type From =
 /** Runs the real `init` in a fresh directory, where nothing but Larder or the registry can be reached. */
 export async function init({ providers = [], modules = [], token, ...options }: InitOptions & From) {
   const directory = options.directory ?? temporaryDirectory();
+  const noAuthorities = temporaryDirectory();
   const lockFile = join(directory, '.terraform.lock.hcl');
   const configFile = join(directory, 'cli.tfrc.json');
   const required = providers.map((text, index) => [`p${index}`, parse(`${text}`, 2)] as const);
@@ -69,7 +67,7 @@ export async function init({ providers = [], modules = [], token, ...options }: 
       SSL_CERT_DIR: noAuthorities,
       GIT_SSL_CAPATH: noAuthorities,
       TF_CLI_CONFIG_FILE: configFile,
-      HTTPS_PROXY: 'registry' in options ? options.registry?.proxy : deadEnd,
+      HTTPS_PROXY: 'registry' in options ? options.registry?.proxy : await startDeadEnd(),
       ...options.env,
     },
   });

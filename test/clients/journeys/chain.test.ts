@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { startChain, TOKEN } from '../../support/chain.ts';
 import { writeFiles } from '../../support/freeze.ts';
-import { type Larder, startLarder } from '../../support/larder.ts';
+import { startInProcess } from '../../support/in-process.ts';
+import type { Larder } from '../../support/larder.ts';
 import { testWith } from '../../support/resources.ts';
 import { init } from '../../support/terraform.ts';
 
@@ -26,7 +27,7 @@ function initInside(inner: Larder, files: Record<string, string>): ReturnType<ty
 }
 
 test('init gets through two mirrors what it gets directly, and origins send each archive once', async () => {
-  const { registry, inner, publish, downloadsOf } = await startChain(startLarder);
+  const { registry, inner, publish, downloadsOf } = await startChain(startInProcess);
   const files = publish('acme');
   const runs = await Promise.all([initInside(inner, files), initInside(inner, files)]);
   for (const { exitCode, output } of runs) expect(exitCode, output).toBe(0);

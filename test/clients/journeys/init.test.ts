@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { createGitHome } from '../../support/as-client.ts';
 import { GitRepositories } from '../../support/git-host.ts';
+import { startInProcess } from '../../support/in-process.ts';
 import { startLarder } from '../../support/larder.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { atEnd, testWith } from '../../support/resources.ts';
@@ -64,7 +65,7 @@ test.for(['host', 'mirror'] as const)('init works cold, warm and without any ups
 
 test('the lock file equals that of the registry, also for other platforms', async () => {
   const registry = await startRegistry();
-  const larder = await startLarder({ registry });
+  const larder = await startInProcess({ registry });
   const providers = [registry.provider('hashicorp/null'), `${registry.provider('acme/demo')} ~> 1.0`];
   const direct = await init({ door: 'direct', registry, providers });
   expect(direct.exitCode, direct.output).toBe(0);
@@ -90,7 +91,7 @@ test('the lock file equals that of the registry, also for other platforms', asyn
 
 test('what the mirror does not have comes from where the CLI looks next', async () => {
   const registry = await startRegistry();
-  const larder = await startLarder({ registry });
+  const larder = await startInProcess({ registry });
   const providers = [registry.provider('hashicorp/null'), registry.provider('elsewhere.example.test/acme/demo')];
   const { exitCode, output } = await init({ door: 'mirror', larder, registry, providers });
   expect(exitCode, output).toBe(0);
@@ -102,7 +103,7 @@ test('modules whose source is a git repository are installed cold, warm, and sea
   const repositories = new GitRepositories();
   atEnd(() => repositories.remove());
   registry.on(' github.com/', repositories.serve);
-  const larder = await startLarder({
+  const larder = await startInProcess({
     registry,
     config: { freshness: { versions: '1h' }, git: { 'github.com': { ca } } },
   });

@@ -2,7 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject } from 'vitest';
 import { ociMirror } from '../../../src/connect/snippets.ts';
-import { type Larder, startLarder } from '../../support/larder.ts';
+import { startInProcess } from '../../support/in-process.ts';
+import type { Larder } from '../../support/larder.ts';
 import { startDeadEnd } from '../../support/proxy.ts';
 import { type PublishedProvider, startRegistry } from '../../support/registry.ts';
 import { start, temporaryDirectory, testWith } from '../../support/resources.ts';
@@ -29,7 +30,7 @@ async function tofuInit(mirror: Larder, provider: PublishedProvider, token = TOK
 
 test('OpenTofu installs with a login: cold, and sealed without the registry', async () => {
   const registry = await startRegistry();
-  const larder = await startLarder({ registry, config });
+  const larder = await startInProcess({ registry, config });
   const provider = registry.provider('registry.opentofu.org/acme/real', { size: 1_000_000 });
   expect((await tofuInit(larder, provider, 'wrong')).output).toContain('this mirror needs a token');
   const cold = await tofuInit(larder, provider);
@@ -46,7 +47,7 @@ test('OpenTofu installs with a login: cold, and sealed without the registry', as
 test('OpenTofu logs in with a token that is forwarded to the registry', async () => {
   const registry = await startRegistry();
   const upstreams = { hosts: { 'registry.example.test': { credentials: { forward: true } } } };
-  const larder = await startLarder({ registry, config: { ...config, upstreams } });
+  const larder = await startInProcess({ registry, config: { ...config, upstreams } });
   const provider = registry.provider('registry.example.test/acme/own');
   registry.on('registry.example.test/v1', (req, res, next) =>
     req.headers.authorization === 'Bearer personal' ? next() : res.writeHead(401).end(),

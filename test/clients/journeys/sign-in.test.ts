@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
 import { hostBlocks } from '../../../src/connect/snippets.ts';
 import { openPage, signInAs } from '../../support/browser.ts';
-import { startLarder } from '../../support/larder.ts';
+import { startReplica } from '../../support/in-process.ts';
 import { startDeadEnd } from '../../support/proxy.ts';
 import { atEnd, start, temporaryDirectory, testWith } from '../../support/resources.ts';
 import { startReplicasWithSignIn } from '../../support/sign-in.ts';
 
 const test = testWith('chromium', 'tofu', 'terraform');
 
-const { widget, audit, first, second, statusesOf } = await startReplicasWithSignIn(startLarder);
+const { widget, audit, first, second, statusesOf } = await startReplicasWithSignIn(startReplica);
 const deadEnd = await startDeadEnd();
 
 test.for([

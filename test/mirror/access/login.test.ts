@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { IssuedTokens } from '../../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startReplica } from '../../support/in-process.ts';
 import { startDeadEnd } from '../../support/proxy.ts';
 import { temporaryDirectory } from '../../support/resources.ts';
 import { startReplicasWithSignIn } from '../../support/sign-in.ts';
 import { openStore } from '../../support/state.ts';
 
-const { widget, publicUrl, audit, first, second, statusesOf } = await startReplicasWithSignIn(startInProcess);
+const { widget, publicUrl, audit, first, second, statusesOf } = await startReplicasWithSignIn(startReplica);
 const deadEnd = await startDeadEnd();
 
 const VERIFIER = 'v'.repeat(43);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { IssuedTokens } from '../../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { temporaryDirectory } from '../../support/resources.ts';
 import { openStore } from '../../support/state.ts';
@@ -12,7 +12,7 @@ import { openStore } from '../../support/state.ts';
 const DAY_MS = 86_400_000;
 const registry = await startRegistry();
 const index = `/providers/${registry.provider('acme/widget')}/index.json`;
-const first = await startInProcess({ registry });
+const first = await startReplica({ registry });
 /** It writes its counts only when it stops, or when it reads them. */
 const second = await startInProcess({ registry, config: { data: first.data }, timing: { countsMs: DAY_MS } });
 const usesFile = join(first.data, 'state/counts-v1/token-uses.json');

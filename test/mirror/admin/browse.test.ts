@@ -6,7 +6,7 @@ import { beforeAll, expect, inject, test } from 'vitest';
 import type { Versions } from '../../../src/inventory/browse.ts';
 import type { Found } from '../../../src/inventory/search.ts';
 import { installModule, installProvider } from '../../support/as-client.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import { startRegistry, status } from '../../support/registry.ts';
 import { atEnd } from '../../support/resources.ts';
 import { zip } from '../../support/zip.ts';
@@ -27,7 +27,7 @@ const config = {
   freshness: { versions: '1s' },
   upstreams: { hosts: { 'registry.example.test': { credentials: { forward: true } } } },
 };
-const larder = await startInProcess({ registry, config });
+const larder = await startReplica({ registry, config });
 const WIDGET = `${HOST}/acme/widget`;
 
 const get = (path: string, name = 'team') =>

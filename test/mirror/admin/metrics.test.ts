@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { startRegistry, status } from '../../support/registry.ts';
 
@@ -10,7 +10,7 @@ const config = { cooldown: '1d', freshness: { versions: '1ms', packages: '1ms' }
 const larder = await startInProcess({ registry, config: { ...config, listen: { drainDelay: '1s' } } });
 
 test('metrics and status tell what operators are woken by', async () => {
-  const first = await startInProcess({ registry, config });
+  const first = await startReplica({ registry, config });
   const provider = registry.provider('acme/counted', { size: 1_000_000 });
   const { name, bytes } = provider.archive();
   const [archive, size] = [`/providers/${provider}/${name}`, bytes.length];

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { zip } from '../../support/zip.ts';
 
@@ -21,7 +21,7 @@ async function download(larder, provider, version, token?) {
 
 test('the overview adds up all replicas, and only administrators get it', async () => {
   const startedAt = Date.now();
-  const first = await startInProcess({ registry });
+  const first = await startReplica({ registry });
   const empty = await first.admin('GET', '/overview');
   expect(empty).toMatchObject({ savedBytes: 0, providers: [], modules: [], outdated: [] });
   expect(Date.parse(empty.since)).toBeGreaterThanOrEqual(startedAt);

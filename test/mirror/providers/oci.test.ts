@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { type PublishedProvider, type Registry, startRegistry, status } from '../../support/registry.ts';
 
@@ -18,7 +18,7 @@ let replica: Larder;
 
 beforeAll(async () => {
   registry = await startRegistry();
-  larder = await startInProcess({ registry, config });
+  larder = await startReplica({ registry, config });
   replica = await startInProcess({ registry, config: { ...config, data: larder.data } });
 });
 

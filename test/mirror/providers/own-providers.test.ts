@@ -6,7 +6,7 @@ import { createMessage, generateKey, sign } from 'openpgp';
 import { describe, expect, inject, test } from 'vitest';
 import { loadConfig } from '../../../src/cli/server/load-config.ts';
 import { readPublication } from '../../../src/kinds/providers/own/read-publication.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import { LARDER_ADMIN_TOKEN } from '../../support/larder.ts';
 import { AUDIENCE, publishIssuer } from '../../support/oidc.ts';
 import { writeRelease } from '../../support/own-providers.ts';
@@ -35,7 +35,7 @@ const config = {
   },
 };
 const audit = join(temporaryDirectory(), 'audit.log');
-const larder = await startInProcess({ registry, config: { ...config, log: { audit }, limits: { disk: '1MB' } } });
+const larder = await startReplica({ registry, config: { ...config, log: { audit }, limits: { disk: '1MB' } } });
 const replica = await startInProcess({ registry, config: { ...config, data: larder.data } });
 
 const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });

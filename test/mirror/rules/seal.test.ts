@@ -1,13 +1,13 @@
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { over, startRegistry } from '../../support/registry.ts';
 import { installProvider } from '../../support/requests-of-init.ts';
 
 const registry = await startRegistry();
-const first = await startInProcess({ registry });
+const first = await startReplica({ registry });
 const second = await startInProcess({ registry, config: { data: first.data } });
 
 test('a sealed mirror asks nobody, ends what it was downloading, and has what is stored', async () => {

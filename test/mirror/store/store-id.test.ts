@@ -1,12 +1,12 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { InProcessLarder, startInProcess } from '../../support/in-process.ts';
+import { InProcessLarder, startInProcess, startReplica } from '../../support/in-process.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { temporaryDirectory } from '../../support/resources.ts';
 
 const registry = await startRegistry();
-const first = await startInProcess({ registry });
+const first = await startReplica({ registry });
 const { id } = (await first.admin('GET', '/status')).store;
 
 const readMetric = async (larder) => /^larder_store_new (\d)/m.exec(`${(await larder.get('/metrics')).body}`)?.[1];

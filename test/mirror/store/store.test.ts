@@ -74,7 +74,7 @@ test('operators see what is stored, and purge it', async () => {
 
 test('whoever reads an archive while it is purged gets all of it', async () => {
   const larder = await startInProcess({ registry });
-  const provider = registry.provider('acme/large', { size: 20_000_000 });
+  const provider = registry.provider('acme/large', { platforms: ['linux_amd64'], size: 20_000_000 });
   await download(larder, provider);
   const reading = await larder.open(`/providers/${provider}/${provider.archive().name}`);
   expect(await larder.admin('POST', '/purge', { patterns: ['*'] })).toMatchObject({ purged: [`${provider} 1.0.0`] });

@@ -5,7 +5,7 @@ import { describe, expect, inject, test } from 'vitest';
 import { installModule } from '../../support/as-client.ts';
 import { GITHUB_TOKEN, GitHub } from '../../support/github.ts';
 import { APP_ID, LimitedGitHub } from '../../support/github-limits.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { type Handler, startRegistry, status } from '../../support/registry.ts';
 import { atEnd, temporaryDirectory } from '../../support/resources.ts';
@@ -31,7 +31,7 @@ describe('at two replicas', async () => {
   };
   registry.on(' api.github.com/v1/', (_req, res) => res.end('{"versions":[{"version":"1.0.0"}]}'));
   const config = { upstreams: { hosts }, github: { app }, tools: { releases: ['acme/*'] } };
-  const first = await startInProcess({ registry, env, config });
+  const first = await startReplica({ registry, env, config });
   const second = await startInProcess({ registry, env, config: { ...config, data: first.data } });
 
   const listAt = (host: string, options?: object) => (larder: Larder, name: string) =>

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { GitHub, toolSettings } from '../../support/github.ts';
-import { startInProcess } from '../../support/in-process.ts';
+import { startInProcess, startReplica } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { type Handler, startRegistry, status } from '../../support/registry.ts';
 
@@ -20,7 +20,7 @@ const config = {
   },
 };
 const timing = { probeMs: 20, unavailableMs: 60_000 };
-const first = await startInProcess({ registry, config, timing });
+const first = await startReplica({ registry, config, timing });
 const second = await startInProcess({ registry, config: { ...config, data: first.data }, timing });
 
 const tooMany = status(429, { 'retry-after': '60' });
