@@ -95,6 +95,9 @@ export abstract class Mirrored<
   /** Lists the versions that can be served without the origin. @throws STORAGE */
   protected abstract listStored(): Promise<ListedVersion[]>;
 
+  /** Records that another Larder marks the address as private, and then checks the client's access again. */
+  protected notePrivate?(): Promise<void>;
+
   /** What the client wants: the address, with the version once it has asked for one. */
   get subject(): Subject {
     return this.rules.subject;
@@ -380,7 +383,7 @@ export abstract class Mirrored<
    * adds the stored ones.
    * @param isSufficient as for `versions`
    */
-  protected readList(
+  protected async readList(
     isSufficient?: (versions: Version[]) => boolean,
     fetchList = (earlier: VersionList | undefined) => this.fetchList(earlier),
   ): Promise<Fetched<VersionList>> {
@@ -394,7 +397,9 @@ export abstract class Mirrored<
         (await this.listStoredIfKnown()).length > 0 ? { versions: [], warnings: [] } : undefined,
       hosts: this.listHost,
     });
-    return reading.catch((error) => this.store.rethrow(error));
+    const list = await reading.catch((error) => this.store.rethrow(error));
+    if (list.value.isPrivate) await this.notePrivate?.();
+    return list;
   }
 
   protected get listKey(): string {

@@ -15,7 +15,7 @@ import type { OpenFile } from '../../storage/files.ts';
 import type { Workspace } from '../../upstream/archives/module-packer.ts';
 import { targetOf } from '../../upstream/git/remote.ts';
 import type { SecretPaths } from '../../upstream/network/secret-paths.ts';
-import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
+import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import type { SharedParts } from '../kind.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
 import { nameOf, rightsOf } from './fetch-source.ts';
@@ -243,17 +243,9 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     await this.stored.importVersion(version, exported);
   }
 
-  /** Also records if another Larder marks the module as private, and then checks the client's access again. */
-  protected override async readList(
-    suffices?: (versions: Version[]) => boolean,
-    fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
-  ): Promise<Fetched<VersionList>> {
-    const answer = await super.readList(suffices, fetchList);
-    if (answer.value.isPrivate) {
-      await this.parts.ownNamespaces.notePrivate(this.address);
-      this.rules.select(this.subject.version);
-    }
-    return answer;
+  protected override async notePrivate(): Promise<void> {
+    await this.parts.ownNamespaces.notePrivate(this.address);
+    this.rules.select(this.subject.version);
   }
 
   protected async listStored(): Promise<ListedVersion[]> {

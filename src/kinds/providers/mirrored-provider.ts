@@ -13,7 +13,7 @@ import type { Offer } from '../../mirror/offer.ts';
 import { refuseIfSealed } from '../../mirror/view.ts';
 import { readWithheld } from '../../mirror/withheld.ts';
 import type { OwnNamespaces } from '../../policy/rules/own-namespaces.ts';
-import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
+import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import { describeRelease, type ProviderDetails } from './details.ts';
 import { providerLayout, recordName, recordPath } from './layout.ts';
 import { mergeRelease } from './merge-release.ts';
@@ -246,17 +246,11 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
     await this.records.import(version, { ...release, packages });
   }
 
-  /** Also records if another Larder marks the provider as private, and then checks the client's access again. */
-  protected override async readList(
-    suffices?: (versions: Version[]) => boolean,
-    fetchList?: (earlier: VersionList | undefined) => Promise<VersionList>,
-  ): Promise<Fetched<VersionList>> {
-    const answer = await super.readList(suffices, fetchList);
-    if (answer.value.isPrivate && !this.parts.ownNamespaces.providers.find(`${this.address}`)) {
-      await this.parts.ownNamespaces.providers.notePrivate(`${this.address}`);
-      this.rules.select(this.subject.version);
-    }
-    return answer;
+  protected override async notePrivate(): Promise<void> {
+    const { providers } = this.parts.ownNamespaces;
+    if (providers.find(`${this.address}`)) return;
+    await providers.notePrivate(`${this.address}`);
+    this.rules.select(this.subject.version);
   }
 
   /** Fails if this request has just learned that the provider is private, because it would store it outside `own-providers/`. */

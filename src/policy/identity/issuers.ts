@@ -2,7 +2,7 @@ import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
 import { unlessLate } from '../../common/async.ts';
 import type { Background } from '../../common/background.ts';
-import { hasCode, LarderError } from '../../common/errors.ts';
+import { hasCode, LarderError, unlessThrown } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import { upTo } from '../../common/remember.ts';
 import type { StateStore } from '../../storage/state-store.ts';
@@ -120,12 +120,8 @@ export class Issuers {
 
   private readIssuer(token: string): string | undefined {
     if (this.all.length === 0 || !token.startsWith('ey')) return undefined;
-    try {
-      const { iss } = decodeJwt(token);
-      return typeof iss === 'string' ? iss : undefined;
-    } catch {
-      return undefined;
-    }
+    const issuer = unlessThrown(() => decodeJwt(token).iss);
+    return typeof issuer === 'string' ? issuer : undefined;
   }
 }
 
