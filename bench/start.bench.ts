@@ -9,8 +9,8 @@ import { shell } from './shell.ts';
 
 recordUnder('Start and commands');
 
-/** Release 0.4.0. */
-const EARLIER = '2f9c735';
+/** Release 0.5.0. */
+const EARLIER = 'c0664b5b';
 
 /** Builds a commit of this repository. Returns its program. */
 async function build(commit: string): Promise<string> {
