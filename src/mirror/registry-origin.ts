@@ -1,5 +1,6 @@
+import * as z from 'zod';
 import { Module, type Provider } from '../address/address.ts';
-import { hasCode } from '../common/errors.ts';
+import { hasCode, type LarderError } from '../common/errors.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { discover, type ServiceId, type Services, serviceUrl } from '../upstream/registry/discovery.ts';
 import { canBeBackdated, datesHint, fetchDates, hasDates } from '../upstream/registry/publication-dates.ts';
@@ -7,6 +8,11 @@ import type { VersionList } from '../upstream/registry/version-list.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { DateSource, Origin } from './origin.ts';
 import type { RegistryHosts, Service } from './registry-hosts.ts';
+
+/** Is added to the list of versions of a private address, for other Larders. Other clients ignore it. */
+export const PRIVATE_MARK = { larder: { private: true } } as const;
+
+const markedSchema = z.object({ larder: z.object({ private: z.literal(true) }) });
 
 /** The dependencies for requests to a registry. */
 export interface RegistryParts {
@@ -28,7 +34,18 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
     this.service = address instanceof Module ? 'modules' : 'providers';
   }
 
-  abstract versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
+  /** Reads the registry's response with the versions. Returns undefined if it is no such list. */
+  protected abstract parseVersions(json: unknown): VersionList | undefined;
+
+  versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
+    const { path } = this.address;
+    const read = (json: unknown): VersionList => {
+      const list = this.parseVersions(json);
+      if (!list) throw this.invalid(`a list of versions for ${path}`, upstream);
+      return markedSchema.safeParse(json).success ? { ...list, isPrivate: true } : list;
+    };
+    return this.ask((base) => this.parts.upstreamClient.getList(upstream, new URL(`${path}/versions`, base), earlier, read));
+  }
 
   get listHost(): URL {
     return this.parts.registryHosts.apiOf(this.upstream, this.service);
@@ -69,5 +86,9 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
       if (current === base) throw error;
       return request(current); // the API has moved since the document was cached
     });
+  }
+
+  protected invalid(what: string, upstream: Upstream = this.upstream): LarderError {
+    return this.parts.upstreamClient.invalid(upstream, `${upstream.hostname} did not answer with ${what}`);
   }
 }

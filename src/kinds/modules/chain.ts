@@ -1,20 +1,10 @@
 /** What one Larder tells another about an own module in module registry responses. Other clients ignore it. */
 import type { IncomingHttpHeaders } from 'node:http';
-import * as z from 'zod';
 import { LarderError } from '../../common/errors.ts';
 import { type CarriedBinding, carriedBindingSchema } from './record.ts';
 
-/** Is added to the list of versions of a private module. */
-export const PRIVATE_MARK = { larder: { private: true } } as const;
-
 /** The response header that has the binding of a version, as `tag=...&commit=...&date=...`. */
 export const BINDING_HEADER = 'larder-binding';
-
-const markedSchema = z.object({ larder: z.object({ private: z.literal(true) }) });
-
-export function saysPrivate(list: unknown): boolean {
-  return markedSchema.safeParse(list).success;
-}
 
 export function writeBindingHeader({ tag, commit, date }: CarriedBinding): string {
   return `${new URLSearchParams({ tag, commit, date: `${date}` })}`;

@@ -1,18 +1,23 @@
+import * as z from 'zod';
 import type { Module } from '../../address/address.ts';
-import type { Version } from '../../address/version.ts';
+import { canonicalModuleVersion, type Version } from '../../address/version.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
 import type { Withheld } from '../../mirror/withheld.ts';
 import type { Config } from '../../settings/schema.ts';
 import type { Workspace } from '../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../upstream/archives/repack.ts';
-import type { ModulePackage } from '../../upstream/registry/module-source.ts';
-import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
+import { anyCase, listOf } from '../../upstream/json.ts';
+import { type ModulePackage, parseLocation, readLocationHeader } from '../../upstream/registry/module-source.ts';
+import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/registry/version-list.ts';
+import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
+import { readBindingHeader } from './chain.ts';
 import type { ModuleDetails } from './details.ts';
 import { fetchModule } from './fetch-source.ts';
 import type { BoundLocation } from './record.ts';
-import { ModuleRegistry } from './registry.ts';
+
+const listedModule = anyCase(z.object({ versions: listOf(z.object({ version: z.string() })) }));
+const versionsDocument = anyCase(z.object({ modules: z.tuple([listedModule], z.unknown()) }));
 
 export type VersionFacts = Pick<ModuleDetails, 'commit' | 'warnings'>;
 
@@ -34,7 +39,10 @@ export interface ModuleOrigin extends Origin {
   noteWithheld?(withheld: readonly Withheld[]): void;
 }
 
-/** Fetches a module from its registry. */
+/**
+ * Fetches a module from its registry.
+ * @see https://opentofu.org/docs/internals/module-registry-protocol/
+ */
 export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOrigin {
   readonly sharesPackages = true;
   private readonly config: Config;
@@ -42,10 +50,6 @@ export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOr
   constructor(parts: RegistryParts & { readonly config: Config }, upstream: Upstream, module: Module) {
     super(parts, upstream, module);
     this.config = parts.config;
-  }
-
-  versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
-    return this.ask((base) => this.registry(base, upstream).versions(this.address, earlier));
   }
 
   /** Leaves out a binding, which counts only in an own namespace. */
@@ -59,11 +63,34 @@ export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOr
     return fetchModule(location, { client: parts.upstreamClient, upstream, hosts: config.git, ...workspace });
   }
 
-  protected askLocation(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
-    return this.ask((base) => this.registry(base).location(this.address, listed));
+  protected parseVersions(json: unknown): VersionList | undefined {
+    const versions = versionsDocument.safeParse(json).data?.modules[0].versions.flatMap(({ version: published }) => {
+      const version = canonicalModuleVersion(published);
+      return version === undefined ? [] : [{ version, published, protocols: [], platforms: [] }];
+    });
+    return versions && { versions, warnings: [] };
   }
 
-  private registry(base: string, upstream: Upstream = this.upstream): ModuleRegistry {
-    return new ModuleRegistry(this.parts.upstreamClient, upstream, base);
+  /**
+   * Returns the location of a version, from JSON or else from a header. Resolves a relative one against the requested
+   * URL, as clients do, even after a redirect.
+   */
+  protected askLocation(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
+    return this.ask((base) => inEitherSpelling(listed, (version) => this.locate(base, version)));
+  }
+
+  private async locate(base: string, version: string): Promise<BoundLocation> {
+    const { parts, upstream, address } = this;
+    const document = new URL(`${address.path}/${version}/download`, base);
+    const { headers, json } = await parts.upstreamClient.call(upstream, document);
+    const { location, use_registry_credentials: credentials } = json ?? {};
+    const text = location || readLocationHeader(headers);
+    if (typeof text !== 'string') throw this.invalid(`a location for ${address.path} ${version}`);
+    const binding = readBindingHeader(headers, document);
+    if (!location || typeof credentials !== 'boolean')
+      return { ...parseLocation(text, document), ...(binding && { binding }) };
+    // With this property, the location is a plain URL of an archive.
+    const url = parts.upstreamClient.resolveUrl(text, document);
+    return { ...parseLocation(url.href, document), needsToken: credentials && isOwnFile(upstream, document, url) };
   }
 }

@@ -4,7 +4,8 @@ import { LarderError } from '../../common/errors.ts';
 import type { Access } from '../../http/access.ts';
 import type { WithVersion } from '../../http/open.ts';
 import { beginEarly, sendArtifact, sendJson } from '../../http/send.ts';
-import { BINDING_HEADER, PRIVATE_MARK, writeBindingHeader } from './chain.ts';
+import { PRIVATE_MARK } from '../../mirror/registry-origin.ts';
+import { BINDING_HEADER, writeBindingHeader } from './chain.ts';
 import type { MirroredModule } from './mirrored-module.ts';
 import { type ModuleParams, moduleIn, type OpenModule } from './params.ts';
 

@@ -4,9 +4,8 @@ import type { Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin } from '../../mirror/registry-origin.ts';
-import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
-import { type ArchiveRequest, ProviderRegistry, verifyRelease } from './registry.ts';
+import type { ListedVersion } from '../../upstream/registry/version-list.ts';
+import { type ArchiveRequest, ProviderRegistry, parseVersions, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
 
 /** Where releases and their archives come from: a registry, or the publisher of a CLI. */
@@ -22,14 +21,12 @@ export interface ProviderOrigin extends Origin {
 
 /** A provider at its registry. Its archives are all zips, so a build is a platform. */
 export class ProviderAtRegistry extends RegistryOrigin<Provider> implements ProviderOrigin {
+  protected readonly parseVersions = parseVersions;
+
   /** SHA256SUMS and its signature are at the file host. */
   override get releaseHosts(): readonly URL[] {
     const files = this.parts.registryHosts.likelyFilesOf(this.address);
     return files ? [this.listHost, files] : [this.listHost];
-  }
-
-  versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
-    return this.ask((base) => this.registry(base, upstream).versions(earlier));
   }
 
   release(listed: ListedVersion): Promise<Release> {
@@ -48,7 +45,7 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider> implements Prov
     return this.ask((base) => this.registry(base).archiveSize(listed, platform));
   }
 
-  private registry(base: string, upstream: Upstream = this.upstream): ProviderRegistry {
-    return new ProviderRegistry(this.parts.upstreamClient, upstream, base, this.parts.registryHosts, this.address);
+  private registry(base: string): ProviderRegistry {
+    return new ProviderRegistry(this.parts.upstreamClient, this.upstream, base, this.parts.registryHosts, this.address);
   }
 }

@@ -11,7 +11,6 @@ import { anyCase, listOf } from '../../upstream/json.ts';
 import { verifySignature } from '../../upstream/registry/signature.ts';
 import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/registry/version-list.ts';
 import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
-import { saysPrivate } from '../modules/chain.ts';
 import type { Checksums, Release } from './release.ts';
 
 export interface ArchiveRequest {
@@ -34,22 +33,6 @@ export class ProviderRegistry {
     private readonly hosts: RegistryHosts,
     private readonly provider: Provider,
   ) {}
-
-  /** @throws NOT_FOUND when the registry has no such provider */
-  async versions(earlier?: VersionList): Promise<VersionList> {
-    const { path } = this.provider;
-    return this.client.getList(this.upstream, new URL(`${path}/versions`, this.base), earlier, (json) => {
-      const parsed = anyCase(versionsDocument).safeParse(json);
-      if (!parsed.success) throw this.invalid(`a list of versions for ${path}`);
-      const versions = parsed.data.versions.flatMap((entry) => {
-        const version = canonicalVersion(entry.version);
-        if (version === undefined) return []; // the CLIs also skip a version that they cannot read
-        const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
-        return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
-      });
-      return { versions, warnings: parsed.data.warnings, ...(saysPrivate(json) && { isPrivate: true }) };
-    });
-  }
 
   /**
    * Reads a release from one package document, SHA256SUMS and its signature. Reads the documents of other platforms
@@ -185,6 +168,19 @@ export class ProviderRegistry {
   private invalid(what: string): LarderError {
     return this.client.invalid(this.upstream, `${this.upstream.hostname} did not answer with ${what}`);
   }
+}
+
+/** Reads a registry's response with the versions of a provider. Returns undefined if it is no such list. */
+export function parseVersions(json: unknown): VersionList | undefined {
+  const { data } = anyCase(versionsDocument).safeParse(json);
+  if (!data) return undefined;
+  const versions = data.versions.flatMap((entry) => {
+    const version = canonicalVersion(entry.version);
+    if (version === undefined) return []; // the CLIs also skip a version that they cannot read
+    const platforms = entry.platforms.map(({ os, arch }) => `${os}_${arch}`);
+    return [{ version, published: entry.version, protocols: entry.protocols, platforms }];
+  });
+  return { versions, warnings: data.warnings };
 }
 
 /**

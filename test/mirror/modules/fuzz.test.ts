@@ -8,16 +8,16 @@ import { Module, Provider, parseHostname, parsePlatform } from '../../../src/add
 import { canonicalVersion, newestOf } from '../../../src/address/version.ts';
 import { LarderError } from '../../../src/common/errors.ts';
 import { Metrics } from '../../../src/common/metrics.ts';
-import { ModuleRegistry } from '../../../src/kinds/modules/registry.ts';
+import { ModuleAtRegistry } from '../../../src/kinds/modules/origin.ts';
 import { hashZip } from '../../../src/kinds/providers/hash-zip.ts';
-import { ProviderRegistry } from '../../../src/kinds/providers/registry.ts';
+import { ProviderAtRegistry } from '../../../src/kinds/providers/origin.ts';
 import { RegistryHosts } from '../../../src/mirror/registry-hosts.ts';
 import { Upstreams } from '../../../src/mirror/upstreams.ts';
 import { readModule } from '../../../src/terraform/configuration.ts';
 import { readLockFile } from '../../../src/terraform/lock-file.ts';
 import { Parser } from '../../../src/terraform/syntax/parser.ts';
 import { repack } from '../../../src/upstream/archives/repack.ts';
-import { discover, serviceUrl } from '../../../src/upstream/registry/discovery.ts';
+import { discover } from '../../../src/upstream/registry/discovery.ts';
 import { parseLocation } from '../../../src/upstream/registry/module-source.ts';
 import { Workers } from '../../../src/workers.ts';
 import { startInProcess } from '../../support/in-process.ts';
@@ -170,13 +170,13 @@ fuzz('answers of registries are read or refused', fc.record({ document, edits })
   wrong = damage;
   const isRead = await attempt(async () => {
     const services = await discover(client, upstream);
-    const baseOf = (id: 'providers.v1' | 'modules.v1') => serviceUrl(services, id, upstream.hostname);
+    const parts = { upstreamClient: client, registryHosts: new RegistryHosts(), discover: async () => services };
     const module = Module.parse(upstream.hostname, 'acme', 'net', 'aws');
-    const modules = new ModuleRegistry(client, upstream, baseOf('modules.v1'));
-    for (const listed of (await modules.versions(module)).versions) await modules.location(module, listed);
+    const modules = new ModuleAtRegistry(parts, upstream, module);
+    for (const listed of (await modules.versions(undefined)).versions) await modules.location(listed);
     const provider = Provider.parse(upstream.hostname, 'acme', 'fuzz');
-    const providers = new ProviderRegistry(client, upstream, baseOf('providers.v1'), new RegistryHosts(), provider);
-    for (const listed of (await providers.versions()).versions) await providers.release(listed);
+    const providers = new ProviderAtRegistry(parts, upstream, provider);
+    for (const listed of (await providers.versions(undefined)).versions) await providers.release(listed);
     return true;
   });
   expect(isRead || damage.edits.length > 0).toBe(true);
