@@ -69,7 +69,7 @@ export abstract class Mirrored<
   protected readonly rules: ClientRules;
   protected readonly store: RequestStore;
   /** Whether blocked versions stay in the list, because clients show a reason only when a download fails. */
-  protected abstract readonly listsBlocked: boolean;
+  protected readonly listsBlocked: boolean = false;
 
   /** @throws a refusal of the policy */
   constructor(

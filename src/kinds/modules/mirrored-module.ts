@@ -53,7 +53,7 @@ export interface ModuleParts
  * letters uses the package of that *twin*, if the bytes turn out to be the same.
  */
 export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> {
-  protected readonly listsBlocked = true;
+  protected override readonly listsBlocked = true;
   private readonly stored = new StoredModule(this.parts, this.address);
 
   /** Whether it is an own module, of this mirror or another one, that anonymous clients may not read. */

@@ -36,7 +36,6 @@ export interface ProviderParts extends VersionParts, RecordParts {
 
 /** A provider or a CLI: versions with a signed release, and an archive for each platform. */
 export class MirroredProvider extends Mirrored<Program, ProviderOrigin, ProviderParts> {
-  protected readonly listsBlocked = false;
   protected readonly records = new ProviderRecords(this.parts, this.store, this.address, this.layout);
 
   /** Whether it is an own provider that anonymous clients may not read. */

@@ -39,7 +39,6 @@ export interface ToolFile extends Download {
 
 /** A tool: the releases of a GitHub repository. Each file keeps the content that the mirror saw first. */
 export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
-  protected readonly listsBlocked = false;
   private readonly records = new ReleaseRecords(this.parts, this.store, this.address);
   /** Set when this object has read only the first page of GitHub's releases, and there are more. */
   private hasMorePages = false;
