@@ -23,11 +23,11 @@ export interface RegistryParts {
 }
 
 /** A provider or a module at a registry, whose API is found by service discovery. */
-export abstract class RegistryOrigin<A extends Provider | Module> implements Origin {
+export abstract class RegistryOrigin<A extends Provider | Module, P extends RegistryParts> implements Origin {
   private readonly service: Service;
 
   constructor(
-    protected readonly parts: RegistryParts,
+    protected readonly parts: P,
     readonly upstream: Upstream,
     protected readonly address: A,
   ) {
@@ -38,13 +38,14 @@ export abstract class RegistryOrigin<A extends Provider | Module> implements Ori
   protected abstract parseVersions(json: unknown): VersionList | undefined;
 
   versions(earlier: VersionList | undefined, upstream: Upstream = this.upstream): Promise<VersionList> {
+    const { upstreamClient } = this.parts;
     const { path } = this.address;
     const read = (json: unknown): VersionList => {
       const list = this.parseVersions(json);
       if (!list) throw this.invalid(`a list of versions for ${path}`, upstream);
       return markedSchema.safeParse(json).success ? { ...list, isPrivate: true } : list;
     };
-    return this.ask((base) => this.parts.upstreamClient.getList(upstream, new URL(`${path}/versions`, base), earlier, read));
+    return this.ask((base) => upstreamClient.getList(upstream, new URL(`${path}/versions`, base), earlier, read));
   }
 
   get listHost(): URL {

@@ -145,7 +145,7 @@ export class Modules implements Kind {
     const { parts, own } = this;
     if (module.hostname === own?.hostname) return own.originOf(module);
     const upstream = parts.upstreams.get(module.hostname, token);
-    if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module, parts.bindings);
+    if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module);
     return new ModuleAtRegistry(parts, upstream, module);
   }
 

@@ -10,10 +10,11 @@ import type { Layout } from '../../upstream/archives/repack.ts';
 import { anyCase, listOf } from '../../upstream/json.ts';
 import { type ModulePackage, parseLocation, readLocationHeader } from '../../upstream/registry/module-source.ts';
 import { inEitherSpelling, type ListedVersion, type VersionList } from '../../upstream/registry/version-list.ts';
-import { isOwnFile, type Upstream } from '../../upstream/upstream.ts';
+import { isOwnFile } from '../../upstream/upstream.ts';
 import { readBindingHeader } from './chain.ts';
 import type { ModuleDetails } from './details.ts';
 import { fetchModule } from './fetch-source.ts';
+import type { CarriedBindings } from './own/carried-bindings.ts';
 import type { BoundLocation } from './record.ts';
 
 const listedModule = anyCase(z.object({ versions: listOf(z.object({ version: z.string() })) }));
@@ -39,18 +40,17 @@ export interface ModuleOrigin extends Origin {
   noteWithheld?(withheld: readonly Withheld[]): void;
 }
 
+interface OriginParts extends RegistryParts {
+  readonly config: Config;
+  readonly bindings: CarriedBindings;
+}
+
 /**
  * Fetches a module from its registry.
  * @see https://opentofu.org/docs/internals/module-registry-protocol/
  */
-export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOrigin {
+export class ModuleAtRegistry extends RegistryOrigin<Module, OriginParts> implements ModuleOrigin {
   readonly sharesPackages = true;
-  private readonly config: Config;
-
-  constructor(parts: RegistryParts & { readonly config: Config }, upstream: Upstream, module: Module) {
-    super(parts, upstream, module);
-    this.config = parts.config;
-  }
 
   /** Leaves out a binding, which counts only in an own namespace. */
   async location(listed: ListedVersion): Promise<BoundLocation> {
@@ -59,8 +59,8 @@ export class ModuleAtRegistry extends RegistryOrigin<Module> implements ModuleOr
   }
 
   fetchFiles(location: ModulePackage, workspace: Workspace, _name: string): Promise<Layout> {
-    const { parts, upstream, config } = this;
-    return fetchModule(location, { client: parts.upstreamClient, upstream, hosts: config.git, ...workspace });
+    const { parts, upstream } = this;
+    return fetchModule(location, { client: parts.upstreamClient, upstream, hosts: parts.config.git, ...workspace });
   }
 
   protected parseVersions(json: unknown): VersionList | undefined {

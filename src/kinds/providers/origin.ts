@@ -3,7 +3,7 @@ import type { Build } from '../../address/format.ts';
 import type { Version } from '../../address/version.ts';
 import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
-import { RegistryOrigin } from '../../mirror/registry-origin.ts';
+import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
 import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import { type ArchiveRequest, ProviderRegistry, parseVersions, verifyRelease } from './registry.ts';
 import type { Release } from './release.ts';
@@ -20,7 +20,7 @@ export interface ProviderOrigin extends Origin {
 }
 
 /** A provider at its registry. Its archives are all zips, so a build is a platform. */
-export class ProviderAtRegistry extends RegistryOrigin<Provider> implements ProviderOrigin {
+export class ProviderAtRegistry extends RegistryOrigin<Provider, RegistryParts> implements ProviderOrigin {
   protected readonly parseVersions = parseVersions;
 
   /** SHA256SUMS and its signature are at the file host. */

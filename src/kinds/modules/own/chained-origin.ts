@@ -1,34 +1,21 @@
-import type { Module } from '../../../address/address.ts';
 import type { Version } from '../../../address/version.ts';
 import { hasCode, LarderError } from '../../../common/errors.ts';
 import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import type { ModulePackage } from '../../../upstream/registry/module-source.ts';
 import type { ListedVersion } from '../../../upstream/registry/version-list.ts';
-import type { Upstream } from '../../../upstream/upstream.ts';
-import type { SharedParts } from '../../kind.ts';
 import { ModuleAtRegistry } from '../origin.ts';
 import type { BoundLocation } from '../record.ts';
-import type { CarriedBindings } from './carried-bindings.ts';
 
 /** An own module that comes from another Larder. Each version is bound to the commit that this Larder names first. */
 export class ModuleAtLarder extends ModuleAtRegistry {
-  constructor(
-    parts: SharedParts,
-    upstream: Upstream,
-    module: Module,
-    private readonly bindings: CarriedBindings,
-  ) {
-    super(parts, upstream, module);
-  }
-
   /** A Larder of 0.4 names no commit. @throws INTEGRITY when the version is bound to another commit here */
   override async location(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
     const { address, upstream } = this;
     const location = await this.askLocation(listed);
     if (location.binding && 'subdir' in location) {
       const binding = { ...location.binding, directory: location.subdir };
-      await this.bindings.keep(address, listed.version, binding, `at ${upstream.hostname}`);
+      await this.parts.bindings.keep(address, listed.version, binding, `at ${upstream.hostname}`);
     }
     return location;
   }
