@@ -8,9 +8,8 @@ export const shared = {
 
 const withServers = {
   ...shared,
-  // All cores are busy with tests, so helper threads of the garbage collector only add work. Little code runs often
-  // enough to repay its optimization.
-  execArgv: ['--single-threaded-gc', '--no-opt'],
+  // All cores are busy with tests, so helper threads of the garbage collector only add work.
+  execArgv: ['--single-threaded-gc'],
   // A worker starts git thousands of times, and each start costs more the more memory pages the worker has.
   env: { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1' },
   // These end a test that hangs. How fast something is belongs in bench/.

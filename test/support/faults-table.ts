@@ -155,11 +155,14 @@ const DEADLINE_MS = 8_000;
 
 const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
-/** The CLIs wait 10 s for a document. Git waits for as long as it takes, so a busy machine may delay its answer. */
+/**
+ * The CLIs wait 10 s for a document, which is 2 s more than the default deadline. Git waits for as long as it takes, so a
+ * busy machine may delay its answer.
+ */
 function patienceMs(door: Door, promised: string, deadlineMs: number): number {
   if (promised === 'wait') return deadlineMs * 1.75;
   if (door.path.startsWith('/git/')) return 60_000;
-  return isFile(door) ? 14_000 : 10_000;
+  return Math.max(deadlineMs, DEADLINE_MS) + (isFile(door) ? 6_000 : 2_000);
 }
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */

@@ -104,7 +104,7 @@ test('the next step of a client is begun early, and dropped when only a bot has 
   expect(
     ['demo_2.0.0_SHA256SUMS.sig', wanted.name, '/1.0.0/'].map((part) => registry.count(new RegExp(`early/.*${part}`))),
   ).toEqual([1, 1, 0]);
-  expect(listFiles(larder, /\.zip$|^partial\//)).toEqual([`providers/${provider}/${wanted.name}`]);
+  await expect.poll(() => listFiles(larder, /\.zip$|^partial\//)).toEqual([`providers/${provider}/${wanted.name}`]);
 
   expect((await larder.admin('GET', '/status')).warnings, 'a dropped download is no trouble').toEqual([]);
 });

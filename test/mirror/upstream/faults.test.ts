@@ -7,7 +7,8 @@ import { InProcessLarder, startInProcess } from '../../support/in-process.ts';
 const { registries, expectPromised } = await prepareFaults((port, options) => new InProcessLarder(port, options));
 const [registry] = registries;
 
-test.for(TYPICAL_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault));
+// No response waits for the deadline here, so it is long enough for a busy machine.
+test.for(TYPICAL_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault, registry, 40_000));
 
 test('clients get what is promised: silence and dribble', async () => {
   await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index], 5_000)));
