@@ -150,25 +150,26 @@ export function publish(registry: Registry, namespace: string): Door[] {
   ];
 }
 
-/** The default of `limits.metadataDeadline`. */
-const DEADLINE_MS = 8_000;
+interface Waits {
+  /** Replaces the default of `limits.metadataDeadline`, which is 8 s. */
+  readonly deadlineMs?: number;
+  /** Lets clients wait longer than the CLIs do, for a test that is about what they get and not about when. */
+  readonly isPatient?: boolean;
+}
 
 const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 
-/**
- * The CLIs wait 10 s for a document, which is 2 s more than the default deadline. Git waits for as long as it takes, so a
- * busy machine may delay its answer.
- */
-function patienceMs(door: Door, promised: string, deadlineMs: number): number {
+/** The CLIs wait 10 s for a document. Git waits for as long as it takes, so a busy machine may delay its answer. */
+function patienceMs(door: Door, promised: string, { deadlineMs = 8_000, isPatient }: Waits): number {
   if (promised === 'wait') return deadlineMs * 1.75;
-  if (door.path.startsWith('/git/')) return 60_000;
-  return Math.max(deadlineMs, DEADLINE_MS) + (isFile(door) ? 6_000 : 2_000);
+  if (isPatient || door.path.startsWith('/git/')) return 60_000;
+  return isFile(door) ? 14_000 : 10_000;
 }
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
-async function ask(larder: Larder, door: Door, promised = 'ok', deadlineMs = DEADLINE_MS): Promise<string> {
+async function ask(larder: Larder, door: Door, promised = 'ok', waits: Waits = {}): Promise<string> {
   const asking = larder.get(door.path).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
-  const answer = await Promise.race([asking, delay(patienceMs(door, promised, deadlineMs), 'wait', { ref: false })]);
+  const answer = await Promise.race([asking, delay(patienceMs(door, promised, waits), 'wait', { ref: false })]);
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;
   const culprit = status === 500 ? /storage failed/ : /(?:registry|files)\.example\.test|hashicorp\.com|opentofu\.org/;
@@ -179,13 +180,8 @@ async function ask(larder: Larder, door: Door, promised = 'ok', deadlineMs = DEA
   return headers.warning && promised !== 'ok' ? 'old' : 'ok';
 }
 
-export function askEach(
-  larder: Larder,
-  doors: Door[],
-  promised: string[] = [],
-  deadlineMs?: number,
-): Promise<string[]> {
-  return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell], deadlineMs)));
+export function askEach(larder: Larder, doors: Door[], promised: string[] = [], waits?: Waits): Promise<string[]> {
+  return Promise.all(doors.map((door, cell) => ask(larder, door, promised[cell], waits)));
 }
 
 /** Publishes everything and fills a store, for the tests of one file. @param create makes a Larder without starting it */
@@ -237,9 +233,8 @@ export async function prepareFaults(create: (port: number, options: LarderOption
     await larder.start();
   }
 
-  /** @param deadlineMs replaces the default of `limits.metadataDeadline` */
-  async function expectPromised(fault: string, registry = registries[0], deadlineMs?: number): Promise<void> {
-    const limits = deadlineMs && { metadataDeadline: `${deadlineMs}ms` };
+  async function expectPromised(fault: string, registry = registries[0], waits: Waits = {}): Promise<void> {
+    const limits = waits.deadlineMs && { metadataDeadline: `${waits.deadlineMs}ms` };
     const env = await preventConnections(fault);
     const larder = create(await freePort(), { registry, config: { ...config, limits }, env });
     await startOnCopy(larder);
@@ -248,7 +243,7 @@ export async function prepareFaults(create: (port: number, options: LarderOption
     const checks = [unknown, known, stored].map(async (doors, index) => {
       const [state, ...rows] = tables[index]?.split('\n').map((line) => line.trim().split(/ {2,}/)) ?? [];
       const [, ...promised] = rows.find(([faults]) => faults?.split(', ').includes(fault)) ?? rows[0] ?? [];
-      const results = await askEach(larder, doors, promised, deadlineMs);
+      const results = await askEach(larder, doors, promised, waits);
       expect.soft(results.join(' '), `${fault}, ${state}`).toBe(promised.join(' '));
     });
     await Promise.all(checks);
@@ -257,7 +252,7 @@ export async function prepareFaults(create: (port: number, options: LarderOption
 
     if (fault !== 'maintenance' && fault !== 'wrong') return; // these answers have status 200, and must not be cached
     repair();
-    expect(new Set(await Promise.all(unknown.map((door) => ask(larder, door, 'new'))))).toEqual(new Set(['ok']));
+    expect(new Set(await Promise.all(unknown.map((door) => ask(larder, door, 'new', waits))))).toEqual(new Set(['ok']));
   }
 
   return { registries, expectPromised, startOnCopy, doors: () => ({ unknown, stored }) };

@@ -7,11 +7,13 @@ import { InProcessLarder, startInProcess } from '../../support/in-process.ts';
 const { registries, expectPromised } = await prepareFaults((port, options) => new InProcessLarder(port, options));
 const [registry] = registries;
 
-// No response waits for the deadline here, so it is long enough for a busy machine.
-test.for(TYPICAL_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault, registry, 40_000));
+// This process is also every client and every upstream, so its response times say little. clients/faults.test.ts checks them.
+const patient = { isPatient: true };
+
+test.for(TYPICAL_FAULTS)('clients get what is promised: %s', (fault) => expectPromised(fault, registry, patient));
 
 test('clients get what is promised: silence and dribble', async () => {
-  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index], 5_000)));
+  await Promise.all(SLOW_FAULTS.map((fault, index) => expectPromised(fault, registries[index], { deadlineMs: 5_000 })));
 });
 
 test('what is missing or damaged in the store is fetched again', async () => {
@@ -23,7 +25,7 @@ test('what is missing or damaged in the store is fetched again', async () => {
     ...damage.map((name) => ({ name, harm: (file: string) => writeFileSync(file, '') })),
   ];
   const doors = harms.map((_, index) => publish(registry, `harm${index}`));
-  const askAll = () => askEach(larder, doors.flat());
+  const askAll = () => askEach(larder, doors.flat(), [], patient);
   await askAll();
   await larder.stored(2 * harms.length);
   const files = readdirSync(larder.data, { recursive: true, encoding: 'utf8' });
