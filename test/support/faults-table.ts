@@ -153,7 +153,10 @@ export function publish(registry: Registry, namespace: string): Door[] {
 interface Waits {
   /** Replaces the default of `limits.metadataDeadline`, which is 8 s. */
   readonly deadlineMs?: number;
-  /** Lets clients wait longer than the CLIs do, for a test that is about what they get and not about when. */
+  /**
+   * For a test that is about what clients get and not about when. They wait longer than the CLIs do, and Larder waits
+   * longer for an upstream before it serves a stale value.
+   */
   readonly isPatient?: boolean;
 }
 
@@ -236,7 +239,8 @@ export async function prepareFaults(create: (port: number, options: LarderOption
   async function expectPromised(fault: string, registry = registries[0], waits: Waits = {}): Promise<void> {
     const limits = waits.deadlineMs && { metadataDeadline: `${waits.deadlineMs}ms` };
     const env = await preventConnections(fault);
-    const larder = create(await freePort(), { registry, config: { ...config, limits }, env });
+    const timing = waits.isPatient ? { slowMs: 7_000 } : {};
+    const larder = create(await freePort(), { registry, config: { ...config, limits }, env, timing });
     await startOnCopy(larder);
     const repair = registry.on(partOf(fault), FAULTS[fault]);
     const [, ...tables] = PROMISES.trimEnd().split(/\n(?=\w)/);
