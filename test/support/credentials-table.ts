@@ -1,5 +1,4 @@
-import { spawnSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { beforeAll, expect, inject, type TestAPI, vi } from 'vitest';
@@ -107,8 +106,8 @@ export function testCredentials(test: TestAPI, { start, startRedis }: Setting): 
 
   /** Names the files that contain a text; `output` is what the mirror logs. */
   function placesOf(text: string): string {
-    const { stdout } = spawnSync('grep', ['-rlFe', text, ...written], { encoding: 'utf8' });
-    return stdout + (larder.output().includes(text) ? 'output' : '');
+    const files = written.flatMap((path) => findFilesWith(text, path));
+    return [...files, ...(larder.output().includes(text) ? ['output'] : [])].join('\n');
   }
 
   test('a token reaches the host and port that it is for, and the API that is named there', async () => {
@@ -272,4 +271,15 @@ export function testCredentials(test: TestAPI, { start, startRedis }: Setting): 
       .toMatch(startRedis ? /\.aof.*audit\.log.*output/s : /\/data\/.*audit\.log.*output/s);
     for (const secret of [...Object.values(SECRETS), ticket, 'signature=secret']) expect(placesOf(secret)).toBe('');
   });
+}
+
+/** Lists the files at or below a path that contain a text. */
+function findFilesWith(text: string, path: string): string[] {
+  try {
+    if (!statSync(path).isDirectory()) return readFileSync(path).includes(text) ? [path] : [];
+    return readdirSync(path).flatMap((name) => findFilesWith(text, join(path, name)));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    return []; // a temporary file that Larder has renamed meanwhile
+  }
 }

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { create } from 'tar';
@@ -50,12 +50,16 @@ export function publishModule(registry: Registry, path: string, versions: Record
   for (const host of HOSTS) registry.module(`${host}/${path}`, Object.fromEntries(locations));
 }
 
-/** Writes files into a new directory, and returns it. `#{` stands for the start of an interpolation. */
+/**
+ * Writes files into a new directory, and returns it. `#{` stands for the start of an interpolation, and `-> TARGET` for a
+ * symbolic link.
+ */
 export function writeFiles(texts: Texts): string {
   const directory = temporaryDirectory();
   for (const [path, text] of Object.entries(texts)) {
     mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), text.split('#{').join('${'));
+    if (text.startsWith('-> ')) symlinkSync(text.slice('-> '.length), join(directory, path));
+    else writeFileSync(join(directory, path), text.split('#{').join('${'));
   }
   return directory;
 }

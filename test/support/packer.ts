@@ -71,10 +71,11 @@ export async function startPacker() {
   function packArchive(files: Record<string, string>, how: ArchiveOptions = {}) {
     const name = `archives/${Math.random()}.git`;
     repositories.commit(name, files);
-    const { format = 'tar', filter = 'cat', subdir, ...source } = how;
-    const command = `git archive --format=${format} HEAD | ${filter}`;
-    const bytes = execFileSync('sh', ['-c', command], { cwd: join(repositories.root, name) });
-    return packBytes(bytes, subdir, source);
+    const { format = 'tar', filter, subdir, ...source } = how;
+    const archive = execFileSync('git', ['archive', `--format=${format}`, 'HEAD'], {
+      cwd: join(repositories.root, name),
+    });
+    return packBytes(filter ? execFileSync(filter, { input: archive }) : archive, subdir, source);
   }
 
   function packBytes(bytes: Buffer, subdir?: string, more = {}) {

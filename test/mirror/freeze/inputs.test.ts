@@ -42,7 +42,7 @@ test('a version file tells the client, and its CLI is fetched', async () => {
 
 test.for<[name: string, problem: string, Texts?]>([
   ['stack', 'main.tfcomponent.hcl: Terraform Stacks are not read'],
-  ['dangling-link', 'old/backend.tf: it is a link to nothing'],
+  ['a dangling link', 'old/backend.tf: it is a link to nothing', { 'old/backend.tf': '-> ../generated/backend.tf' }],
   [
     'a v for a provider',
     'a.tf: provider "tls": "v1.0.0" is not a version constraint',

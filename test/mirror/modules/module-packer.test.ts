@@ -2,11 +2,15 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { create } from 'tar';
 import { expect, inject, test, vi } from 'vitest';
 import { LarderError } from '../../../src/common/errors.ts';
 import { type ArchiveOptions, startPacker } from '../../support/packer.ts';
 import { status, wrongBit } from '../../support/registry.ts';
-import { atEnd } from '../../support/resources.ts';
+import { atEnd, testWith } from '../../support/resources.ts';
+
+/** For archives that shell scripts make with the real tar. */
+const testWithTar = testWith('tar', 'gzip', 'truncate');
 
 const { scratch, limits, logger, client, registry, repositories, pack, git, packArchive, packBytes } =
   await startPacker();
@@ -87,7 +91,7 @@ test.each(['download', 'unpacked', 'files', 'time'])(
     const more = { limits: { ...limits, [name]: 1 } };
     repositories.commit(`limits/${name}.git`, { 'a.tf': 'a', 'b.tf': 'b' });
     if (name === 'time') registry.on(host, () => {});
-    const bytes = execFileSync('tar', ['-cz', 'package.json', 'README.md']);
+    const bytes = create({ sync: true, gzip: true }, ['package.json', 'README.md']).read();
     await expect(packBytes(bytes, '', more)).rejects.toThrow(`modules.limits.${name}`);
     await expect(pack(git(`limits/${name}.git`), '', more)).rejects.toThrow(`modules.limits.${name}`);
   },
@@ -137,7 +141,7 @@ test('makes the same bytes from the same files, however they arrive', async () =
     expect(await packArchive(files, how), JSON.stringify(how)).toMatchObject({ digest });
 });
 
-test('makes files of hard links', async () => {
+testWithTar('makes files of hard links', async () => {
   const directory = mkdtempSync(join(scratch, 'hard-'));
   const script = 'mkdir a && echo x >a/one && ln a/one a/two && tar -c a';
   const { files } = await packBytes(execFileSync('sh', ['-c', script], { cwd: directory }));
@@ -166,7 +170,7 @@ test.each<[string, Record<string, string>, ArchiveOptions, string[] | string]>([
 });
 
 test('checks a checksum', async () => {
-  const bytes = execFileSync('tar', ['-c', 'package.json']);
+  const bytes = create({ sync: true }, ['package.json']).read();
   for (const kind of ['md5', 'sha1', 'sha256', 'sha512']) {
     const checksum = `${kind}:${createHash(kind).update(bytes).digest('hex')}`;
     await packBytes(bytes, '', { checksum });
@@ -175,7 +179,7 @@ test('checks a checksum', async () => {
   }
 });
 
-test.each([
+testWithTar.each([
   ['a login page', 'printf "<html>%600s" x'],
   ['nothing', 'true'],
   ['an empty archive', 'tar -cT /dev/null'],
