@@ -18,6 +18,12 @@ const withServers = {
   expect: { poll: { timeout: 15_000 } },
 };
 
+/**
+ * This file checks that Larder meets its real deadline for a registry while a dozen requests run at once. It runs after
+ * the other files, because their programs can take so much of the processor that Larder misses the deadline.
+ */
+const BUCKET_FAULTS = 'test/clients/bucket-faults.test.ts';
+
 /** A test's folder says what it needs; see "Tests" in docs/architecture.md. */
 const projects = [
   { name: 'checks', include: ['test/checks.test.ts'], testTimeout: 300_000 },
@@ -34,7 +40,13 @@ const projects = [
     ...withServers,
     isolate: false,
   },
-  { name: 'clients', include: ['test/clients/**/*.test.ts'], exclude: ['test/clients/journeys'], ...withServers },
+  {
+    name: 'clients',
+    include: ['test/clients/**/*.test.ts'],
+    exclude: ['test/clients/journeys', BUCKET_FAULTS],
+    ...withServers,
+  },
+  { name: 'bucket-faults', include: [BUCKET_FAULTS], sequence: { groupOrder: 1 }, ...withServers },
   { name: 'recipes', include: ['test/recipes/**/*.test.ts'], ...withServers },
 ];
 
