@@ -1,7 +1,7 @@
 const apt = (name: string): string => `apt-get install ${name}`;
 const conda = (name: string): string => `micromamba install -c conda-forge ${name}`;
 
-/** What the tests run besides Node.js and git, each with the command that installs it. */
+/** What the tests in `clients/` and `recipes/` run besides Node.js and git, each with the command that installs it. */
 export const PROGRAMS = {
   actionlint: conda('actionlint'),
   buildah: apt('buildah'),
@@ -17,7 +17,6 @@ export const PROGRAMS = {
   fish: apt('fish'),
   'git-lfs': apt('git-lfs'),
   gpg: apt('gnupg'),
-  gzip: apt('gzip'),
   helm: conda('kubernetes-helm'),
   ip: apt('iproute2'),
   jq: apt('jq'),
@@ -37,12 +36,10 @@ export const PROGRAMS = {
   renovate: 'npm install --global renovate',
   shellcheck: apt('shellcheck'),
   'systemd-analyze': apt('systemd'),
-  tar: apt('tar'),
   terraform: conda('terraform'),
   terragrunt: conda('terragrunt'),
   tflint: conda('tflint'),
   tofu: conda('opentofu'),
-  truncate: apt('coreutils'),
   xz: apt('xz-utils'),
   zsh: apt('zsh'),
 };

@@ -2,15 +2,24 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { create } from 'tar';
+import { gzipSync } from 'node:zlib';
+import { create, Header, type HeaderData } from 'tar';
 import { expect, inject, test, vi } from 'vitest';
 import { LarderError } from '../../../src/common/errors.ts';
 import { type ArchiveOptions, startPacker } from '../../support/packer.ts';
 import { status, wrongBit } from '../../support/registry.ts';
-import { atEnd, testWith } from '../../support/resources.ts';
+import { atEnd } from '../../support/resources.ts';
+import { zip } from '../../support/zip.ts';
 
-/** For archives that shell scripts make with the real tar. */
-const testWithTar = testWith('tar', 'gzip', 'truncate');
+/** Makes a tar with exactly these headers, also ones that no packer would write. */
+function tarOf(...entries: (HeaderData & { text?: string })[]): Buffer {
+  const blocks = entries.flatMap(({ text = '', ...fields }) => {
+    const header = Buffer.alloc(512);
+    new Header({ type: 'File', mode: 0o644, size: text.length, ...fields }).encode(header);
+    return [header, Buffer.from(text.padEnd(Math.ceil(text.length / 512) * 512, '\0'))];
+  });
+  return Buffer.concat([...blocks, Buffer.alloc(1024)]);
+}
 
 const { scratch, limits, logger, client, registry, repositories, pack, git, packArchive, packBytes } =
   await startPacker();
@@ -141,10 +150,9 @@ test('makes the same bytes from the same files, however they arrive', async () =
     expect(await packArchive(files, how), JSON.stringify(how)).toMatchObject({ digest });
 });
 
-testWithTar('makes files of hard links', async () => {
-  const directory = mkdtempSync(join(scratch, 'hard-'));
-  const script = 'mkdir a && echo x >a/one && ln a/one a/two && tar -c a';
-  const { files } = await packBytes(execFileSync('sh', ['-c', script], { cwd: directory }));
+test('makes files of hard links', async () => {
+  const bytes = tarOf({ path: 'a/one', text: 'x\n' }, { path: 'a/two', type: 'Link', linkpath: 'a/one' });
+  const { files } = await packBytes(bytes);
   expect(files).toEqual({ 'a/one': 'x\n', 'a/two': 'x\n' });
 });
 
@@ -179,21 +187,18 @@ test('checks a checksum', async () => {
   }
 });
 
-testWithTar.each([
-  ['a login page', 'printf "<html>%600s" x'],
-  ['nothing', 'true'],
-  ['an empty archive', 'tar -cT /dev/null'],
-  ['a truncated tar.gz', 'seq 99999 >x; tar -cz x | head -c 9000'],
-  [
-    'a truncated zip',
-    'git init -q . && seq 9999 >x && git add x && git -c user.name=x -c user.email=x commit -qm x && git archive --format=zip HEAD | head -c 900',
-  ],
-  ['a file outside', 'touch x; tar -cP --transform s,^,../../, x'],
-  ['a file through a link', 'ln -s "$PWD" a; tar -cf t a; rm a; mkdir a; touch a/b; tar -rf t a/b; cat t'],
-  ['a file of 9 GB', 'truncate -s 9G x; tar -c x | head -c 99999'],
-])('refuses %s', async (_, script) => {
-  const cwd = mkdtempSync(join(scratch, 'bad-'));
-  const bytes = execFileSync('sh', ['-c', script], { cwd, stdio: ['ignore', 'pipe', 'ignore'] });
+const numbers = Array.from({ length: 99_999 }, (_, index) => index).join('\n');
+
+test.each([
+  ['a login page', Buffer.from('<html>'.padEnd(600))],
+  ['nothing', Buffer.alloc(0)],
+  ['an empty archive', tarOf()],
+  ['a truncated tar.gz', gzipSync(tarOf({ path: 'x', text: numbers })).subarray(0, 9_000)],
+  ['a truncated zip', zip({ x: numbers }).subarray(0, 900)],
+  ['a file outside', tarOf({ path: '../../x' })],
+  ['a file through a link', tarOf({ path: 'a', type: 'SymbolicLink', linkpath: scratch }, { path: 'a/b' })],
+  ['a file of 9 GB', tarOf({ path: 'x', size: 9 * 2 ** 30 })],
+])('refuses %s', async (_, bytes) => {
   await expect(packBytes(bytes)).rejects.toMatchObject({
     code: 'UPSTREAM_INVALID',
     message: expect.not.stringMatching(/secret|larder-test-/),
