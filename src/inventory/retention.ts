@@ -50,6 +50,16 @@ export class Retention {
 
   /** Returns the files to evict for a new file. @param path of a file that it replaces @throws STORAGE if it cannot fit */
   async selectEvicted(bytes: number, path?: string): Promise<StoredFile[]> {
+    // `findRoom` misses the space that another replica frees while it lists the files, so a refusal is checked again.
+    const evicted = (await this.findRoom(bytes, path)) ?? (await this.findRoom(bytes, path));
+    if (evicted) return evicted;
+    throw new LarderError('STORAGE', `limits.disk leaves no room for ${bytes} bytes`, {
+      hint: this.isSealed() ? 'raise it, or purge: a sealed mirror removes nothing' : 'raise it, or remove pins',
+    });
+  }
+
+  /** Returns the files to evict, or undefined if the new file would not fit even after evicting all that may go. */
+  private async findRoom(bytes: number, path?: string): Promise<StoredFile[] | undefined> {
     const { catalog, limitBytes: limit } = this;
     const replaced = path ? ((await catalog.find(path))?.size ?? 0) : 0;
     if (limit === null || bytes <= replaced) return [];
@@ -58,11 +68,7 @@ export class Retention {
     const isPinned = parsePatterns(await this.pins.read());
     const stored = this.isSealed() ? [] : await this.listStored();
     const removable = stored.filter((file) => file.path !== path && !file.isOnlyCopy && !file.contents.some(isPinned));
-    if (removable.reduce((sum, { size }) => sum + size, free) < bytes) {
-      throw new LarderError('STORAGE', `limits.disk leaves no room for ${bytes} bytes`, {
-        hint: this.isSealed() ? 'raise it, or purge: a sealed mirror removes nothing' : 'raise it, or remove pins',
-      });
-    }
+    if (removable.reduce((sum, { size }) => sum + size, free) < bytes) return undefined;
     const evicted: StoredFile[] = [];
     for (const file of removable.sort((a, b) => a.usedAt - b.usedAt)) {
       if (free >= bytes + Math.min(bytes, limit * SPARE)) break;
