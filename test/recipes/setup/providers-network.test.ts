@@ -44,6 +44,8 @@ test('--providers works at a path and through a chain, and the token does not fo
   const first = await runner.job('--providers .', 'tofu init');
   expect(first).toEqual(succeeds(REUSED));
   expect(first.output).not.toMatch(new RegExp(`${TOKEN}|X-Amz`));
+  // Larder links to the bucket only once the archive is stored, which is a moment after the first job has it.
+  await expect.poll(() => s3.open().list(`providers/${provider}`)).toContainEqual(expect.stringMatching(/\.h1$/));
   expect(await runner.job('--providers .')).toEqual(succeeds(/linked from .*: 1\n/));
   expect(tokensAtBucket).toEqual([undefined]);
 });
