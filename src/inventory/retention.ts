@@ -50,7 +50,7 @@ export class Retention {
 
   /** Returns the files to evict for a new file. @param path of a file that it replaces @throws STORAGE if it cannot fit */
   async selectEvicted(bytes: number, path?: string): Promise<StoredFile[]> {
-    // `findRoom` misses the space that another replica frees while it lists the files, so a refusal is checked again.
+    // If another replica evicts a file while `findRoom` runs, the freed space is not counted. So check again before refusing.
     const evicted = (await this.findRoom(bytes, path)) ?? (await this.findRoom(bytes, path));
     if (evicted) return evicted;
     throw new LarderError('STORAGE', `limits.disk leaves no room for ${bytes} bytes`, {
