@@ -58,7 +58,7 @@ export class Retention {
     });
   }
 
-  /** Returns the files to evict, or undefined if the new file would not fit even after evicting all that may go. */
+  /** Returns the files to evict, or undefined if the new file would not fit even if all removable files were evicted. */
   private async findRoom(bytes: number, path?: string): Promise<StoredFile[] | undefined> {
     const { catalog, limitBytes: limit } = this;
     const replaced = path ? ((await catalog.find(path))?.size ?? 0) : 0;

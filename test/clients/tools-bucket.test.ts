@@ -61,7 +61,7 @@ test('two replicas on a bucket download a tool once, list, export, evict and pur
   expect(await isReplaced(), 'the first bytes outlast an eviction').toBe(false);
   expect(await first.command(['purge', 'github.com/acme/bare 1.0.0'])).toMatchObject({ exitCode: 0 });
   await expect.poll(isReplaced).toBe(true);
-  // A client has its file before it is stored. Storing this one later could evict the tool of the next test.
+  // A download ends before its file is stored. If `bare` were stored during the next test, it could evict that test's tool.
   await expect.poll(() => listStored(first)).toEqual(['bare', 'summed']);
 });
 
