@@ -71,16 +71,20 @@ export abstract class Mirrored<
   /** Whether blocked versions stay in the list, because clients show a reason only when a download fails. */
   protected readonly listsBlocked: boolean = false;
 
-  /** @throws a refusal of the policy */
+  /**
+   * @param store that of another object for the same request, so that the request waits for a silent store only once
+   * @throws a refusal of the policy
+   */
   constructor(
     protected readonly parts: P,
     protected readonly view: View,
     readonly layout: Layout,
     protected readonly origin: O,
     readonly address: A,
+    store?: RequestStore,
   ) {
     this.rules = new ClientRules(parts.policy, view.client, { kind: layout.kind, address: `${address}` });
-    this.store = new RequestStore(parts, view, this.validity);
+    this.store = store ?? new RequestStore(parts, view, this.validity);
     const directory = layout.directoryOf(`${address}`);
     this.directory = directory;
     this.validity.while(parts.catalog.watch(directory), () => parts.catalog.renew(directory));

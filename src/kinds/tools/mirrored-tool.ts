@@ -109,7 +109,7 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
   private async openFirstPage(): Promise<MirroredTool | undefined> {
     const origin = this.origin.forFirstPage();
     if (!origin || this.view.isSealed() || (await this.view.metadata.findCached(this.listKey))) return undefined;
-    const first = new MirroredTool(this.parts, this.view, toolLayout, origin, this.address);
+    const first = new MirroredTool(this.parts, this.view, toolLayout, origin, this.address, this.store);
     first.startedAt = this.startedAt;
     return first;
   }

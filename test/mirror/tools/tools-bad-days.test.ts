@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { RequestStore } from '../../../src/mirror/request-store.ts';
 import { GitHub, toolSettings } from '../../support/github.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
@@ -72,4 +73,14 @@ test('while the rate limit is used up, a new version in a fresh list does not di
   expect((await larder.get('/tools/api.github.com/repos/acme/other/releases')).status).toBe(503);
   expect(await readWarnings(larder)).toContain('the rate limit of api.github.com is used up');
   expect(await install(larder, 'acme/limited')).toBe('1.0.0');
+});
+
+test('finding the latest version and finding its file share one time limit for the store', async () => {
+  const larder = await start('1h');
+  await publish('acme/one-limit', '1.0.0');
+  const waits = vi.spyOn(RequestStore.prototype, 'withoutOutage');
+  atEnd(() => waits.mockRestore());
+  const located = await larder.get('/tools/github.com/acme/one-limit/platforms/linux_amd64/latest');
+  expect(`${located.body}`).toMatch(/^1\.0\.0 /);
+  expect(new Set(waits.mock.contexts).size).toBe(1);
 });
