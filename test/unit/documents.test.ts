@@ -42,7 +42,7 @@ test('a document that a slow disk returns too late is there for the next request
   expect(await timed(documents.get('b'))).toEqual({ value: 'second', ms: 0 });
 });
 
-test('a caller that needs the latest version, to merge it with its own, waits for a slow disk', async () => {
+test('a caller that passes a maximum age of 0 waits for a slow disk', async () => {
   const documents = await restartWith({ a: 'first', b: 'second' }, { readMs: 1_000 });
   await timed(documents.get('a'));
   expect((await timed(documents.get('b', 0))).value).toBe('second');
