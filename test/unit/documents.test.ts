@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { LarderError } from '../../src/common/errors.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { Documents } from '../../src/storage/documents.ts';
 import type { Files } from '../../src/storage/files.ts';
@@ -8,7 +9,7 @@ import { pass, sleep, timed, useFakeClock } from './clock.ts';
 useFakeClock();
 
 /** Returns the documents of a restarted replica. Its directory has `stored`, and each read takes `disk.readMs`. */
-async function restartWith(stored: Record<string, string>, disk: { readMs: number }): Promise<Documents> {
+async function restartWith(stored: Record<string, unknown>, disk: { readMs: number }): Promise<Documents> {
   const texts = new Map<string, string>();
   const files = {
     readText: (path: string) => sleep(disk.readMs).then(() => texts.get(path)),
@@ -66,4 +67,27 @@ test('a disk that has recovered is used at once, and is later given the full tim
   await pass(10_000);
   disk.readMs = 1_000;
   expect((await timed(documents.get('b'))).value).toBe('second');
+});
+
+const outage = new LarderError('UPSTREAM_UNREACHABLE', 'the registry is down');
+const failing = { findTrouble: () => ({ kind: 'failing' as const, error: outage }), mayRefresh: () => false };
+
+test.for([
+  ['fails', () => Promise.reject(outage), {}],
+  ['is silent', () => sleep(60_000), {}],
+  ['is known to be in trouble', () => Promise.reject(outage), { hosts: failing }],
+] as const)('a client gets the value from a slow disk if the registry %s', async ([, load, options]) => {
+  const documents = await restartWith({ 'list b': { value: 'old', fetchedAt: 1 } }, { readMs: 1_900 });
+  await timed(documents.get('list a'));
+  const { value } = await timed(createMetadataCache({}, documents).read('list b', 1e6, load, options));
+  expect(value).toMatchObject({ value: 'old', stale: { code: 'UPSTREAM_UNREACHABLE' } });
+});
+
+test('the wait for a stale value on a silent disk ends at the deadline', async () => {
+  const documents = await restartWith({}, { readMs: 60_000 });
+  await timed(documents.get('list a'));
+  const options = { hosts: failing, startedAt: performance.now() - 6_000 };
+  const reading = createMetadataCache({}, documents).read('list b', 1e6, () => Promise.reject(outage), options);
+  const { error, ms } = await timed(reading);
+  expect([error, Math.round(ms / 100)]).toEqual([outage, 10]);
 });
