@@ -3,6 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import type { ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -18,15 +19,21 @@ import { atEnd } from '../support/resources.ts';
 import { type Fault as BucketFault, s3Error, startS3, unreachable } from '../support/s3.ts';
 import { zip } from '../support/zip.ts';
 
-/** `npm run soak -- --minutes 30`; `--seed` repeats a run as far as possible; `--disk` uses no bucket. */
-const { minutes, seed, disk } = parseArgs({
+/**
+ * `npm run soak -- --minutes 30`; `--seed` repeats a run as far as possible; `--disk` uses no bucket; `--pause` is the
+ * longest pause of a client between two requests, in seconds.
+ */
+const { minutes, pause, seed, disk } = parseArgs({
   args: process.env['SOAK']?.split(' ').filter(Boolean) ?? [],
   options: {
     disk: { type: 'boolean' },
     minutes: { type: 'string', default: '30' },
+    pause: { type: 'string', default: '4' },
     seed: { type: 'string', default: `${Date.now()}` },
   },
 }).values;
+if (!/^[1-9]\d*$/.test(pause)) throw new Error(`--pause needs a whole number of seconds, such as 8, not "${pause}"`);
+const PAUSE_MS = Number(pause) * 1_000;
 
 /** Of each minute; then nobody asks for anything, and the mirror is measured. */
 const [FAULTS_MS, CALM_MS] = [25_000, 29_000];
@@ -259,6 +266,20 @@ async function cause(where: keyof typeof explainedUntil, until: number): Promise
   }
 }
 
+/** Returns a function that tells what share of the machine's CPU time has been idle since this call, in percent. */
+function watchIdleCpu(): () => number {
+  const read = () => {
+    const all = cpus().map(({ times }) => times);
+    const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
+    return { idle: sum(all.map(({ idle }) => idle)), total: sum(all.flatMap((times) => Object.values(times))) };
+  };
+  const before = read();
+  return () => {
+    const { idle, total } = read();
+    return Math.round((100 * (idle - before.idle)) / (total - before.total));
+  };
+}
+
 /** Measures the mirror when it has nothing to do: what is in use after a garbage collection, and open files. */
 async function measure() {
   agent.destroy();
@@ -285,19 +306,22 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
   await delay(2_000); // until the other replica knows
   for (let minute = 1; minute <= Number(minutes); minute += 1) {
     stalls.reset();
+    const readIdlePercent = watchIdleCpu();
     const until = performance.now() + FAULTS_MS;
     const clients = randoms.map(async (random) => {
-      while (performance.now() < until + CALM_MS) await delay(random(4_000)).then(() => work(random));
+      while (performance.now() < until + CALM_MS) await delay(random(PAUSE_MS)).then(() => work(random));
     });
     // The store fails in minutes of its own, because no replica can start without it. Clients must not notice a bucket.
     const places = minute % 3 === 2 ? (['store'] as const) : (['registry', 'restarted'] as const);
     await Promise.all([...places.map((where) => cause(where, until)), ...clients]);
+    const idlePercent = readIdlePercent();
     // These logs hold every response with its socket. Collecting so much garbage would stall the registry.
     s3?.requests.splice(0);
     registry.requests.splice(0);
     for (const larder of [steady, restarted]) larder.forgetOutput();
     points.push(await measure());
-    const figures = { ...counts, problems: problems.length, ...points.at(-1), stallMs: Math.round(stalls.max / 1e6) };
+    const stallMs = Math.round(stalls.max / 1e6);
+    const figures = { ...counts, problems: problems.length, ...points.at(-1), stallMs, idlePercent };
     console.log(`minute ${minute}: ${JSON.stringify(figures)} after ${caused.splice(0)}`);
     if (problems[0]) console.log(problems[0]);
     expect.soft(problems.splice(0), `seed ${seed}`).toEqual([]);
