@@ -266,18 +266,14 @@ async function cause(where: keyof typeof explainedUntil, until: number): Promise
   }
 }
 
-/** Returns a function that tells what share of the machine's CPU time has been idle since this call, in percent. */
-function watchIdleCpu(): () => number {
-  const read = () => {
-    const all = cpus().map(({ times }) => times);
-    const sum = (values: number[]) => values.reduce((a, b) => a + b, 0);
-    return { idle: sum(all.map(({ idle }) => idle)), total: sum(all.flatMap((times) => Object.values(times))) };
-  };
-  const before = read();
-  return () => {
-    const { idle, total } = read();
-    return Math.round((100 * (idle - before.idle)) / (total - before.total));
-  };
+/** Returns the idle and the total CPU time of all cores since the machine started, in milliseconds. */
+function readCpuTime() {
+  let [idle, total] = [0, 0];
+  for (const { times } of cpus()) {
+    idle += times.idle;
+    total += times.user + times.nice + times.sys + times.irq + times.idle;
+  }
+  return { idle, total };
 }
 
 /** Measures the mirror when it has nothing to do: what is in use after a garbage collection, and open files. */
@@ -306,7 +302,7 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
   await delay(2_000); // until the other replica knows
   for (let minute = 1; minute <= Number(minutes); minute += 1) {
     stalls.reset();
-    const readIdlePercent = watchIdleCpu();
+    const before = readCpuTime();
     const until = performance.now() + FAULTS_MS;
     const clients = randoms.map(async (random) => {
       while (performance.now() < until + CALM_MS) await delay(random(PAUSE_MS)).then(() => work(random));
@@ -314,7 +310,8 @@ test('no wrong byte, no error without a reason, no growth', { timeout: 0 }, asyn
     // The store fails in minutes of its own, because no replica can start without it. Clients must not notice a bucket.
     const places = minute % 3 === 2 ? (['store'] as const) : (['registry', 'restarted'] as const);
     await Promise.all([...places.map((where) => cause(where, until)), ...clients]);
-    const idlePercent = readIdlePercent();
+    const after = readCpuTime();
+    const idlePercent = Math.round((100 * (after.idle - before.idle)) / (after.total - before.total));
     // These logs hold every response with its socket. Collecting so much garbage would stall the registry.
     s3?.requests.splice(0);
     registry.requests.splice(0);
