@@ -245,14 +245,11 @@ export class MetadataCache {
     key: string,
     cached: Fetched<T> | undefined,
     reason: LarderError,
-    { isComplete = () => true, findStored, startedAt = performance.now() }: ReadOptions<T>,
+    { isComplete = () => true, findStored }: ReadOptions<T>,
   ): Promise<Fetched<T> | undefined> {
     const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
-    // A slow disk may have a value that it did not return in time. Without the upstream, that is worth waiting for.
-    const leftMs = startedAt + this.options.deadlineMs - performance.now();
-    const old = isOutage && (cached ?? (await unlessLate(leftMs, this.documents.get<Fetched<T>>(key, 0))));
-    const isDeleted = old && this.deletedUpstream.get(key) === old.fetchedAt;
-    if (old && isComplete(old.value) && !isDeleted) return { ...old, stale: reason };
+    const isDeleted = this.deletedUpstream.get(key) === cached?.fetchedAt;
+    if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
     const value = await findStored?.();
     return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale: reason } : undefined;
   }

@@ -72,7 +72,7 @@ export abstract class Mirrored<
   protected readonly listsBlocked: boolean = false;
 
   /**
-   * @param store pass it if the request already has one, so that all its objects share one time limit for the store
+   * @param store that of another object for the same request, so that the request waits for a silent store only once
    * @throws a refusal of the policy
    */
   constructor(
