@@ -44,8 +44,8 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
 export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<string> {
   const listed = await remote.listRefs(directory, ['refs/heads/', 'refs/tags/', `${MOVES}/`], firstAnswerMs);
   const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
-  if (!listed) await remote.requireRefs(directory);
-  if (listed && (await isUpToDate(directory, listed, head))) return listed; // a fetch would list the refs again
+  if (!listed) throw remote.noRefs();
+  if (await isUpToDate(directory, listed, head)) return listed; // a fetch would list the refs again
   await remote.run(
     directory,
     'fetch',
@@ -58,6 +58,9 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
     'refs/heads/*:refs/heads/*',
     MOVES_REFSPEC,
   );
+  // If only the fetch has got a login page, git succeeds, fetches nothing and prunes all branches.
+  const hasBranch = await runGit(directory, ['for-each-ref', '--count=1', 'refs/heads']);
+  if (!hasBranch && listed.includes('\trefs/heads/')) throw remote.noRefs();
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
   return listed;
 }

@@ -188,10 +188,14 @@ export class Remote {
     }
   }
 
-  /** Throws unless the repository has a branch or tag. Git mistakes some login pages for an empty repository. */
+  /** Throws unless the repository has a branch or tag. */
   async requireRefs(directory: string): Promise<void> {
-    if (!(await this.run(directory, 'ls-remote', '--heads', '--tags', 'origin')))
-      throw this.invalid('is empty or is not a git repository');
+    if (!(await this.run(directory, 'ls-remote', '--heads', '--tags', 'origin'))) throw this.noRefs();
+  }
+
+  /** Returns the error for a response without refs. Git mistakes some login pages for an empty repository. */
+  noRefs(): LarderError {
+    return this.invalid('is empty or is not a git repository');
   }
 
   /** Calls a function with a connection to the repository, as `Logins.use` does. @throws as `run` */
