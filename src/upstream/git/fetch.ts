@@ -9,6 +9,8 @@ import { Remote, type RemoteOptions } from './remote.ts';
 
 /** Refs that a host may not know although a clone does: commits, `origin/main`, `v1~1`, and names by `git describe`. */
 const LOCAL_REF = /(?:^|-g)[0-9a-f]{4,40}$|(?:^|\/)origin\/|[~^]/i;
+/** A line of `ls-remote` whose ref has no character with a meaning in a refspec. */
+const PLAIN_REF = /^\w+\t(HEAD|refs\/(?:heads|tags)\/[\w/-]+(?:\.[\w-]+)*)$/m;
 
 /**
  * Fetches one commit into a new repository in the scratch directory, without its history if the host allows that.
@@ -42,25 +44,20 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
  * @throws as `Remote.run`
  */
 export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?: number): Promise<string> {
-  const listed = await remote.listRefs(directory, ['refs/heads/', 'refs/tags/', `${MOVES}/`], firstAnswerMs);
-  const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
+  const list = (): Promise<string> =>
+    remote.listRefs(directory, ['refs/heads/', 'refs/tags/', `${MOVES}/`], firstAnswerMs);
+  const listed = (await list()) || (await list()); // a gateway may send its login page only once
   if (!listed) throw remote.noRefs();
+  const [, head] = /^ref: (refs\/\S+)\tHEAD$/m.exec(listed) ?? [];
   if (await isUpToDate(directory, listed, head)) return listed; // a fetch would list the refs again
-  await remote.run(
-    directory,
-    'fetch',
-    '--quiet',
-    '--no-write-fetch-head', // it would hold the URL, whose path may be secret
-    '--force',
-    '--tags',
-    '--prune',
-    'origin',
-    'refs/heads/*:refs/heads/*',
-    MOVES_REFSPEC,
-  );
-  // If only the fetch has got a login page, git succeeds, fetches nothing and prunes all branches.
-  const hasBranch = await runGit(directory, ['for-each-ref', '--count=1', 'refs/heads']);
-  if (!hasBranch && listed.includes('\trefs/heads/')) throw remote.noRefs();
+  // With only patterns, a fetch that gets a login page succeeds and prunes all branches. An exact ref makes it fail.
+  const exact = PLAIN_REF.exec(listed)?.slice(1) ?? [];
+  // FETCH_HEAD would hold the URL, whose path may be secret.
+  const options = ['--quiet', '--no-write-fetch-head', '--force', '--tags', '--prune'];
+  const refspecs = ['refs/heads/*:refs/heads/*', MOVES_REFSPEC, ...exact];
+  await remote.run(directory, 'fetch', ...options, 'origin', ...refspecs).catch((error) => {
+    throw hasCode(error, 'NOT_FOUND') ? remote.noRefs() : error;
+  });
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);
   return listed;
 }
