@@ -13,8 +13,7 @@ import { init } from '../support/terraform.ts';
 
 const test = testWith('terraform', 'redis-server', 'nginx', 'minio');
 
-/** How many times a client runs `init`. */
-const RUNS = Number(process.env['RUNS'] ?? 10);
+const DOORS = ['host', 'mirror'] as const;
 
 const registry = await startRegistry();
 const redis = await startRedis();
@@ -70,31 +69,39 @@ test('replicas without a common disk have one store', async () => {
 });
 
 // The last test, because replicas that it restarts end with it.
-test('clients notice nothing while replicas restart one after the other and Redis is lost', {
-  timeout: 20_000 + RUNS * 5_000,
-}, async () => {
+test('clients notice nothing while replicas restart one after the other and Redis is lost', async () => {
   await startBalancer();
   registry.on(/GET files.*\.zip/, over(300));
-  let isOver = false;
-  const restart = async () => {
-    for (let count = 0; ; count += 1) {
-      if (isOver) return count;
-      await (count % 2 ? first : second).restart();
+  await installDuringRestarts('before', 1);
+  await redis.kill();
+  await installDuringRestarts('after', 2);
+});
+
+/**
+ * Restarts each replica once. Pairs of clients install new providers for as long as that takes.
+ * @param prefix begins the name of each provider
+ * @param maxDownloads how often the replicas together may download one archive
+ */
+async function installDuringRestarts(prefix: string, maxDownloads: number): Promise<void> {
+  let isRestarting = true;
+  const restartBoth = async (): Promise<void> => {
+    try {
+      for (const replica of [second, first]) await replica.restart();
+    } finally {
+      isRestarting = false;
     }
   };
-  const restarts = restart();
-  const half = 2 * Math.floor(RUNS / 4);
-  for (let run = 0; run < RUNS; run += 2) {
-    if (run === half) await redis.kill();
-    const provider = registry.provider(`fleet/p${run}`, { size: 2_000_000 });
-    const [door, token] = [run % 4 === 0 ? 'host' : 'mirror', 'secret-of-ci'] as const;
-    const install = () => init({ door, token, larder: { host, url }, providers: [provider] });
-    for (const { exitCode, output } of await Promise.all([install(), install()])) expect(exitCode, output).toBe(0);
-    expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(run < half ? 1 : 2);
-  }
-  isOver = true;
-  expect(await restarts).toBeGreaterThan(1);
-});
+  const runClients = async (): Promise<void> => {
+    for (let run = 0; isRestarting || run < DOORS.length; run += 1) {
+      const provider = registry.provider(`fleet/${prefix}${run}`, { size: 2_000_000 });
+      const door = DOORS[run % DOORS.length];
+      const install = () => init({ door, token: 'secret-of-ci', larder: { host, url }, providers: [provider] });
+      for (const { exitCode, output } of await Promise.all([install(), install()])) expect(exitCode, output).toBe(0);
+      expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(maxDownloads);
+    }
+  };
+  await Promise.all([restartBoth(), runClients()]);
+}
 
 /** Starts nginx as `deploy/nginx.conf` says. */
 async function startBalancer(): Promise<void> {
