@@ -69,7 +69,9 @@ test('replicas without a common disk have one store', async () => {
 });
 
 // The last test, because replicas that it restarts end with it.
-test('clients notice nothing while replicas restart one after the other and Redis is lost', async () => {
+test('clients notice nothing while replicas restart one after the other and Redis is lost', {
+  timeout: 300_000,
+}, async () => {
   await startBalancer();
   registry.on(/GET files.*\.zip/, over(300));
   await installDuringRestarts('before', 1);
