@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import * as z from 'zod';
 import type { Background } from '../common/background.ts';
-import { hasCode } from '../common/errors.ts';
+import { type ErrorCode, hasCode } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
 import type { SharedParts } from '../kinds/kind.ts';
 import { fetchTrees, nameOf, rightsOf } from '../kinds/modules/fetch-source.ts';
@@ -18,6 +18,9 @@ const AGAIN_AFTER_MS = 3_600_000;
 /** How long a download waits for the check of its package. */
 const CHECK_WAIT_MS = 20_000;
 const SAVE_EVERY = 50;
+/** How a host denies a request that has credentials. A login page says nothing about them: a gateway may be failing. */
+const DENIED: readonly ErrorCode[] = ['UPSTREAM_REFUSED', 'NOT_FOUND'];
+const DENIED_WITHOUT_CREDENTIALS: readonly ErrorCode[] = [...DENIED, 'UPSTREAM_INVALID'];
 
 const recordSchema = z.object({ location: z.object({ source: z.looseObject({}).optional() }).optional() });
 const stateSchema = z.object({ withheld: z.array(z.unknown()), pending: z.array(z.string()) });
@@ -136,25 +139,26 @@ export class PrivatePackages {
         return rightsOf(registry, config.git, url);
       };
       const without = { ...workspace, client, hosts: config.git, rightsFor };
-      if (await isGranted(fetchTrees(last, source.ref, without))) return undefined;
+      if (await isGranted(fetchTrees(last, source.ref, without), DENIED_WITHOUT_CREDENTIALS)) return undefined;
       // Its tag or the whole repository may have been deleted.
       const url = last;
-      const canList = (options: RemoteOptions): Promise<boolean> =>
-        isGranted(new Remote(url, options).requireRefs(workspace.scratch), url);
+      const canList = (options: RemoteOptions, denied: readonly ErrorCode[]): Promise<boolean> =>
+        isGranted(new Remote(url, options).requireRefs(workspace.scratch), denied, url);
+      if (await canList(without, DENIED_WITHOUT_CREDENTIALS)) return undefined;
       const allRights = (): Rights => ({ privateNetwork: registry.privateNetwork, withheld: undefined });
-      const isPrivate = !(await canList(without)) && (await canList({ ...without, rightsFor: allRights }));
+      const isPrivate = await canList({ ...without, rightsFor: allRights }, DENIED);
       return isPrivate ? url.host + url.pathname : undefined;
     });
   }
 }
 
 /** Returns whether a host gives what it is asked for. Throws when it cannot be asked, or refuses for a limit. */
-async function isGranted(request: Promise<unknown>, url?: URL): Promise<boolean> {
+async function isGranted(request: Promise<unknown>, denied: readonly ErrorCode[], url?: URL): Promise<boolean> {
   try {
     await request;
     return true;
   } catch (error) {
-    if (!hasCode(error, 'UPSTREAM_REFUSED', 'NOT_FOUND', 'UPSTREAM_INVALID')) throw error;
+    if (!hasCode(error, ...denied)) throw error;
     // GitHub answers 401 or 404 for a private repository. Its 403 is about the IP address.
     const isAboutAddress = url?.host === GITHUB_HOST && error.answer?.status === 403;
     if (!isAboutAddress && error.answer?.meaning !== 'anonymous limit') return false;

@@ -25,9 +25,9 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
     await remote.run(directory, 'fetch', '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');
     name = 'FETCH_HEAD';
   } catch (error) {
-    const isMissing = hasCode(error, 'NOT_FOUND');
-    if (isMissing) await remote.requireRefs(directory);
-    const needsAll = isMissing ? LOCAL_REF.test(ref ?? '') : error instanceof LarderError && error.needsFullFetch;
+    const needsAll = hasCode(error, 'NOT_FOUND')
+      ? mayExist(ref, await remote.requireRefs(directory))
+      : error instanceof LarderError && error.needsFullFetch;
     if (!needsAll) throw error;
     await fetchAll(remote, directory);
   }
@@ -35,6 +35,13 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
   if (!commit)
     throw new LarderError('NOT_FOUND', `git cannot fetch ${ref ?? 'HEAD'} of ${remote}: there is no such commit`);
   return { directory, commit, requireLargeFiles: (pointers) => fetchLargeFiles(remote, directory, pointers) };
+}
+
+/** Whether a ref that a fetch has not found may exist anyway. A fetch that gets a login page finds no ref at all. */
+function mayExist(ref: string | undefined, listed: string): boolean {
+  if (ref === undefined) return false;
+  const names = listed.split(/\s+/);
+  return LOCAL_REF.test(ref) || [ref, `refs/heads/${ref}`, `refs/tags/${ref}`].some((name) => names.includes(name));
 }
 
 /**

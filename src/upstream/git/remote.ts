@@ -188,9 +188,12 @@ export class Remote {
     }
   }
 
-  /** Throws unless the repository has a branch or tag. */
-  async requireRefs(directory: string): Promise<void> {
-    if (!(await this.run(directory, 'ls-remote', '--heads', '--tags', 'origin'))) throw this.noRefs();
+  /** Returns the branches and tags, as `ls-remote` lists them. Throws if the repository has none. */
+  async requireRefs(directory: string): Promise<string> {
+    const list = (): Promise<string> => this.run(directory, 'ls-remote', '--heads', '--tags', 'origin');
+    const listed = (await list()) || (await list()); // a gateway may send its login page only once
+    if (!listed) throw this.noRefs();
+    return listed;
   }
 
   /** Returns the error for a response without refs. Git mistakes some login pages for an empty repository. */

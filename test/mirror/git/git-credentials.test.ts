@@ -111,3 +111,19 @@ test('of the packages that 0.2 made with credentials, only the private ones are 
   await expect.poll(() => upgraded.output()).toContain('not checked for private files yet');
   expect(JSON.parse(readFileSync(state, 'utf8')).pending).toEqual([`modules/${PUBLIC}/acme/open/aws/1.0.0.tar.gz`]);
 });
+
+test('a private package of 0.2 does not count as checked while its git host sends login pages', async () => {
+  const old = await startInProcess({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
+  await download(old, PUBLIC, 'direct');
+  await old.stored(1);
+  await old.stop();
+  rmSync(join(old.data, 'state/private-packages.json'));
+  let isGatewayFailing = true;
+  registry.on('/private/net.git/info/refs', (_req, res, next) => (isGatewayFailing ? res.end('<html>') : next()));
+
+  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data: old.data } });
+  await expect.poll(() => upgraded.output()).toContain('not checked for private files yet');
+  isGatewayFailing = false;
+  await upgraded.restart();
+  expect(await download(upgraded, PUBLIC, 'direct')).toContain('UPSTREAM_REFUSED');
+});

@@ -19,14 +19,17 @@ const larder = await startInProcess({
     git: { 'git.example.test': { ca: join(inject('identity'), 'ca.pem') } },
     modules: {
       hostname: 'larder.example.test',
-      namespaces: { own: { repository: 'git.example.test/own/{name}.git', system: 'aws', anonymous: 'read' } },
+      namespaces: {
+        own: { repository: 'git.example.test/own/{name}.git', system: 'aws', anonymous: 'read' },
+        mono: { repository: 'git.example.test/own/all.git', directory: '{name}', system: 'aws' },
+      },
     },
   },
 });
 
-/** Sends a login page for the next request for a path of a repository. */
-const sendPage = (name: string, path: string) =>
-  registry.on(`/own/${name}.git/${path}`, (_req, res) => res.end('<html>'), 1);
+/** Sends a login page for the next requests for a path of a repository. */
+const sendPage = (name: string, path: string, times = 1) =>
+  registry.on(`/own/${name}.git/${path}`, (_req, res) => res.end('<html>'), times);
 const publish = (name: string, tag: string) => repositories.commit(`own/${name}.git`, { 'main.tf': `# ${tag}` }, tag);
 const getVersions = (name: string) => larder.get(`/registry/larder.example.test/v1/modules/own/${name}/aws/versions`);
 
@@ -63,4 +66,31 @@ test('a login page during a later fetch leaves the branches of the clone alone',
   expect(stale.headers.warning).toBeDefined();
   expect(`${stale.body}`).toContain('"1.0.0"');
   expect(listBranches()).toBe(before);
+});
+
+test('doctor does not take a login page for a repository without tags', async () => {
+  publish('examined', 'v1.0.0');
+  const examine = async () => (await larder.command(['doctor', 'larder.example.test/own/examined/aws'])).output;
+  sendPage('examined', 'info/refs');
+  expect(await examine()).toMatch(/ok .* 1 of the 1 tags/);
+  sendPage('examined', 'info/refs', Infinity);
+  expect(await examine()).toMatch(/failed .* is empty or is not a git repository/);
+});
+
+test('doctor does not take a login page for a missing tag', async () => {
+  repositories.commit('own/all.git', { 'network/main.tf': '' }, 'v1.0.0');
+  let requests = 0;
+  // The first request lists the tags, and the second one begins the fetch of the newest.
+  registry.on('/own/all.git/info/refs', (_req, res, next) => {
+    requests += 1;
+    return requests === 2 ? res.end('<html>') : next();
+  });
+  const { output } = await larder.command(['doctor', 'larder.example.test/mono/network/aws']);
+  expect(output).toContain('v1.0.0 has the directory network');
+});
+
+test('a repository that has tags and no branch is fetched', async () => {
+  publish('tagged', 'v1.0.0');
+  repositories.git('own/tagged.git', ['update-ref', '-d', 'HEAD']);
+  expect(`${(await getVersions('tagged')).body}`).toContain('"1.0.0"');
 });

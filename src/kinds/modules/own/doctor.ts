@@ -115,7 +115,7 @@ async function checkTags(parts: DoctorParts, templates: Templates, repository: U
 async function readTags(url: URL, options: RemoteOptions, templates: Templates, module?: Module): Outcome {
   const remote = new Remote(url, options);
   // This check must show that git itself works, and `listRefs` may succeed without running it.
-  const listed = await remote.run(options.scratch, 'ls-remote', '--tags', 'origin');
+  const listed = await remote.requireRefs(options.scratch);
   const tags = Array.from(listed.matchAll(/\trefs\/tags\/([^\n^]+)$/gm), ([, tag = '']) => tag);
   const fitting = tags.flatMap((tag) => {
     const parsed = templates.parseTag(tag);
