@@ -18,8 +18,9 @@ const AGAIN_AFTER_MS = 3_600_000;
 /** How long a download waits for the check of its package. */
 const CHECK_WAIT_MS = 20_000;
 const SAVE_EVERY = 50;
-/** How a host denies a request that has credentials. A login page says nothing about them: a gateway may be failing. */
+/** How a host denies a request with credentials. A login page is no denial, because it may come from a failing gateway. */
 const DENIED: readonly ErrorCode[] = ['UPSTREAM_REFUSED', 'NOT_FOUND'];
+/** Without credentials, a login page (UPSTREAM_INVALID) is how some hosts deny a private repository. */
 const DENIED_WITHOUT_CREDENTIALS: readonly ErrorCode[] = [...DENIED, 'UPSTREAM_INVALID'];
 
 const recordSchema = z.object({ location: z.object({ source: z.looseObject({}).optional() }).optional() });
@@ -139,7 +140,10 @@ export class PrivatePackages {
         return rightsOf(registry, config.git, url);
       };
       const without = { ...workspace, client, hosts: config.git, rightsFor };
-      if (await isGranted(fetchTrees(last, source.ref, without), DENIED_WITHOUT_CREDENTIALS)) return undefined;
+      const canFetch = (): Promise<boolean> =>
+        isGranted(fetchTrees(new URL(source.git), source.ref, without), DENIED_WITHOUT_CREDENTIALS);
+      // Try twice, because a single login page would end the fetch before it reaches a private submodule.
+      if ((await canFetch()) || (await canFetch())) return undefined;
       // Its tag or the whole repository may have been deleted.
       const url = last;
       const canList = (options: RemoteOptions, denied: readonly ErrorCode[]): Promise<boolean> =>

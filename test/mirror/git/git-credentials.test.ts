@@ -127,3 +127,15 @@ test('a private package of 0.2 does not count as checked while its git host send
   await upgraded.restart();
   expect(await download(upgraded, PUBLIC, 'direct')).toContain('UPSTREAM_REFUSED');
 });
+
+test('one login page does not hide the private submodule in a package of 0.2', async () => {
+  const old = await startInProcess({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
+  await download(old, PUBLIC, 'submodule');
+  await old.stored(1);
+  await old.stop();
+  rmSync(join(old.data, 'state/private-packages.json'));
+  registry.on('/acme/super.git/info/refs', (_req, res) => res.end('<html>'), 1);
+
+  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data: old.data } });
+  expect(await download(upgraded, PUBLIC, 'submodule')).toContain('UPSTREAM_REFUSED');
+});
