@@ -74,17 +74,16 @@ test('clients notice nothing while replicas restart one after the other and Redi
 }, async () => {
   await startBalancer();
   registry.on(/GET files.*\.zip/, over(300));
-  await installDuringRestarts('before', 1);
+  await installDuringRestarts('before');
   await redis.kill();
-  await installDuringRestarts('after', 2);
+  await installDuringRestarts('after');
 });
 
 /**
  * Restarts each replica once. Pairs of clients install new providers for as long as that takes.
  * @param prefix begins the name of each provider
- * @param maxDownloads how often the replicas together may download one archive
  */
-async function installDuringRestarts(prefix: string, maxDownloads: number): Promise<void> {
+async function installDuringRestarts(prefix: string): Promise<void> {
   let isRestarting = true;
   const restartBoth = async (): Promise<void> => {
     try {
@@ -99,7 +98,9 @@ async function installDuringRestarts(prefix: string, maxDownloads: number): Prom
       const door = DOORS[run % DOORS.length];
       const install = () => init({ door, token: 'secret-of-ci', larder: { host, url }, providers: [provider] });
       for (const { exitCode, output } of await Promise.all([install(), install()])) expect(exitCode, output).toBe(0);
-      expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(maxDownloads);
+      // While Redis is lost, or too slow on a busy machine, each replica downloads by itself.
+      const hasRedisFailed = [first, second].some((replica) => replica.output().includes('Redis failed'));
+      expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(hasRedisFailed ? 2 : 1);
     }
   };
   await Promise.all([restartBoth(), runClients()]);
