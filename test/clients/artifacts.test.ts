@@ -15,7 +15,7 @@ test('clients that leave stop no download and keep no file open', async () => {
   const leave = async () => void (await larder.open(pathOf(provider))).destroy();
   await Promise.all(Array.from({ length: 20 }, leave));
   const stored = join(larder.data, 'providers', `${provider}`, provider.archive().name);
-  await expect.poll(() => existsSync(stored), { timeout: 5_000 }).toBe(true);
+  await expect.poll(() => existsSync(stored)).toBe(true);
   await Promise.all(Array.from({ length: 20 }, leave));
   const asked = [pathOf(provider), ...Array.from({ length: 50 }, () => '/application.js')];
   const socket = connect({ host: 'localhost', port: Number(larder.host.split(':')[1]), rejectUnauthorized: false });

@@ -28,7 +28,10 @@ test('an idle replica sends its bucket at most 130 requests a minute, reads no f
   await files.writeText('catalog/changes.json', '{}');
   const larder = await startLarder({ registry, env: s3.env, config: { s3: s3.settings, cooldown: '7d' } });
   await larder.admin('GET', '/status'); // waits for the scan at the start
-  await delay(2_000); // the first poll reads what the start has written
+  // The first poll reads what the start has written. It is over when the second one begins.
+  const countPolls = () => s3.count(/^LIST state\/$/);
+  const polls = countPolls();
+  await expect.poll(countPolls).toBeGreaterThanOrEqual(polls + 2);
 
   const sent: string[] = [];
   s3.on('GET ', (req, res, next) => {

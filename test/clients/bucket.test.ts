@@ -77,7 +77,7 @@ test('idle connections stay open for listen.keepAlive', async () => {
 test('while the bucket is down, local copies are served and the rest comes verified from the registry', async () => {
   await install(larder, 'mirror');
   const repair = s3.on('', unreachable);
-  await expect.poll(readMetrics, { timeout: 10_000 }).toContain('\nlarder_store_up 0');
+  await expect.poll(readMetrics).toContain('\nlarder_store_up 0');
   const ready = await larder.get('/readyz');
   expect(ready.status).toBe(200);
   expect(ready.json().warnings).toEqual([expect.stringContaining('ECONNRESET')]);
@@ -102,7 +102,7 @@ test('while the bucket is down, local copies are served and the rest comes verif
   );
 
   repair();
-  await expect.poll(readMetrics, { timeout: 10_000 }).toContain('\nlarder_store_up 1');
+  await expect.poll(readMetrics).toContain('\nlarder_store_up 1');
   await larder.get(pathOf(fresh));
   await expect
     .poll(() => s3.open().list(`providers/${fresh}`))

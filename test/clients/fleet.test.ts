@@ -5,7 +5,7 @@ import { beforeAll, expect, inject } from 'vitest';
 import type { Larder } from '../support/larder.ts';
 import { startLarder } from '../support/larder.ts';
 import { startNginx } from '../support/nginx.ts';
-import { startRedis } from '../support/redis.ts';
+import { allowedDownloads, startRedis } from '../support/redis.ts';
 import { over, startRegistry } from '../support/registry.ts';
 import { freePort, testWith } from '../support/resources.ts';
 import { startS3 } from '../support/s3.ts';
@@ -98,9 +98,7 @@ async function installDuringRestarts(prefix: string): Promise<void> {
       const door = DOORS[run % DOORS.length];
       const install = () => init({ door, token: 'secret-of-ci', larder: { host, url }, providers: [provider] });
       for (const { exitCode, output } of await Promise.all([install(), install()])) expect(exitCode, output).toBe(0);
-      // While Redis is lost, or too slow on a busy machine, each replica downloads by itself.
-      const hasRedisFailed = [first, second].some((replica) => replica.output().includes('Redis failed'));
-      expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(hasRedisFailed ? 2 : 1);
+      expect(registry.count(provider.archive().name)).toBeLessThanOrEqual(allowedDownloads([first, second]));
     }
   };
   await Promise.all([restartBoth(), runClients()]);

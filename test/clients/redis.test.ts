@@ -60,7 +60,7 @@ test.for(Object.entries(FAULTS))(
     await repair();
     command('flushall');
     await expect
-      .poll(() => askAll(larder, known).then(() => `${command('keys', '*')}`), { timeout: 8_000 })
+      .poll(() => askAll(larder, known).then(() => `${command('keys', '*')}`))
       .toContain('versions providers/registry.terraform.io/hashicorp/known');
     await expect.poll(async () => (await larder.admin('GET', '/status')).warnings).toEqual([]);
   },

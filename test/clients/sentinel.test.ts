@@ -38,7 +38,7 @@ test('a failover during init fails no client, and the new master is used', { tim
   const clients = (['mirror', 'host'] as const).map((door) => init({ door, larder, providers: [before, during] }));
   for (const { exitCode, output } of await Promise.all(clients)) expect(exitCode, output).toBe(0);
   expect(replica.command('role')).toMatch(/^master/);
-  await expect.poll(() => keysAfter(after), { timeout: 10_000 }).toContain('acme/after');
+  await expect.poll(() => keysAfter(after)).toContain('acme/after');
   expect(larder.output()).toContain('no connection to Redis');
   expect(larder.output()).not.toContain(password);
 });

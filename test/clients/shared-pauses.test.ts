@@ -30,7 +30,8 @@ testWith('minio')('and through a bucket alone', async () => {
   const [first, second] = [await startLarder(options), await startLarder(options)];
   registry.on(' registry.opentofu.org/', status(429, { 'retry-after': '60' }));
   expect(await list(first, 'registry.opentofu.org/acme/one')).toBe(503);
-  await first.stop(); // lets its write end
+  await expect.poll(() => s3.open().readText('state/pauses-v2.json')).toContain('registry.opentofu.org');
+  await first.stop();
   expect(await list(second, 'registry.opentofu.org/acme/two')).toBe(503);
   expect(registry.count(' registry.opentofu.org/')).toBe(1);
 });

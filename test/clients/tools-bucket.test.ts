@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { beforeAll, expect } from 'vitest';
 import { GitHub, toolSettings } from '../support/github.ts';
 import { type Larder, startLarder } from '../support/larder.ts';
-import { startRedis } from '../support/redis.ts';
+import { allowedDownloads, startRedis } from '../support/redis.ts';
 import { over, startRegistry } from '../support/registry.ts';
 import { temporaryDirectory, testWith } from '../support/resources.ts';
 import { startS3, unreachable } from '../support/s3.ts';
@@ -37,10 +37,7 @@ test('two replicas on a bucket download a tool once, list, export, evict and pur
   registry.on('/bare_linux_amd64?', over(500));
   const clients = Array.from({ length: 20 }, (_, index) => download(index % 2 ? first : second, 'bare'));
   expect((await Promise.all(clients)).every((body) => body.equals(bare))).toBe(true);
-  // When a busy machine keeps Redis from answering in time, each replica downloads by itself.
-  const metrics = await Promise.all([first, second].map((larder) => larder.get('/metrics')));
-  const wasLeaseUnshared = metrics.some(({ body }) => /^larder_leases_unshared_total [1-9]/m.test(`${body}`));
-  expect(registry.count('/bare_linux_amd64?')).toBeLessThanOrEqual(wasLeaseUnshared ? 2 : 1);
+  expect(registry.count('/bare_linux_amd64?')).toBeLessThanOrEqual(allowedDownloads([first, second]));
   const summed = await publish('summed', { checksums: 'SHA256SUMS' });
   await download(first, 'summed');
   await expect.poll(() => listStored(second)).toEqual(['bare', 'summed']);

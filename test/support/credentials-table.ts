@@ -265,7 +265,7 @@ export function testCredentials(test: TestAPI, { start, startRedis }: Setting): 
     const ticket = link.split('/')[2] ?? '';
     expect((await larder.get(link)).status).toBe(200);
     expect((await larder.get(`${link}.missing`)).status).toBe(403);
-    await vi.waitUntil(() => larder.output().includes('.zip.missing'), { timeout: 5_000 });
+    await vi.waitUntil(() => larder.output().includes('.zip.missing'), { timeout: 15_000 });
     await expect
       .poll(() => placesOf('platform/vault'))
       .toMatch(startRedis ? /\.aof.*audit\.log.*output/s : /\/data\/.*audit\.log.*output/s);

@@ -75,3 +75,8 @@ export async function openRedis(settings: Partial<Config['redis']> & { url: stri
   await redis.ready;
   return redis;
 }
+
+/** How often two replicas may download one file. While Redis is lost, or too slow on a busy machine, each one does. */
+export function allowedDownloads(replicas: readonly { output(): string }[]): number {
+  return replicas.some((replica) => replica.output().includes('Redis failed')) ? 2 : 1;
+}

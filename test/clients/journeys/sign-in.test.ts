@@ -55,6 +55,6 @@ test.for([
     new RegExp(`${name}@example.test +read +signed in +expires \\d{4}-`),
   );
   expect(await second.command(['revoke-token', `${name}@example.test`])).toMatchObject({ exitCode: 0 });
-  await expect.poll(() => statusesOf(token), { timeout: 2_000 }).toEqual([401, 401]);
+  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
   expect(readFileSync(audit, 'utf8')).toContain(`"event":"signed in","client":"${name}@example.test"`);
 });

@@ -95,10 +95,10 @@ test('a cluster holds documents and leases, also after a node has restarted', as
     for (const key of 'abcdef') await redis.openStore('larder1').set(key, key);
     return [first, second].every((node) => node.command('dbsize') !== '0');
   };
-  await expect.poll(fill, { timeout: 12_000 }).toBe(true);
+  await expect.poll(fill).toBe(true);
   await second.kill();
   await second.start();
-  await expect.poll(fill, { timeout: 12_000 }).toBe(true);
+  await expect.poll(fill).toBe(true);
   expect(await redis.openStore('larder1').get('a')).toBe('a');
   const end = await redis.lease('name');
   expect(await redis.lease('name')).toBeUndefined();

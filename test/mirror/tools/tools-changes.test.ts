@@ -213,7 +213,7 @@ describe('a repository that has moved', () => {
     await store(inner, 'acme/inner', ['1.0.0']);
     github.move('acme/inner', 'corp/inner');
     await block(larder, 'corp/inner');
-    await expect.poll(() => text(inner, apiOf('acme/inner')), { timeout: 10_000 }).toMatch(/^410 .*it is bad/);
+    await expect.poll(() => text(inner, apiOf('acme/inner'))).toMatch(/^410 .*it is bad/);
     expect(await text(inner, fileOf('acme/inner'))).toMatch(/^410 .*has moved to github.com\/corp\/inner/);
   });
 });
