@@ -81,7 +81,7 @@ test('clients notice nothing while replicas restart one after the other and Redi
 
 /**
  * Restarts each replica once. Pairs of clients install new providers for as long as that takes.
- * @param prefix begins the name of each provider
+ * @param prefix the start of each provider's name
  */
 async function installDuringRestarts(prefix: string): Promise<void> {
   let isRestarting = true;

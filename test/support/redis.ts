@@ -76,7 +76,7 @@ export async function openRedis(settings: Partial<Config['redis']> & { url: stri
   return redis;
 }
 
-/** How often two replicas may download one file. While Redis is lost, or too slow on a busy machine, each one does. */
+/** Returns how many downloads of one file two replicas may make: one, or one each if Redis has failed or timed out. */
 export function allowedDownloads(replicas: readonly { output(): string }[]): number {
   return replicas.some((replica) => replica.output().includes('Redis failed')) ? 2 : 1;
 }

@@ -37,7 +37,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
   return { directory, commit, requireLargeFiles: (pointers) => fetchLargeFiles(remote, directory, pointers) };
 }
 
-/** Whether a ref that a fetch has not found may exist anyway. A fetch that gets a login page finds no ref at all. */
+/** Whether a ref may exist although the fetch reported it as missing, which also happens after a login page. */
 function mayExist(ref: string | undefined, listed: string): boolean {
   if (ref === undefined) return false;
   const names = listed.split(/\s+/);

@@ -94,17 +94,23 @@ test('a loop of redirects ends when an address comes again', async () => {
   expect(`${body}`).toContain('github.com/acme/ping.git redirects in a loop');
 });
 
-test('of the packages that 0.2 made with credentials, only the private ones are removed', async () => {
+/** Returns a data directory with packages of a public registry that were fetched with credentials, as 0.2 did. */
+async function createOldStore(...names: string[]): Promise<string> {
   const old = await startInProcess({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
-  for (const name of ['direct', 'submodule', 'open', 'deleted']) await download(old, PUBLIC, name);
-  await old.stored(4);
+  for (const name of names) await download(old, PUBLIC, name);
+  await old.stored(names.length);
   await old.stop();
-  const state = join(old.data, 'state/private-packages.json');
-  rmSync(state);
+  rmSync(join(old.data, 'state/private-packages.json'));
+  return old.data;
+}
+
+test('of the packages that 0.2 made with credentials, only the private ones are removed', async () => {
+  const data = await createOldStore('direct', 'submodule', 'open', 'deleted');
+  const state = join(data, 'state/private-packages.json');
   registry.on('/acme/deleted.git', status(401));
   registry.on('/acme/open.git', status(503));
 
-  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data: old.data } });
+  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data } });
   for (const name of ['submodule', 'direct'])
     expect(await download(upgraded, PUBLIC, name)).toContain('UPSTREAM_REFUSED');
   for (const name of ['open', 'deleted']) expect(await download(upgraded, PUBLIC, name)).toContain('for all');
@@ -113,15 +119,11 @@ test('of the packages that 0.2 made with credentials, only the private ones are 
 });
 
 test('a private package of 0.2 does not count as checked while its git host sends login pages', async () => {
-  const old = await startInProcess({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
-  await download(old, PUBLIC, 'direct');
-  await old.stored(1);
-  await old.stop();
-  rmSync(join(old.data, 'state/private-packages.json'));
+  const data = await createOldStore('direct');
   let isGatewayFailing = true;
   registry.on('/private/net.git/info/refs', (_req, res, next) => (isGatewayFailing ? res.end('<html>') : next()));
 
-  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data: old.data } });
+  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data } });
   await expect.poll(() => upgraded.output()).toContain('not checked for private files yet');
   isGatewayFailing = false;
   await upgraded.restart();
@@ -129,13 +131,9 @@ test('a private package of 0.2 does not count as checked while its git host send
 });
 
 test('one login page does not hide the private submodule in a package of 0.2', async () => {
-  const old = await startInProcess({ registry, config: { git: hostsWith({ registries: [PUBLIC] }) } });
-  await download(old, PUBLIC, 'submodule');
-  await old.stored(1);
-  await old.stop();
-  rmSync(join(old.data, 'state/private-packages.json'));
+  const data = await createOldStore('submodule');
   registry.on('/acme/super.git/info/refs', (_req, res) => res.end('<html>'), 1);
 
-  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data: old.data } });
+  const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data } });
   expect(await download(upgraded, PUBLIC, 'submodule')).toContain('UPSTREAM_REFUSED');
 });
