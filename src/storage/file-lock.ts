@@ -9,6 +9,7 @@ const EXPIRES_MS = 20_000;
 /** A write must begin within this time after the lock was taken or renewed, so that it ends before the lock expires. */
 const WRITE_WITHIN_MS = 10_000;
 const RENEW_EVERY_MS = 3_000;
+const UNLOCK_AGAIN_MS = 500;
 const LONGEST_WAIT_MS = 25_000;
 
 /**
@@ -50,11 +51,18 @@ export async function withLock<T>(
       await files.writeText(lock, path);
       if (await isOnlyLock(files, lock, prefix)) return await hold(files, path, lock, lockedAt, work);
     } finally {
-      await files.remove(lock).catch(() => {}); // a lock file that cannot be removed expires
+      await unlock(files, lock);
     }
     await delay(Math.random() * Math.min(20 * 2 ** attempt, 1_000));
   }
   throw busy(path);
+}
+
+/** Removes a lock file. During an outage of the store, keeps trying in the background until the lock has expired. */
+async function unlock(files: Files, lock: string, expiresAt = performance.now() + EXPIRES_MS): Promise<void> {
+  await files.remove(lock).catch(() => {
+    if (performance.now() < expiresAt) setTimeout(() => unlock(files, lock, expiresAt), UNLOCK_AGAIN_MS).unref();
+  });
 }
 
 /** Renews a lock file while a function runs, so that the lock does not expire. */

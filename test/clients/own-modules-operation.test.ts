@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { download, listVersions, startCompanyGit } from '../support/own-modules.ts';
 import { testWith } from '../support/resources.ts';
-import { startS3 } from '../support/s3.ts';
+import { startS3, unreachable } from '../support/s3.ts';
 
 const test = testWith('minio');
 const { repositories, git, startOwn } = await startCompanyGit();
@@ -10,12 +10,16 @@ const { repositories, git, startOwn } = await startCompanyGit();
 const repositoryOf = (name) => `platform/terraform-aws-${name}.git`;
 const release = (name, tag, text = `# ${tag}`) => repositories.commit(repositoryOf(name), { 'main.tf': text }, tag);
 
-test('replicas on a bucket share the binding of a version, and the end of that binding', async () => {
-  const { settings, env } = await startS3();
-  const keys = { accessKeyId: env.AWS_ACCESS_KEY_ID, secretAccessKey: env.AWS_SECRET_ACCESS_KEY };
-  const config = { s3: { ...settings, ...keys, region: 'us-east-1' } };
+async function startReplicas() {
+  const s3 = await startS3();
+  const keys = { accessKeyId: s3.env.AWS_ACCESS_KEY_ID, secretAccessKey: s3.env.AWS_SECRET_ACCESS_KEY };
+  const config = { s3: { ...s3.settings, ...keys, region: 'us-east-1' } };
   const first = await startOwn(config);
-  const second = await startOwn(config, first.name);
+  return { s3, first, second: await startOwn(config, first.name) };
+}
+
+test('replicas on a bucket share the binding of a version, and the end of that binding', async () => {
+  const { first, second } = await startReplicas();
   const module = 'platform/shared/aws';
   const readAt = async (replica) => (await download(replica, module, '1.0.0')).files['main.tf'];
 
@@ -33,4 +37,22 @@ test('replicas on a bucket share the binding of a version, and the end of that b
 
   await first.admin('POST', '/purge', { patterns: [`${first.name}/${module} 1.0.0`], rebind: true });
   for (const replica of [second, first]) await expect.poll(() => readAt(replica)).toBe('# second');
+});
+
+test('a lock that an outage of the bucket has left behind does not hold up the replicas afterwards', async () => {
+  const { s3, first, second } = await startReplicas();
+  const listLocks = () => s3.open().list('state/locks');
+  const module = 'platform/locked/aws';
+  release('locked', 'v1.0.0');
+  let state: 'up' | 'down' | 'back' = 'up';
+  s3.on('', (req, res, next) => {
+    if (state === 'up' && req.method === 'DELETE' && req.url?.includes('state/locks/')) state = 'down';
+    return state === 'down' ? unreachable(req, res, next) : next();
+  });
+  await expect(listVersions(first, module)).rejects.toThrow('the bucket larder-tests failed');
+  expect(await listLocks()).not.toEqual([]);
+
+  state = 'back';
+  await expect.poll(listLocks).toEqual([]);
+  for (const replica of [second, first]) await expect.poll(() => listVersions(replica, module)).toEqual(['1.0.0']);
 });

@@ -59,3 +59,18 @@ test('a lock holds as long as it can be renewed', async () => {
   });
   expect(files.texts.size).toBe(0);
 });
+
+test.for([
+  { outageMs: 5_000, locksLeft: 0 },
+  { outageMs: 25_000, locksLeft: 1 }, // it has expired, so the next caller removes it
+])('after an outage of $outageMs ms, $locksLeft lock files are left', async ({ outageMs, locksLeft }) => {
+  vi.useFakeTimers();
+  const files = new MemoryFiles();
+  const remove = vi.spyOn(files, 'remove').mockRejectedValue(new Error('the store is down'));
+  expect(await withLock(files, 'a', async () => 'done')).toBe('done');
+  await vi.advanceTimersByTimeAsync(outageMs);
+  remove.mockRestore();
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(files.texts.size).toBe(locksLeft);
+  expect(vi.getTimerCount()).toBe(0);
+});
