@@ -1,5 +1,8 @@
 import { LarderError } from './errors.ts';
 
+/** Shared by all calls of `unlessLate`, because the stack trace of a new error costs more than the rest of a call. */
+const LATE = new Error('too late');
+
 /** Rejects with what `tooLate` returns unless the promise settles in time. @param ms may be negative */
 export function within<T>(ms: number, promise: Promise<T>, tooLate: () => Error): Promise<T> {
   return new Promise((resolve, reject) => {
@@ -11,8 +14,7 @@ export function within<T>(ms: number, promise: Promise<T>, tooLate: () => Error)
 
 /** Like `within`, but resolves to undefined when the time is over. */
 export function unlessLate<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
-  const late = new Error('too late');
-  return within(ms, promise, () => late).catch((error) => (error === late ? undefined : Promise.reject(error)));
+  return within(ms, promise, () => LATE).catch((error) => (error === LATE ? undefined : Promise.reject(error)));
 }
 
 /**
