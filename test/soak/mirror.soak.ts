@@ -60,14 +60,20 @@ const config = {
   freshness: { discovery: '5s', versions: '5s', packages: '5s' },
 };
 const collect = 'gc();let{heapUsed,external}=process.memoryUsage();console.log(`live`,heapUsed+external)';
-const NODE_OPTIONS = `--expose-gc --import=data:text/javascript,process.on('SIGUSR2',()=>{${collect}})`;
+/**
+ * Lowers the priority of a replica. Real upstreams have processors of their own, but here this process plays them. If it
+ * had to compete with the replicas, it would take seconds to accept a connection, although no fault has been caused.
+ */
+const LOW_PRIORITY = "--import=data:text/javascript,process.getBuiltinModule('os').setPriority(10)";
+const measured = `--expose-gc --import=data:text/javascript,process.on('SIGUSR2',()=>{${collect}})`;
+const NODE_OPTIONS = `${LOW_PRIORITY} ${measured}`;
 /** Runs all the time, and is measured. */
 const steady = await startLarder({ registry, config, env: { ...s3?.env, NODE_OPTIONS } });
 /** Shares its store, and is restarted and killed. */
 const restarted = await startLarder({
   registry,
   config: { ...config, ...(disk && { data: steady.data }) },
-  env: { ...s3?.env },
+  env: { ...s3?.env, NODE_OPTIONS: LOW_PRIORITY },
 });
 
 const providers = Array.from({ length: 30 }, (_, index) =>
