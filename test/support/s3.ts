@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream';
 import { S3 } from '@aws-sdk/client-s3';
 import { inject, vi } from 'vitest';
 import { Metrics } from '../../src/common/metrics.ts';
@@ -123,12 +122,16 @@ async function startMinio(endpoint: string): Promise<void> {
   }
 }
 
+/** Uses `pipe`, because `pipeline` costs the soak test about a tenth of its CPU time. */
 function forward(endpoint: string, req: IncomingMessage, res: ServerResponse): void {
   const sent = request(endpoint, { path: req.url, method: req.method, headers: req.headers }, (answer) => {
-    pipeline(answer, res.writeHead(answer.statusCode ?? 502, answer.headers), () => {});
+    answer.on('error', () => res.destroy()).pipe(res.writeHead(answer.statusCode ?? 502, answer.headers));
   });
   sent.on('error', () => res.destroy());
-  pipeline(req, sent, () => {});
+  res.on('close', () => {
+    if (!res.writableFinished) sent.destroy();
+  });
+  req.pipe(sent);
 }
 
 function describe({ method, url = '' }: IncomingMessage): string {
