@@ -71,12 +71,14 @@ export class Redis {
     const answer = await this.guard.attempt('write', () => this.client.set(key, id, options));
     if (answer === null) return undefined;
     if (answer === undefined) this.metrics.unsharedLeases.inc();
-    const extend = (ms: number) =>
-      this.guard.attempt('write', () => this.client.eval(EXTEND, { keys: [key], arguments: [id, `${ms}`] }));
-    const renewing = setInterval(() => void extend(LEASE_MS), LEASE_MS / 3);
+    const extend = async (ms: number) => this.client.eval(EXTEND, { keys: [key], arguments: [id, `${ms}`] });
+    const renewing = setInterval(() => void this.guard.attempt('write', () => extend(LEASE_MS)), LEASE_MS / 3);
     return () => {
       clearInterval(renewing);
-      return extend(0);
+      // Send this even while Redis is skipped, because a command that has timed out may still take or extend the lease.
+      const releasing = extend(0);
+      releasing.catch(() => {});
+      return this.guard.attempt('write', () => releasing);
     };
   }
 

@@ -33,6 +33,17 @@ test('a Redis that does not answer is waited for once, and then skipped', async 
   expect(ping).toHaveBeenCalledOnce();
 });
 
+test('a lease that is released while Redis is skipped is free as soon as Redis responds again', async () => {
+  const server = await startRedis();
+  const redis = await openRedis({ url: server.url });
+  await server.pause();
+  const endLease = await redis.lease('name'); // times out, but Redis still runs the command later
+  await endLease?.();
+  await server.resume();
+  expect(await redis.client.exists('larder1:lease:name')).toBe(0);
+  expect(server.command('info', 'commandstats')).toContain('cmdstat_set:calls=1');
+});
+
 test('TLS sends the server name, and trusts ca', async () => {
   const server = await startRedis();
   const identity = inject('identity');
