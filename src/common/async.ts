@@ -1,6 +1,6 @@
 import { LarderError } from './errors.ts';
 
-/** Shared by all calls of `unlessLate`, because the stack trace of a new error costs more than the rest of a call. */
+/** Shared by all calls of `unlessLate`, because capturing a stack trace is the slowest part of a call. */
 const LATE = new Error('too late');
 
 /** Rejects with what `tooLate` returns unless the promise settles in time. @param ms may be negative */

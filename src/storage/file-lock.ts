@@ -4,7 +4,7 @@ import { LarderError } from '../common/errors.ts';
 import type { FileInfo, Files } from './files.ts';
 
 const LOCKS = 'state/locks';
-/** A lock file older than this was left by a process that died. */
+/** A lock file older than this was left by a process that died, or by an outage of the store. */
 const EXPIRES_MS = 20_000;
 /** A write must begin within this time after the lock was taken or renewed, so that it ends before the lock expires. */
 const WRITE_WITHIN_MS = 10_000;
@@ -58,7 +58,7 @@ export async function withLock<T>(
   throw busy(path);
 }
 
-/** Removes a lock file. During an outage of the store, keeps trying in the background until the lock has expired. */
+/** Removes a lock file. If that fails, keeps trying in the background until the lock has expired. */
 async function unlock(files: Files, lock: string, expiresAt = performance.now() + EXPIRES_MS): Promise<void> {
   await files.remove(lock).catch(() => {
     if (performance.now() < expiresAt) setTimeout(() => unlock(files, lock, expiresAt), UNLOCK_AGAIN_MS).unref();

@@ -41,7 +41,8 @@ test('replicas on a bucket share the binding of a version, and the end of that b
 
 test('a lock that an outage of the bucket has left behind does not hold up the replicas afterwards', async () => {
   const { s3, first, second } = await startReplicas();
-  const listLocks = () => s3.open().list('state/locks');
+  const bucket = s3.open();
+  const listLocks = () => bucket.list('state/locks');
   const module = 'platform/locked/aws';
   release('locked', 'v1.0.0');
   let state: 'up' | 'down' | 'back' = 'up';

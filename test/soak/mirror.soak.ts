@@ -62,7 +62,7 @@ const config = {
 const collect = 'gc();let{heapUsed,external}=process.memoryUsage();console.log(`live`,heapUsed+external)';
 /**
  * Lowers the priority of a replica. Real upstreams have processors of their own, but here this process plays them. If it
- * had to compete with the replicas, it would take seconds to accept a connection, although no fault has been caused.
+ * had to compete with the replicas, it would take seconds to accept a connection, even without a fault.
  */
 const LOW_PRIORITY = "--import=data:text/javascript,process.getBuiltinModule('os').setPriority(10)";
 const measured = `--expose-gc --import=data:text/javascript,process.on('SIGUSR2',()=>{${collect}})`;

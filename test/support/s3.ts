@@ -124,6 +124,7 @@ async function startMinio(endpoint: string): Promise<void> {
 
 /** Uses `pipe`, because `pipeline` costs the soak test about a tenth of its CPU time. */
 function forward(endpoint: string, req: IncomingMessage, res: ServerResponse): void {
+  if (res.destroyed) return;
   const sent = request(endpoint, { path: req.url, method: req.method, headers: req.headers }, (answer) => {
     answer.on('error', () => res.destroy()).pipe(res.writeHead(answer.statusCode ?? 502, answer.headers));
   });
