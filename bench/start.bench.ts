@@ -4,24 +4,14 @@ import { LARDER_ADMIN_TOKEN, MAIN, startLarder } from '../test/support/larder.ts
 import { startRegistry } from '../test/support/registry.ts';
 import { temporaryDirectory } from '../test/support/resources.ts';
 import { init } from '../test/support/terraform.ts';
+import { earlierRelease } from './earlier.ts';
 import { cpuSecondsOf, cpuSecondsOfPrograms, recordUnder, repeat, report } from './figures.ts';
 import { shell } from './shell.ts';
 
 recordUnder('Start and commands');
 
-/** Release 0.5.0. */
-const EARLIER = 'c0664b5b';
-
-/** Builds a commit of this repository. Returns its program. */
-async function build(commit: string): Promise<string> {
-  const directory = temporaryDirectory();
-  const script = 'git archive "$1" | tar -x -C "$2" && cd "$2" && npm ci --prefer-offline --no-audit';
-  await shell(script, [commit, directory]);
-  return join(directory, 'dist/main.js');
-}
-
 test('CPU time', async () => {
-  const earlier = process.env['BENCH_EARLIER'] ?? (await build(EARLIER));
+  const earlier = await earlierRelease();
   const registry = await startRegistry();
   const providers = Array.from({ length: 10 }, (_, index) =>
     registry.provider(`acme/n${index}`, { platforms: ['linux_amd64'], size: 2_000_000 }),
