@@ -2,6 +2,8 @@ import type { Place } from './stored-artifacts.ts';
 
 /** An immutable file, such as a provider's archive or a module's package. It may or may not be stored yet. */
 export interface Artifact extends Place {
+  /** What the file is, for the log, if its path does not always tell. */
+  readonly name?: string;
   /** Overrides the default size limit of 4 GiB. */
   readonly maxBytes?: number;
   /** The record with the expected SHA-256, and what an operator can do when the upstream sends other bytes. */
@@ -29,4 +31,6 @@ export interface Incoming {
   readonly size: number | undefined;
   /** Whether the upstream supports range requests. */
   readonly canResume?: boolean;
+  /** Which host sends the file, and when it was requested, by `performance.now()`. An upload has no source. */
+  readonly source?: { readonly host: string; readonly requestedAt: number };
 }

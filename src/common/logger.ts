@@ -5,6 +5,11 @@ import { printable } from './text.ts';
 
 export type Logger = winston.Logger;
 
+/** Returns the field `ms` of a log line. @param startedAt by `performance.now()` */
+export function millisecondsSince(startedAt: number): number {
+  return Math.round(performance.now() - startedAt);
+}
+
 /** Logs to a stream, such as standard error: text on a terminal, JSON elsewhere. */
 export function createLogger(
   { level, format }: { level: string; format: 'auto' | 'text' | 'json' },

@@ -81,5 +81,7 @@ export class Audit {
 
 /** Returns the path of a request for logs: without its query, and without a ticket, which is a secret. */
 export function pathOf({ url = '', originalUrl = url }: Request): string {
-  return originalUrl.replace(/^\/get\/[^/]*/i, '').replace(/\?.*/s, '');
+  // A proxy may send a whole URL with its login, or leave its own prefix before a ticket.
+  const path = originalUrl.replace(/\?.*/s, '').replace(/^https?:\/\/[^/]*/i, '');
+  return path.replace(/^\/get\/[^/]*|\/get\/[^/]{100,}/gi, '');
 }

@@ -56,7 +56,7 @@ export interface Base extends Dependencies, Pick<SharedParts, 'timing' | 'logger
 export async function createBase(config: Config, logger: Logger, environment: Environment): Promise<Base> {
   const { version, variables, timing } = environment;
   const metrics = new Metrics();
-  const network = new Network(variables, findSecretPaths(config, listReplacementUrls(config, variables)));
+  const network = new Network(variables, findSecretPaths(config, listReplacementUrls(config, variables)), logger);
   const { s3, tls, access } = config;
   const { cliConfig, hosts } = config.upstreams;
   const background = new Background(logger, timing);

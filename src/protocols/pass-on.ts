@@ -28,6 +28,7 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
   const { url, headers, agent, signal, network } = prepared;
   const hasSecrets = network.secrets.existAt(url.host);
   const { createProxyMiddleware, proxyEventsPlugin } = (await import('http-proxy-middleware')).default;
+  const logResult = network.log.begin(req.method, url);
   await new Promise<void>((resolve, reject) => {
     const proxy = createProxyMiddleware({
       target: { protocol: url.protocol, host: hostOf(url), port: portOf(url) },
@@ -52,7 +53,12 @@ export async function passOn(req: Request, res: Response, prepared: PreparedRequ
       },
     });
     proxy(bareRequest(req), res, reject);
-  }).catch((error) => Promise.reject(unreachable(network, url, atStep('request', error))));
+  }).catch((cause) => {
+    const error = unreachable(network, url, atStep('request', cause));
+    logResult?.({ error });
+    throw error;
+  });
+  logResult?.({ status: res.statusCode });
 }
 
 /** Copies a request without the client's token, cookies and body. The middleware sends all that it is given. */

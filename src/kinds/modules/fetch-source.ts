@@ -62,9 +62,13 @@ export async function fetchModule(first: ModulePackage, options: FetchOptions): 
   throw new RangeError(`it leads through more than ${MAX_PAGES} pages`);
 }
 
+export function urlOf(source: ModuleSource): URL {
+  return new URL('git' in source ? source.git : source.archive);
+}
+
 /** Names a source without its query and the ticket of a download link, which are secrets. */
 export function nameOf(source: ModuleSource, secrets: SecretPaths): string {
-  const url = new URL('git' in source ? source.git : source.archive);
+  const url = urlOf(source);
   return url.host + secrets.safePath(url);
 }
 

@@ -18,7 +18,7 @@ import type { SecretPaths } from '../../upstream/network/secret-paths.ts';
 import type { ListedVersion } from '../../upstream/registry/version-list.ts';
 import type { SharedParts } from '../kind.ts';
 import type { ModuleDetails, Readmes } from './details.ts';
-import { nameOf, rightsOf } from './fetch-source.ts';
+import { nameOf, rightsOf, urlOf } from './fetch-source.ts';
 import { moduleLayout, packagePath, recordBeside } from './layout.ts';
 import type { ModuleOrigin } from './origin.ts';
 import type { Bound } from './own/bindings.ts';
@@ -221,6 +221,7 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     if (!this.view.isSealed()) await this.parts.confirmPackage(place.path);
     return this.downloadOf({
       ...place,
+      name: `${this.address} ${name}`,
       maxBytes: Number.POSITIVE_INFINITY, // `modules.limits` apply
       expectedSha256: async () => upload && ((await place.recordedSha256()) ?? Promise.reject(this.noPackage(name))),
       fetch: async (_offset, signal) => upload ?? this.packWithRetry(path, name, signal),
@@ -380,8 +381,9 @@ export class MirroredModule extends Mirrored<Module, ModuleOrigin, ModuleParts> 
     const location = release.isHidden && isVersion(name) ? await this.askLocation(name) : release.location;
     if ('elsewhere' in location) throw this.noPackage(name);
     const fetchFiles = (workspace: Workspace) => this.ask((origin) => origin.fetchFiles(location, workspace, name));
+    const source = { host: urlOf(location.source).host, requestedAt: performance.now() };
     const file = await this.parts.packer.pack(nameOf(location.source, this.parts.secrets), fetchFiles, { signal });
-    return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size };
+    return { body: file.createReadStream(), offset: 0, size: (await file.stat()).size, source };
   }
 }
 

@@ -99,15 +99,8 @@ export class MirroredRepository {
     if (error) throw error;
     // A submodule may name a commit that is in no branch or tag. Git requests one at a time.
     const [commit] = (await this.listMissing(names)).filter((name) => COMMIT.test(name));
-    const args = [
-      'fetch',
-      '--quiet',
-      '--no-tags',
-      '--no-write-fetch-head',
-      'origin',
-      `${commit}:refs/commits/${commit}`,
-    ];
-    if (commit) await this.fetch((remote, directory) => remote.run(directory, ...args), commit).catch(ignoreNotFound);
+    const args = ['--quiet', '--no-tags', '--no-write-fetch-head', 'origin', `${commit}:refs/commits/${commit}`];
+    if (commit) await this.fetch((remote, directory) => remote.fetch(directory, ...args), commit).catch(ignoreNotFound);
   }
 
   /** The URL at which the repository is actually fetched, which identifies its host for health checks. */

@@ -189,9 +189,13 @@ export class SignIn {
   /** Sends the library's requests through the egress proxy, with the configured CA. */
   private readonly fetch: oidc.CustomFetch = async (url, options) => {
     const { dispatcher } = this.client.connectionsOf(namedHost(url, this.config));
+    const logResult = this.client.network.log.begin(options.method, new URL(url));
     const answer = await fetch(url, { ...(options as object), dispatcher }).catch((error) => {
-      throw unreachable(this.client.network, new URL(url), atStep('request', error.cause ?? error));
+      const failure = unreachable(this.client.network, new URL(url), atStep('request', error.cause ?? error));
+      logResult?.({ error: failure });
+      throw failure;
     });
+    logResult?.({ status: answer.status });
     return answer as Response;
   };
 

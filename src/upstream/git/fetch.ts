@@ -22,7 +22,7 @@ export async function fetchRevision(url: URL, ref: string | undefined, options: 
   await remote.initialize(directory);
   let name = ref;
   try {
-    await remote.run(directory, 'fetch', '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');
+    await remote.fetch(directory, '--quiet', '--no-tags', '--depth=1', 'origin', ref ?? 'HEAD');
     name = 'FETCH_HEAD';
   } catch (error) {
     const needsAll = hasCode(error, 'NOT_FOUND')
@@ -62,7 +62,7 @@ export async function fetchAll(remote: Remote, directory: string, firstAnswerMs?
   // FETCH_HEAD would hold the URL, whose path may be secret.
   const options = ['--quiet', '--no-write-fetch-head', '--force', '--tags', '--prune'];
   const refspecs = ['refs/heads/*:refs/heads/*', MOVES_REFSPEC, ...exact];
-  await remote.run(directory, 'fetch', ...options, 'origin', ...refspecs).catch((error) => {
+  await remote.fetch(directory, ...options, 'origin', ...refspecs).catch((error) => {
     throw hasCode(error, 'NOT_FOUND') ? remote.noRefs() : error;
   });
   if (head) await runGit(directory, ['symbolic-ref', 'HEAD', head]);

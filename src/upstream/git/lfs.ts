@@ -56,6 +56,7 @@ export async function fetchLargeFiles(remote: Remote, directory: string, pointer
 
 /** Requests the download link of each file separately, because a link may expire while other files are downloaded. */
 async function* download(remote: Remote, { oid, size }: Pointer): AsyncGenerator<Uint8Array, void> {
+  const startedAt = performance.now();
   const { url, body } = await remote.connect((connection) => open(remote.options, connection, { oid, size }));
   const hash = createHash('sha256');
   for await (const chunk of upTo(size, body)) {
@@ -63,6 +64,7 @@ async function* download(remote: Remote, { oid, size }: Pointer): AsyncGenerator
     yield chunk;
   }
   if (hash.digest('hex') !== oid) throw new LarderError('INTEGRITY', `${url.host} sent other bytes than ${oid}`);
+  remote.options.client.network.log.fetchedFromGit({ repository: `${remote}`, lfs: oid }, url, size, startedAt);
 }
 
 async function open(

@@ -15,6 +15,7 @@ import { type Connection, environmentOf, type GitHost } from './connection.ts';
 import { isAnonymousLimit, readFailure } from './failures.ts';
 import { type Destination, Logins } from './login.ts';
 import { requestRefs } from './ls-refs.ts';
+import { countObjectBytes } from './object-bytes.ts';
 import { GitError, runGit } from './process.ts';
 import { readTrace, TRACING, type TracedAnswer } from './trace.ts';
 
@@ -67,6 +68,17 @@ export class Remote {
    */
   run(directory: string, ...args: string[]): Promise<string> {
     return this.watchTrouble(() => this.runWatched(directory, args, { signal: this.options.signal, isDownload: true }));
+  }
+
+  /** Runs `git fetch`, and logs by how much the local repository has grown. @throws as `run` */
+  async fetch(directory: string, ...args: string[]): Promise<void> {
+    const { client, hosts } = this.options;
+    const startedAt = performance.now();
+    const before = await countObjectBytes(directory);
+    await this.run(directory, 'fetch', ...args);
+    const bytes = Math.max(0, (await countObjectBytes(directory)) - before); // git may have repacked
+    const from = targetOf(hosts, this.url, ALL_RIGHTS);
+    client.network.log.fetchedFromGit({ repository: `${this}` }, from, bytes, startedAt);
   }
 
   /** Creates an empty local repository to fetch into. @throws as `run` */
@@ -173,16 +185,23 @@ export class Remote {
     const { network } = client;
     const env = { ...environmentOf(network, connection, caFile), ...TRACING };
     const trusted = network.gitAuthorities(connection.upstream.certificates().ca);
+    const logResult = network.log.begin(`git ${args[0]}`, connection.target);
     try {
       await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
       await client.admitNow(connection.upstream, connection.target, connection.authorization);
-      return await runGit(directory, args, { env, signal });
+      const output = await runGit(directory, args, { env, signal });
+      logResult?.({});
+      return output;
     } catch (error) {
       if (!(error instanceof GitError)) throw error;
       const { messages, answers } = readTrace(error.stderr);
-      if (/returned error: 30[12378]/.test(messages))
+      if (/returned error: 30[12378]/.test(messages)) {
+        logResult?.({ status: answers.at(-1)?.statusCode });
         return this.readRedirect(connection, answers.at(-1)?.headers['location']);
-      throw await this.failure(connection, network.secrets.hide(messages, connection.target.host), answers);
+      }
+      const failure = await this.failure(connection, network.secrets.hide(messages, connection.target.host), answers);
+      logResult?.({ error: failure });
+      throw failure;
     } finally {
       await rm(caFile, { force: true }).catch(() => {});
     }

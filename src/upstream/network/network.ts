@@ -1,11 +1,13 @@
 import { getFips, hash } from 'node:crypto';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { LRUCache } from 'lru-cache';
+import type { Logger } from '../../common/logger.ts';
 import { remember } from '../../common/remember.ts';
 import type { Certificates } from '../upstream.ts';
 import { proxyFor } from './proxy.ts';
 import { SecretPaths } from './secret-paths.ts';
 import { addSystemDirectory, readCommonAuthorities, splitCertificates } from './trust.ts';
+import { UpstreamLog } from './upstream-log.ts';
 import { Via } from './via.ts';
 
 /**
@@ -18,11 +20,12 @@ const CURVES = getFips() ? 'P-256:P-384:P-521' : 'X25519:P-256:P-384:P-521:X448'
 const contexts = new LRUCache<string, SecureContext>({ max: 100 });
 
 /**
- * What all outgoing connections of one Larder share: the egress proxy, the trusted CAs, its mark in the Via header, and
- * the secrets in its configured URLs.
+ * What all outgoing connections of one Larder share: the egress proxy, the trusted CAs, its mark in the Via header, the
+ * secrets in its configured URLs, and the log.
  */
 export class Network {
   readonly via = new Via();
+  readonly log: UpstreamLog;
   private commonAuthorities: string[] | undefined;
   private commonGitAuthorities: string[] | undefined;
 
@@ -30,7 +33,10 @@ export class Network {
   constructor(
     readonly variables: NodeJS.ProcessEnv,
     readonly secrets = new SecretPaths(),
-  ) {}
+    logger?: Logger,
+  ) {
+    this.log = new UpstreamLog(secrets, logger);
+  }
 
   /** Returns the egress proxy for a URL. It may hold a password. @throws UPSTREAM_UNREACHABLE for an invalid variable */
   proxyFor(url: URL): URL | undefined {
