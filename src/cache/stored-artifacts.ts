@@ -99,7 +99,8 @@ export class StoredArtifacts {
     const key = comparisonKeyOf(stored);
     return {
       size: file.size,
-      read: (range) => (range ? file.read(range) : this.readAndCompare(stored, file)),
+      read: (range, chunkBytes) =>
+        range ? file.read(range, chunkBytes) : this.readAndCompare(stored, file, chunkBytes),
       close: () => {
         if (this.hashingReaders.get(key) === file) this.hashingReaders.delete(key);
         return file.close();
@@ -126,7 +127,7 @@ export class StoredArtifacts {
    * Streams a file, and throws instead of yielding the last chunk if the file is damaged. Of several concurrent
    * readers, only the first one computes the hash.
    */
-  private async *readAndCompare(stored: Stored, file: OpenFile): Chunks {
+  private async *readAndCompare(stored: Stored, file: OpenFile, chunkBytes?: number): Chunks {
     const key = comparisonKeyOf(stored);
     const hash = this.hashingReaders.has(key) ? undefined : createHash('sha256');
     if (hash) this.hashingReaders.set(key, file);
@@ -138,7 +139,7 @@ export class StoredArtifacts {
       return this.verdictOn(stored) ?? this.rereading.run(key, reread).catch(reread);
     };
     let bytes = 0;
-    for await (const chunk of file.read()) {
+    for await (const chunk of file.read(undefined, chunkBytes)) {
       hash?.update(chunk);
       bytes += chunk.length;
       const verdict = bytes === stored.size ? await findVerdict() : undefined;

@@ -141,9 +141,9 @@ export async function sendStored(
     if (!file) throw absent;
     return {
       size: file.size,
-      read: (range) => {
+      read: (range, chunkBytes) => {
         res.removeHeader('Cache-Status'); // the metrics would count a response with this header as a download
-        return file.read(range);
+        return file.read(range, chunkBytes);
       },
       close: () => file.close(),
     };

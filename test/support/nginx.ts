@@ -14,7 +14,7 @@ export async function startNginx(port: number, http: string): Promise<{ pid: num
     'master_process off',
     `pid ${own}/pid`,
     'error_log stderr',
-    `events {} http { access_log off; client_body_temp_path ${own}; ${http} }`,
+    `events { worker_connections 4096; } http { access_log off; client_body_temp_path ${own}; ${http} }`,
   ];
   const config = join(own, 'nginx.conf');
   writeFileSync(config, settings.join(';\n'));

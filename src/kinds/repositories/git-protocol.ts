@@ -1,5 +1,3 @@
-import { pipeline } from 'node:stream/promises';
-import { bulkhead } from 'cockatiel';
 import express, { type Request, type Response, Router } from 'express';
 import * as z from 'zod';
 import { parseHostname } from '../../address/address.ts';
@@ -9,13 +7,13 @@ import { type Access, clientOf } from '../../http/access.ts';
 import type { Client } from '../../policy/identity/client.ts';
 import { LFS_TYPE, pointerSchema } from '../../upstream/git/lfs.ts';
 import type { MirroredRepository } from './mirrored-repository.ts';
+import { ProcessLimit } from './process-limit.ts';
 
 type Params = { hostname: string; path: string[] };
 
-/** How many git processes serve clients at the same time. Further clients wait. */
-const MAX_PROCESSES = 32;
 /** How long a client may read nothing. Node.js may take twice as long to notice. */
 const STALLED_MS = 30_000;
+const SERVICE_LINE = Buffer.from('001e# service=git-upload-pack\n0000');
 
 const lfsBatch = z.object({ operation: z.literal('download'), objects: z.array(pointerSchema) });
 
@@ -44,7 +42,11 @@ function withDirectHint(error: unknown, { host, pathname }: URL): unknown {
  */
 export function git(openFor: (client: Client, url: URL) => MirroredRepository, access: Access): Router {
   const router = Router({ mergeParams: true });
-  const limit = bulkhead(MAX_PROCESSES, Number.POSITIVE_INFINITY);
+  const limit = new ProcessLimit();
+  const sendOutput = async (output: AsyncIterable<Buffer>, res: Response): Promise<void> => {
+    await limit.run(output, (chunks) => res.app.locals.transfers.send(chunks, res.setTimeout(STALLED_MS)));
+    res.end();
+  };
   const open = (res: Response, params: Params): MirroredRepository => openFor(clientOf(res), repositoryIn(params));
 
   const answer = async (req: Request<Params>, res: Response, body?: Buffer) => {
@@ -56,13 +58,12 @@ export function git(openFor: (client: Client, url: URL) => MirroredRepository, a
     res.setHeader('Cache-Control', 'no-cache');
     const chunks = async function* () {
       for await (const chunk of repository.answer(body, protocol)) {
-        // This line waits for git's first chunk, so that an earlier error still gets its status.
-        if (!res.headersSent && !body && !protocol.includes('version=2')) yield '001e# service=git-upload-pack\n0000';
-        yield chunk;
+        // The service line waits for git's first chunk, so that an earlier error still gets its status.
+        const needsServiceLine = !res.headersSent && !body && !protocol.includes('version=2');
+        yield needsServiceLine ? Buffer.concat([SERVICE_LINE, chunk]) : chunk;
       }
     };
-    await limit.execute(() => pipeline(chunks, res.setTimeout(STALLED_MS), { end: false }));
-    res.end();
+    await sendOutput(chunks(), res);
     const subject = { kind: 'repository', address: repository.address } as const;
     if (body?.includes('want ')) req.app.locals.audit.recordDownload(req, clientOf(res), subject);
   };
@@ -100,7 +101,7 @@ export function git(openFor: (client: Client, url: URL) => MirroredRepository, a
     res.type('application/octet-stream').set({ 'Cache-Control': 'private', ETag: `"${pointer.oid}"` });
     if (req.fresh) return void res.status(304).end();
     if (req.method === 'HEAD') return void res.end();
-    await limit.execute(() => pipeline(repository.readLargeFile(pointer), res.setTimeout(STALLED_MS)));
+    await sendOutput(repository.readLargeFile(pointer), res);
     const subject = { kind: 'repository', address: repository.address } as const;
     req.app.locals.audit.recordPart(req, clientOf(res), subject);
   });

@@ -1,4 +1,3 @@
-import { pipeline } from 'node:stream/promises';
 import * as z from 'zod';
 import { hasCode } from '../../common/errors.ts';
 import { percentDecode } from '../../common/text.ts';
@@ -31,11 +30,12 @@ export function repositoryTransferRoutes(openSealed: (url: URL) => MirroredRepos
           return res.status(304).end();
         }
         res.type('application/octet-stream').set('Content-Length', `${file.size}`);
-        const copies = async function* (): AsyncGenerator<Buffer> {
-          if (req.method === 'HEAD') return;
-          for await (const chunk of file.read()) yield Buffer.from(chunk);
-        };
-        await pipeline(copies, res).finally(() => file.close());
+        try {
+          if (req.method !== 'HEAD') await req.app.locals.transfers.send(file.read(), res);
+          res.end();
+        } finally {
+          await file.close();
+        }
       },
     }),
     route({
