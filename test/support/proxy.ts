@@ -48,7 +48,8 @@ export function startSocksProxy(target: Target): Promise<string> {
   return listen(server);
 }
 
-function relay(client: Socket, { host }: Target, success: string | Buffer): void {
+/** Connects a proxy's client to the target. @param success what the client is sent first */
+export function relay(client: Socket, { host }: Target, success: string | Buffer): void {
   const tunnel = connect(Number(host.split(':')[1]), '127.0.0.1', () => client.write(success));
   pipeline(client, tunnel, client).catch(() => client.destroy());
 }
