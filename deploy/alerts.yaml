@@ -94,6 +94,14 @@ groups:
             A token from `larder create-token` expires within two weeks, and the program that uses it will then get 401.
             `larder status` names the token. Give the program a new token, and then revoke the old one.
 
+      - alert: LarderScheduleFails
+        expr: max(larder_schedules_failed) > 0
+        for: 5m
+        annotations:
+          summary: >-
+            The last run of a scheduled warm job has failed, so the cache may lack something that its file names.
+            `larder status` has the file and the reason. The alert ends when a run succeeds.
+
       - alert: LarderReleaseChanged
         expr: increase(larder_changed_releases_total[1d]) > 0
         annotations:

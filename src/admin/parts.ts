@@ -10,6 +10,7 @@ import type { Access } from '../http/access.ts';
 import type { Browse } from '../inventory/browse.ts';
 import type { Store } from '../inventory/inventory.ts';
 import type { Jobs } from '../jobs/jobs.ts';
+import type { ScheduleRuns } from '../jobs/schedule-runs.ts';
 import type { Kind, SharedParts } from '../kinds/kind.ts';
 import type { Mirrors } from '../kinds/mirrors.ts';
 import type { IssuedTokens } from '../policy/identity/issued-tokens.ts';
@@ -35,6 +36,7 @@ export interface AdminParts extends Dependencies {
   readonly pins: State<readonly string[]>;
   readonly browse: Browse;
   readonly jobs: Jobs;
+  readonly scheduleRuns: ScheduleRuns;
   readonly counts: { traffic: Traffic; days: Days; usage: Usage; failures: Failures; tokenUses: TokenUses };
   readonly shared: SharedParts;
   readonly artifacts: ArtifactCache;

@@ -1,5 +1,6 @@
 import type { Request } from 'express';
 import * as z from 'zod';
+import { explain } from '../common/errors.ts';
 import { type Dependencies, diagnose } from '../doctor/doctor.ts';
 import type { Arrival } from '../doctor/public-url.ts';
 import { readStatus, statusSchema } from '../doctor/status.ts';
@@ -25,6 +26,7 @@ export function statusRoutes(parts: AdminParts): Route[] {
   const { blocks } = parts.policy;
   const listWarnings = async (): Promise<string[]> => [
     ...background.failures(),
+    ...(await listFailedSchedules(parts)),
     ...(await artifacts.disputes.describe()),
     ...((await issued.listExpiring()) ?? []).map(describeExpiring),
     ...(await Promise.all(allKinds.map((kind) => kind.listWarnings?.() ?? []))).flat(),
@@ -80,6 +82,11 @@ export function statusRoutes(parts: AdminParts): Route[] {
       handle: async ({ body }) => ({ ended: await client.health.endPauses(body.hosts) }),
     }),
   ];
+}
+
+async function listFailedSchedules({ store, scheduleRuns }: AdminParts): Promise<string[]> {
+  if (store.failure) return []; // the status already warns about the store
+  return scheduleRuns.listFailures().catch((error) => [`the results of schedules are not known: ${explain(error)}`]);
 }
 
 function arrivalOf(req: Request): Arrival {

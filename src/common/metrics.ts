@@ -343,6 +343,19 @@ export class Metrics {
     if (reason) this.upstreamFailures.inc({ host, reason });
   }
 
+  /** @param countSchedules is called for each scrape, and resolves to undefined while the store cannot be read */
+  addFailedSchedules(countSchedules: () => Promise<number | undefined>): void {
+    const gauge: Gauge = this.gauge({
+      name: 'larder_schedules_failed',
+      help: 'This counts the entries of warm.schedules whose last run has failed. All replicas report the same number.',
+      collect: async () => {
+        const count = await countSchedules();
+        if (count === undefined) gauge.remove();
+        else gauge.set(count);
+      },
+    });
+  }
+
   /** @param countTokens is called for each scrape, and resolves to undefined while the tokens cannot be read */
   addExpiringTokens(countTokens: () => Promise<number | undefined>): void {
     const gauge: Gauge = this.gauge({

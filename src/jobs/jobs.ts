@@ -10,6 +10,7 @@ import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 import { withoutToolSecrets } from '../terraform/request.ts';
+import { logJobEnd } from './job-log.ts';
 import { isRequest, KeptNeeds, needsPath, type RecordNeeds } from './kept-needs.ts';
 import { OUTCOMES } from './outcome.ts';
 
@@ -185,8 +186,10 @@ export class Jobs {
 
   /** Ends a job within a second. Downloads under way are still stored. @throws NOT_FOUND */
   async cancel(id: string): Promise<void> {
-    await this.get(id);
+    const job = await this.get(id);
+    const wasRunning = await this.isWanted(id);
     await this.files.remove(`${RUNNING}/${id}`);
+    if (wasRunning) logJobEnd(this.logger, { ...job, state: 'cancelled' });
   }
 
   /** Stops working on jobs. Another replica, or the next start of this one, continues them. */
@@ -261,7 +264,9 @@ export class Jobs {
     } finally {
       cancelling.abort();
     }
-    this.onEnd({ ...job, name: nameOf({ ...job, state: 'done' }) });
+    const ended: Job = { ...job, state: 'done', name: nameOf({ ...job, state: 'done' }) };
+    logJobEnd(this.logger, ended);
+    this.onEnd(ended);
     const isComplete = job.items.every(({ state }) => state === 'present' || state === 'stored');
     if (isComplete && job.problems.length === 0) await this.needs.remove(id);
     await this.files.remove(`${RUNNING}/${id}`);

@@ -1,17 +1,14 @@
-import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { basename, sep } from 'node:path';
 import { Cron } from 'croner';
 import { ignoreNotFound } from '../common/errors.ts';
 import type { Logger } from '../common/logger.ts';
 import { decodeText } from '../common/text.ts';
-import type { Config } from '../settings/schema.ts';
 import { updateText } from '../storage/file-lock.ts';
 import type { Files } from '../storage/files.ts';
 import { kindOf } from '../terraform/file-kinds.ts';
 import type { Jobs } from './jobs.ts';
-
-type Schedule = Config['warm']['schedules'][number];
+import { directoryOf, type Schedule, type ScheduleRuns } from './schedule-runs.ts';
 
 /** Starts warm jobs at set times. A time is skipped while the mirror is sealed or the schedule's last job runs. */
 export class Schedules {
@@ -22,12 +19,15 @@ export class Schedules {
     private readonly jobs: Jobs,
     private readonly isSealed: () => boolean,
     private readonly logger: Logger,
+    private readonly runs: ScheduleRuns,
   ) {}
 
   start(schedules: readonly Schedule[]): void {
     this.timers = schedules.map((schedule) => {
-      const report = (error: unknown) =>
+      const report = (error: unknown): void => {
         this.logger.error('a scheduled job cannot start', { file: schedule.file, error });
+        void this.runs.noteFailedStart(schedule, error);
+      };
       return new Cron(schedule.cron, { unref: true, catch: report }, () => this.run(schedule));
     });
   }
@@ -40,7 +40,7 @@ export class Schedules {
     const { file, platforms } = schedule;
     if (this.isSealed()) return void this.logger.info('a scheduled job is skipped: the mirror is sealed', { file });
     const text = decodeText(await readFile(file));
-    const directory = `state/schedules/${hash('sha256', JSON.stringify(schedule))}`;
+    const directory = directoryOf(schedule);
     if (!(await this.claimMinute(`${directory}/minute`))) return;
 
     const lastId = await this.files.readText(`${directory}/job`);
@@ -49,6 +49,7 @@ export class Schedules {
       return void this.logger.warn('a scheduled job is skipped: the last one still runs', { file });
     const id = await this.jobs.start('warm', { files: [{ path: nameOf(file), text }], platforms });
     await this.files.writeText(`${directory}/job`, id);
+    await this.runs.update(); // a short job has ended before its ID was written
   }
 
   /** Returns true for one of the replicas that ask in the same minute. */

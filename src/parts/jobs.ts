@@ -1,6 +1,8 @@
 import { bulkhead } from 'cockatiel';
+import { unlessLate } from '../common/async.ts';
 import { verify } from '../inventory/verify.ts';
 import { Jobs } from '../jobs/jobs.ts';
+import { ScheduleRuns } from '../jobs/schedule-runs.ts';
 import { Schedules } from '../jobs/schedules.ts';
 import { Refresher } from '../mirror/refresher.ts';
 import { Follower } from '../needs/follow.ts';
@@ -10,10 +12,13 @@ import { type Client, createClient, OPERATOR } from '../policy/identity/client.t
 import type { IdentityParts } from './identity.ts';
 
 const DESCRIBE_EVERY_MS = 300_000;
+/** How long a scrape of the metrics waits for the store. */
+const SCRAPE_WAIT_MS = 2_000;
 
 export interface JobParts extends IdentityParts {
   readonly jobs: Jobs;
   readonly schedules: Schedules;
+  readonly scheduleRuns: ScheduleRuns;
   /** Begins to refresh lists, and to follow releases and the blocks of outer mirrors. A command that runs without a server does not. */
   readonly refreshAhead: () => void;
 }
@@ -37,8 +42,18 @@ export function createJobs(parts: IdentityParts): JobParts {
       verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
     },
     (request, signal, addresses) => recordNeeds(request, { workers, config, client: clientOf(addresses), signal }),
-    (job) => parts.audit.recordJob(job),
+    (job) => {
+      parts.audit.recordJob(job);
+      if (!job.startedBy) void scheduleRuns.update(job);
+    },
   );
+  const scheduleRuns: ScheduleRuns = new ScheduleRuns(config.warm.schedules, files, jobs);
+  const schedules = new Schedules(files, jobs, isSealed, logger, scheduleRuns);
+  metrics.addFailedSchedules(async () => {
+    if (parts.store.failure) return undefined;
+    const failures = await unlessLate(SCRAPE_WAIT_MS, scheduleRuns.listFailures()).catch(() => undefined);
+    return failures?.length;
+  });
 
   const { open } = mirrors.for(OPERATOR);
   const refresher = new Refresher({
@@ -55,7 +70,7 @@ export function createJobs(parts: IdentityParts): JobParts {
     parts.outerBlocks.start(background);
     background.every('reading the descriptions of modules', DESCRIBE_EVERY_MS, () => parts.browse.updateDescriptions());
   };
-  return { ...parts, jobs, schedules: new Schedules(files, jobs, isSealed, logger), refreshAhead };
+  return { ...parts, jobs, schedules, scheduleRuns, refreshAhead };
 }
 
 /** Returns the client whose rights a job has. A token that is limited to some addresses limits its jobs too. */

@@ -49,6 +49,7 @@ test('each alert fires on its fault, and none on a healthy mirror', async () => 
     LarderRedisIsDown: ['larder_metadata_store_up{kind="redis"}', constant(0)],
     LarderDiskIsFilling: ['larder_disk_free_bytes', constant(4e9)],
     LarderTokenExpires: ['larder_tokens_expiring', constant(1)],
+    LarderScheduleFails: ['larder_schedules_failed', constant(1)],
     LarderReleaseChanged: ['larder_changed_releases_total', RISING],
   };
   const names = readFileSync(ALERTS, 'utf8').match(/(?<=- alert: )\w+/g);

@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { Jobs } from '../../src/jobs/jobs.ts';
+import { ScheduleRuns } from '../../src/jobs/schedule-runs.ts';
 import { Schedules } from '../../src/jobs/schedules.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { silentLogger } from '../support/parts.ts';
@@ -21,7 +22,7 @@ test('one of two replicas starts a scheduled job, and a sealed mirror starts non
     async () => ({}),
   );
   for (const isSealed of [true, false, false]) {
-    const schedules = new Schedules(files, jobs, () => isSealed, logger);
+    const schedules = new Schedules(files, jobs, () => isSealed, logger, new ScheduleRuns([], files, jobs));
     schedules.start([{ file, cron: '30 2 * * *', platforms: [isSealed ? 'darwin_arm64' : 'linux_arm64'] }]);
     atEnd(() => schedules.close());
   }
@@ -38,12 +39,8 @@ test("a schedule reads mise's config.toml, without its secrets", async () => {
   mkdirSync(dirname(file));
   writeFileSync(file, '[env]\nTOKEN = "hunter2"\n[tools]\ntflint = "0.61.0"');
   const warm = vi.fn(async () => {});
-  const schedules = new Schedules(
-    files,
-    new Jobs(files, console, { warm, verify: warm }, async () => ({})),
-    () => false,
-    console,
-  );
+  const jobs = new Jobs(files, silentLogger(), { warm, verify: warm }, async () => ({}));
+  const schedules = new Schedules(files, jobs, () => false, silentLogger(), new ScheduleRuns([], files, jobs));
   schedules.start([{ file, cron: '30 2 * * *' }]);
   atEnd(() => schedules.close());
   await vi.waitFor(() => expect(warm).toHaveBeenCalled(), 20_000);
