@@ -49,7 +49,7 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
   app.use(application(config, version, programDirectory, access, discoverByName));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
-      hint: 'network mirrors begin with /providers/, registries with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
+      hint: 'the network mirror serves /providers/HOSTNAME/NAMESPACE/TYPE/index.json; registries begin with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
     });
   });
   app.use(errorHandler(parts.logger, counts.failures));

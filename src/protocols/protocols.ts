@@ -1,6 +1,7 @@
 import { Router } from 'express';
 import type { Access } from '../http/access.ts';
 import type { Kinds } from '../kinds/index.ts';
+import { routeMirrorAtRoot } from '../kinds/providers/mirror-at-root.ts';
 import { blockList } from './blocks.ts';
 import { dates } from './dates.ts';
 import { routeOwnNames } from './own-names.ts';
@@ -26,7 +27,7 @@ export function listProtocols(parts: ProtocolParts): Record<string, Router> {
   };
 }
 
-/** Serves all protocols: behind download links, at their own paths, and for one registry at the root. */
+/** Serves all protocols: behind download links, at their own paths, and the network mirror and one registry at the root. */
 export function protocols(parts: ProtocolParts): Router {
   const { access, upstreams, ownNamespaces, defaultRegistry } = parts;
   const all = Router();
@@ -36,6 +37,7 @@ export function protocols(parts: ProtocolParts): Router {
   return Router()
     .use((req, _res, next) => parts.upstreamClient.network.via.handle(req.headers.via, next))
     .use('/get/:ticket', access.redeem, all)
+    .use(routeMirrorAtRoot)
     .use(access.identify, setupCheck(parts.policy, access), setupUnreachable(parts), all)
     .use(registryAtRoot(upstreams, ownNamespaces.hostname ?? defaultRegistry), all);
 }

@@ -1,4 +1,5 @@
-import { Router } from 'express';
+import { posix } from 'node:path';
+import { type Response, Router } from 'express';
 import { archiveName } from '../../address/archive.ts';
 import { parseVersion } from '../../address/version.ts';
 import { hasCode } from '../../common/errors.ts';
@@ -6,6 +7,7 @@ import type { Access } from '../../http/access.ts';
 import type { WithFile, WithVersion } from '../../http/open.ts';
 import { sendArtifact, sendJson } from '../../http/send.ts';
 import { isOpenTofuBefore112 } from '../../http/user-agent.ts';
+import { MIRROR_AT_ROOT } from './mirror-at-root.ts';
 import { archiveIn, type OpenProvider, type ProviderParams, programIn } from './params.ts';
 import { zipHashFirst } from './release.ts';
 
@@ -31,7 +33,7 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
       const { value, stale } = await (await open(res, program)).hashes(version);
       const archives = Object.entries(value).map(async ([build, hashes]) => {
         const path = `/providers/${program}/${archiveName({ program, version, build })}`;
-        return [build, { url: `../../../..${await access.link(res, path)}`, hashes: list(hashes) }];
+        return [build, { url: relativeLink(res, await access.link(res, path)), hashes: list(hashes) }];
       });
       sendJson(req, res, { archives: Object.fromEntries(await Promise.all(archives)) }, stale);
     } catch (error) {
@@ -47,6 +49,15 @@ export function networkMirror(open: OpenProvider, access: Access): Router {
   });
 
   return router;
+}
+
+/**
+ * Makes the link to an archive relative to the requested `VERSION.json`. Without a ticket it is a bare file name, which
+ * also works when a proxy serves `/providers/` under another path.
+ */
+function relativeLink({ req }: Response, link: string): string {
+  if (link.startsWith('/providers/')) return posix.basename(link);
+  return (MIRROR_AT_ROOT.test(req.originalUrl) ? '../../..' : '../../../..') + link;
 }
 
 /**

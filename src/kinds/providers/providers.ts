@@ -29,6 +29,7 @@ import { cliReleases } from './cli-protocol.ts';
 import { CliPublisher } from './cli-publisher.ts';
 import { ownProviderLayout, parseArchivePath, providerLayout } from './layout.ts';
 import { legacyNames } from './legacy-names.ts';
+import { MIRROR_AT_ROOT } from './mirror-at-root.ts';
 import { networkMirror } from './mirror-protocol.ts';
 import { MirroredProvider, type ProviderParts } from './mirrored-provider.ts';
 import { ociRegistry, sendToOci } from './oci-protocol.ts';
@@ -92,6 +93,7 @@ export class Providers implements Kind {
       { label: 'clis', urls: new RegExp(`^/(?:opentofu|${this.clis.map(({ name }) => name).join('|')})/`) },
       { label: 'oci', urls: /^\/v2\/(?:$|providers(?:\/[^/]+){3}\/(?:tags|manifests|blobs)\/)/, sendError: sendToOci },
       { label: 'mirror', urls: /^(?:\/get\/[^/]+)?\/providers\// },
+      { label: 'mirror', urls: MIRROR_AT_ROOT },
       { label: 'registry', urls: urlsOfService('providers') },
     ];
   }
