@@ -128,9 +128,31 @@ export function ociMirror(connection: Connection): string {
   return block + (connection.needsToken || connection.privateProviderHosts ? login : '');
 }
 
-/** Registries with a port are left out, because no CLI can ask a mirror for them. */
-function installationFrom({ registries }: Connection, method: string, setting: string, value: string): string {
-  const patterns = registries.filter((hostname) => !hostname.includes(':')).map((hostname) => `"${hostname}/*/*"`);
+/** Returns the hostnames for which a person who uses `networkMirror` has to sign in. */
+export function networkMirrorLogins(connection: Connection): string[] {
+  const { url, needsToken, hasLogin, privateProviderHosts } = connection;
+  if (!hasLogin || !(needsToken || privateProviderHosts)) return [];
+  return [new URL(url).host, ...hostLogins(onlyWithPorts(connection))];
+}
+
+export function hasPort(hostname: string): boolean {
+  return hostname.includes(':');
+}
+
+/** Narrows a connection to the registries whose hostname has a port. */
+export function onlyWithPorts(connection: Connection): Connection {
+  const registries = connection.registries.filter(hasPort);
+  const privateProviderHosts = registries.filter((hostname) => connection.privateProviderHosts?.includes(hostname));
+  return { ...connection, registries, privateProviderHosts };
+}
+
+/** No CLI can ask a mirror for a hostname with a port, so such a registry is left to `direct` and gets a `host` block. */
+function installationFrom(connection: Connection, method: string, setting: string, value: string): string {
+  const patterns = connection.registries
+    .filter((hostname) => !hasPort(hostname))
+    .map((hostname) => `"${hostname}/*/*"`);
+  const forPorts = hostBlocks(onlyWithPorts(connection));
+  if (patterns.length === 0) return forPorts; // an empty `include` would match every provider
   return `provider_installation {
   ${method} {
     ${setting.padEnd('include'.length)} = "${value}"
@@ -140,7 +162,7 @@ function installationFrom({ registries }: Connection, method: string, setting: s
     exclude = [${patterns.join(', ')}]
   }
 }
-`;
+${forPorts}`;
 }
 
 function credentials(connection: Connection, hostname: string): string {

@@ -7,7 +7,7 @@ import { parseToolPatterns, Tool, ToolList } from '../address/tool.ts';
 import { unlessLate } from '../common/async.ts';
 import { decodeText } from '../common/text.ts';
 import { renovatePreset } from '../connect/renovate.ts';
-import type { Connection } from '../connect/snippets.ts';
+import { type Connection, networkMirror } from '../connect/snippets.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { listClis } from '../settings/clis.ts';
 import type { Config } from '../settings/schema.ts';
@@ -57,6 +57,10 @@ export function application(
     return { ...connection, version, name: config.name ?? undefined, otherServices, authoritySha256 };
   };
   router.get('/connect.json', async (req, res) => res.json(await describe(req)));
+  router.get('/providers', async (req, res) => {
+    const text = explainNetworkMirror(await describe(req));
+    res.set(HEADERS).type('text').send(text);
+  });
   router.use(setup(programDirectory, access, describe, readAuthority));
   for (const [name, cli] of Object.entries(RENOVATE_PRESETS)) {
     router.get(`/renovate/${name}.json`, (req, res) => {
@@ -74,6 +78,17 @@ export function application(
   }
   router.use(express.static(join(programDirectory, 'ui'), { setHeaders: (res) => void res.set(HEADERS) }));
   return router;
+}
+
+/** Returns the text for a person who opens the network mirror's URL. The CLIs request only paths below it. */
+function explainNetworkMirror(connection: Connection): string {
+  return `This is Larder's provider network mirror for OpenTofu and Terraform.
+To use it, put this into ~/.tofurc or ~/.terraformrc:
+
+${networkMirror(connection)}
+The CLI then requests ${connection.url}/providers/HOSTNAME/NAMESPACE/TYPE/index.json.
+For the certificate, tokens and modules, open ${connection.url}/
+`;
 }
 
 /** Describes the mirror for its clients, as far as the settings tell. */

@@ -8,6 +8,7 @@ import type { Environment } from '../../common/environment.ts';
 import { LarderError } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
 import { setupLine } from '../../connect/lines.ts';
+import { type Connection, hasPort } from '../../connect/snippets.ts';
 import { connectionTo } from '../../http/application.ts';
 import { ADMIN_TOKEN_FILE } from '../../policy/identity/clients.ts';
 import type { Config } from '../../settings/schema.ts';
@@ -93,9 +94,25 @@ function welcome(config: Config, variables: NodeJS.ProcessEnv, own: App['adminTo
 ${proxy}${place}
 ${summarize(config, variables).join('\n')}
 
-${isLocal ? 'In this directory, this line connects OpenTofu and Terraform' : 'This connects OpenTofu and Terraform on a machine'}; the page has the lines for other systems and for CI jobs.${tokenNote}
+${describeNetworkMirror(connection, isLocal ? caFile : `${url}/ca.pem`)}
+To get modules too, run the set-up script ${isLocal ? 'in this directory' : 'on each machine'} instead. The web UI has the lines for other systems and for CI jobs.${tokenNote}
 
 ${line}`;
+}
+
+/** @param ca the file or URL of Larder's own CA, if it has one */
+function describeNetworkMirror({ url, registries, needsToken, hasOwnAuthority }: Connection, ca: string): string {
+  const trust = hasOwnAuthority ? `trust the CA in ${ca}, and ` : '';
+  const credentials = needsToken ? `  credentials "${new URL(url).host}" { token = "YOUR TOKEN" }\n` : '';
+  const ports = registries.some(hasPort)
+    ? `\nA registry with a port needs the longer block that ${url}/providers/ shows.\n`
+    : '';
+  return `To use it as a network mirror, ${trust}put this into ~/.tofurc or ~/.terraformrc:
+
+  provider_installation {
+    network_mirror { url = "${url}/providers/" }
+  }
+${credentials}${ports}`;
 }
 
 function locateAdminToken({ s3, data }: Config, isStored: boolean): string {

@@ -18,7 +18,7 @@ const deadEnd = await startDeadEnd();
 async function tofuInit(mirror: Larder, provider: PublishedProvider, token = TOKEN) {
   const cwd = temporaryDirectory();
   const snippet = ociMirror((await mirror.get('/connect.json')).json());
-  writeFileSync(join(cwd, '.tofurc'), snippet.replace('YOUR TOKEN', token));
+  writeFileSync(join(cwd, '.tofurc'), snippet.replaceAll('YOUR TOKEN', token));
   const main = { terraform: { required_providers: { a: { source: `${provider}` } } } };
   writeFileSync(join(cwd, 'main.tf.json'), JSON.stringify(main));
   const env = { HOME: cwd, SSL_CERT_FILE: join(inject('identity'), 'ca.pem'), HTTPS_PROXY: deadEnd };

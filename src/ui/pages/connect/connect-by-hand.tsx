@@ -6,7 +6,9 @@ import {
   hostBlocks,
   hostLogins,
   networkMirror,
+  networkMirrorLogins,
   ociMirror,
+  onlyWithPorts,
   trustCommands,
 } from '../../../connect/snippets.ts';
 import { Choice, Snippet } from '../../components/components.tsx';
@@ -21,13 +23,14 @@ export function ByHand({ connection, initialSystem }: { connection: Connection; 
   const [client, setClient] = useState<keyof typeof PROGRAMS>('OpenTofu');
   const [chosen, setMethod] = useState<keyof typeof BLOCKS>('host blocks');
   const [system, setSystem] = useState<(typeof SYSTEMS)[number]>(initialSystem);
-  const { registries, otherServices, needsToken, hasLogin, hasOwnAuthority } = connection;
+  const { registries, otherServices, needsToken, hasOwnAuthority } = connection;
   const program = PROGRAMS[client];
   const methods = METHODS.filter((name) => client === 'OpenTofu' || name !== 'oci_mirror');
   const method = methods.includes(chosen) ? chosen : 'host blocks';
   const backends = registries.filter((hostname) => otherServices[hostname]?.['tfe.v2']);
   const text = BLOCKS[method](connection);
-  const mirrorLogins = needsToken && hasLogin && method === 'network_mirror' ? [new URL(connection.url).host] : [];
+  const mirrorLogins =
+    method === 'network_mirror' ? networkMirrorLogins(connection) : hostLogins(onlyWithPorts(connection));
   const logins = method === 'host blocks' ? hostLogins(connection) : mirrorLogins;
   return (
     <>
@@ -52,8 +55,8 @@ export function ByHand({ connection, initialSystem }: { connection: Connection; 
       {method === 'oci_mirror' && <p class="note">This needs OpenTofu 1.10 or newer.</p>}
       {method !== 'host blocks' && (
         <p class="note">
-          Prefer <code>host</code> blocks where they are possible: a mirror has no modules and no registries with a
-          port, and lock files get the hash of one platform only. This block also turns off{' '}
+          Prefer <code>host</code> blocks where they are possible: a mirror has no modules, and lock files get the hash
+          of one platform only. This block also turns off{' '}
           <a href="#/manual/docs/clients?section=providers-that-you-keep-elsewhere">your local providers</a>.
         </p>
       )}

@@ -5,6 +5,7 @@ import type { Connection } from '../../../connect/snippets.ts';
 import { Choice, Snippet } from '../../components/components.tsx';
 import type { PageProps } from '../../page.ts';
 import { ByHand } from './connect-by-hand.tsx';
+import { NetworkMirror } from './network-mirror.tsx';
 import { OwnTokens } from './own-tokens.tsx';
 import { Tools } from './tools.tsx';
 
@@ -33,6 +34,7 @@ export function Connect(props: PageProps): VNode {
           <OwnTokens onChange={setToken} />
         </>
       )}
+      <NetworkMirror {...connection} />
       <Computer {...connection} />
       <Job {...props.connection} />
       <Tools connection={connection} />
