@@ -20,6 +20,14 @@ groups:
             More than 5 % of the requests to Larder fail with a server error. The page "Failures" has the reasons, and
             so do the log lines with the message "a request failed".
 
+      - alert: LarderIsOverloaded
+        expr: larder_overloaded == 1
+        for: 10m
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has been short of CPU time for ten minutes, so its clients are served slowly. Give it
+            a whole CPU core, add a replica, or set s3.redirect.
+
       - alert: LarderRegistryInTrouble
         expr: >-
           sum by (registry) (rate(larder_upstream_requests_total{code=~"UPSTREAM_.*"}[10m]))

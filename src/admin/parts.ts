@@ -1,5 +1,6 @@
 import type { Days } from '../activity/days.ts';
 import type { Failures } from '../activity/failures.ts';
+import type { Overload } from '../activity/overload.ts';
 import type { TokenUses } from '../activity/token-uses.ts';
 import type { Traffic } from '../activity/traffic.ts';
 import type { Usage } from '../activity/usage.ts';
@@ -27,6 +28,7 @@ import type { Workers } from '../terraform/syntax/parser.ts';
 /** What the admin API works on. Each group of routes picks the parts that it needs. */
 export interface AdminParts extends Dependencies {
   readonly background: Background;
+  readonly overload: Overload;
   readonly seal: Seal;
   readonly workers: Workers;
   readonly allKinds: readonly Kind[];

@@ -25,6 +25,7 @@ export function statusRoutes(parts: AdminParts): Route[] {
   const { allKinds, inventory, counts, background, artifacts, issued, mirrors, client } = parts;
   const { blocks } = parts.policy;
   const listWarnings = async (): Promise<string[]> => [
+    ...parts.overload.listWarnings(),
     ...background.failures(),
     ...(await listFailedSchedules(parts)),
     ...(await artifacts.disputes.describe()),

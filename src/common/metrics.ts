@@ -283,6 +283,10 @@ export class Metrics {
     help: 'The label version holds the version of Larder. The value is always 1.',
     labelNames: ['version'],
   });
+  readonly overloaded = this.gauge({
+    name: 'larder_overloaded',
+    help: 'Whether this replica has been short of CPU time for about a minute: 1 if it has, and 0 if it has not.',
+  });
   readonly sealed = this.gauge({
     name: 'larder_sealed',
     help:

@@ -1,5 +1,6 @@
 import { Days } from '../activity/days.ts';
 import { Failures } from '../activity/failures.ts';
+import { Overload } from '../activity/overload.ts';
 import { TokenUses } from '../activity/token-uses.ts';
 import { Traffic } from '../activity/traffic.ts';
 import { Usage } from '../activity/usage.ts';
@@ -11,9 +12,10 @@ export interface ActivityParts extends StorageParts {
   readonly counts: { traffic: Traffic; days: Days; usage: Usage; failures: Failures; tokenUses: TokenUses };
   readonly addresses: ClientAddresses;
   readonly audit: Audit;
+  readonly overload: Overload;
 }
 
-/** Creates the parts that record what clients have done: the counts in the store, and the audit log. */
+/** Creates the parts that record what clients have done: the counts in the store, the audit log and the load. */
 export function createActivity(parts: StorageParts): ActivityParts {
   const { config, files, background, metrics, logger } = parts;
   const days = new Days(files, logger, metrics);
@@ -26,5 +28,6 @@ export function createActivity(parts: StorageParts): ActivityParts {
   };
   for (const each of Object.values(counts)) each.start(background);
   const addresses = new ClientAddresses(config.trustedProxies);
-  return { ...parts, counts, addresses, audit: new Audit(config.log.audit, logger, counts.usage, addresses) };
+  const audit = new Audit(config.log.audit, logger, counts.usage, addresses);
+  return { ...parts, counts, addresses, audit, overload: new Overload(logger, metrics) };
 }

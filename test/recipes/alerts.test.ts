@@ -40,6 +40,7 @@ function expectFiring(series: Record<string, string>, alerts: string[]): void {
 test('each alert fires on its fault, and none on a healthy mirror', async () => {
   const faults = {
     LarderFails: ['larder_requests_total{door="mirror",outcome="error"}', RISING],
+    LarderIsOverloaded: ['larder_overloaded', constant(1)],
     LarderRegistryInTrouble: ['larder_upstream_requests_total{registry="a",code="UPSTREAM_INVALID"}', RISING],
     LarderCannotStore: ['larder_downloads_total{code="STORAGE"}', RISING],
     LarderStoreIsNew: ['larder_store_new', '0+0x30 1+0x60'],

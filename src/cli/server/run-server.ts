@@ -7,6 +7,7 @@ import { type App, createApp } from '../../app.ts';
 import type { Environment } from '../../common/environment.ts';
 import { LarderError } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
+import { sampleEventLoop } from '../../common/responsive-time.ts';
 import { setupLine } from '../../connect/lines.ts';
 import { type Connection, hasPort } from '../../connect/snippets.ts';
 import { connectionTo } from '../../http/application.ts';
@@ -16,10 +17,15 @@ import { summarize } from '../../settings/summary.ts';
 import { recordLocalServer } from '../client/local-server.ts';
 import { loadConfig } from './load-config.ts';
 
+/** How many connections may wait to be accepted. Beyond Node.js's default of 511, clients would lose seconds to retries. */
+const BACKLOG = 4_096;
+
 /** Starts the mirror, which runs until a signal stops it. */
 export async function runServer(file: string | undefined, environment: Environment): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // a log file on a full disk
+  sampleEventLoop();
   const { app, listen } = await prepareServer(file, environment);
+  app.overload.start(app.background);
   let isStopping = false;
   const stop = () => {
     if (isStopping) process.exit(1); // whoever asks twice does not want to wait for downloads
@@ -46,7 +52,7 @@ export async function prepareServer(
   if (app.redis) void app.store.compareWith(app.redis);
   const listen = async (isTerminal: boolean): Promise<string> => {
     const { port, host } = config.listen;
-    await once(app.server.listen(port, host), 'listening').catch(({ code }) => {
+    await once(app.server.listen(port, host, BACKLOG), 'listening').catch(({ code }) => {
       const isPortFault = code === 'EADDRINUSE' || code === 'EACCES';
       const hint = isPortFault
         ? 'set listen.port or PORT to another port'

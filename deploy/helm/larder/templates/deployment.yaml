@@ -91,10 +91,12 @@ spec:
           readinessProbe:
             httpGet: { path: /readyz, port: larder, scheme: {{ $scheme }} }
             periodSeconds: 5
-            timeoutSeconds: 5
-          livenessProbe:
+            timeoutSeconds: 10 # as long as the CLIs wait
+          livenessProbe: # restarts after five minutes without a response, because a restart would make a rush worse
             httpGet: { path: /healthz, port: larder, scheme: {{ $scheme }} }
-            timeoutSeconds: 5
+            periodSeconds: 30
+            timeoutSeconds: 30
+            failureThreshold: 10
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts:
