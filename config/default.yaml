@@ -132,7 +132,8 @@ upstreams:
       #include: ["platform/*"]
       # Patterns of addresses that Larder does not mirror.
       #exclude: ["platform/legacy"]
-      # The URL of another mirror to use in place of this registry. `credentials` and `ca` then apply to that mirror.
+      # The URL to use in place of this hostname: the registry on another port, or another mirror. `credentials` and `ca`
+      # then apply to that URL.
       #url: https://larder.dmz.example
       # If the mirror in `url` has no service discovery, give its URLs for `providers.v1` and `modules.v1` here.
       #services: { providers.v1: https://nexus.corp.example/v1/providers }

@@ -10,7 +10,9 @@ import { runProgram, startProgram, waitForStart } from './programs.ts';
 import { provided } from './without-vitest.ts';
 
 export const LATENCY_MS = 80;
-export const PRIVATE_HOST = 'registry.corp.example:8443';
+/** The hostname in the addresses of the private providers. */
+export const PRIVATE_NAME = 'registry.corp.example';
+const PRIVATE_HOST = `${PRIVATE_NAME}:8443`;
 export const PLATFORM = `${process.platform.replace('win32', 'windows')}_${process.arch.replace('x64', 'amd64')}`;
 /** Two platforms, the first of which is this machine's. */
 export const PLATFORMS = [...new Set([PLATFORM, 'linux_amd64', 'darwin_arm64'])].slice(0, 2);
@@ -18,7 +20,8 @@ export const PLATFORMS = [...new Set([PLATFORM, 'linux_amd64', 'darwin_arm64'])]
 /** The settings that the demo shows. Larder runs with exactly this text. */
 export const PRIVATE_SETTINGS = `upstreams:
   hosts:
-    ${PRIVATE_HOST}:
+    ${PRIVATE_NAME}:
+      url: https://${PRIVATE_HOST}
       credentials: { token: "\${CORP_TOKEN}" }
       privateNetwork: true`;
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createClient } from '@keyv/redis';
 import { runProgram, waitUntil } from './programs.ts';
 import { formatSize, formatTimeSince, heading, say, send, show, showGet } from './show.ts';
-import { LATENCY_MS, PLATFORM, PLATFORMS, PRIVATE_HOST, PRIVATE_SETTINGS, type Stage, setUpStage } from './stage.ts';
+import { LATENCY_MS, PLATFORM, PLATFORMS, PRIVATE_NAME, PRIVATE_SETTINGS, type Stage, setUpStage } from './stage.ts';
 
 export { stopPrograms } from './programs.ts';
 
@@ -126,8 +126,9 @@ async function usePrivateRegistry(stage: Stage): Promise<void> {
   heading('4. Add a private registry');
   say("This registry is on its own port, and responds with 401 unless it gets its token. Larder's settings have it.");
   show('larder.yaml', PRIVATE_SETTINGS);
-  say('The client sends no token. Larder adds it for this host and port, and not for the host of the files.');
-  const provider = `/providers/${PRIVATE_HOST}/platform/vault`;
+  say(`For the source ${PRIVATE_NAME}/platform/vault, a CLI sends this request, with no port and no token.
+Larder adds the token for the registry's host and port, and not for the host of the files.`);
+  const provider = `/providers/${PRIVATE_NAME}/platform/vault`;
   await showGet(stage, `${provider}/terraform-provider-vault_1.0.0_${PLATFORM}.zip`);
 }
 

@@ -1,10 +1,11 @@
 /** Runs docs/getting-started.md and the README from their own code blocks, and compares the output that they show. */
-import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, inject, test, vi } from 'vitest';
 import { shellWord } from '../../src/common/text.ts';
 import { MAIN } from '../support/larder.ts';
 import { expectOutput, readBlocks } from '../support/manual.ts';
+import { startRedis } from '../support/redis.ts';
 import { startRegistry } from '../support/registry.ts';
 import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support/resources.ts';
 import { onTerminal } from '../support/terminal.ts';
@@ -104,34 +105,57 @@ testWith(
 testWith(
   'curl',
   'python3',
+  'redis-server',
   'tofu',
-)("the README's two commands print what it shows, and a restart no warning", async () => {
-  const [registry, port, cwd] = [await startInternet(), await freePort(), temporaryDirectory()];
-  const [, , banner, setup, report] = readBlocks('README.md').map(({ text }) => text.replaceAll('8443', `${port}`));
-  const env = {
-    PATH: process.env.PATH,
-    HOME: temporaryDirectory(),
-    HTTPS_PROXY: registry.proxy,
-    NO_PROXY: 'localhost',
+)("the README's commands work, and print no warning but the one that it announces", async () => {
+  const [registry, redis] = [await startInternet(), await startRedis()];
+  const [port, cwd, HOME] = [await freePort(), temporaryDirectory(), temporaryDirectory()];
+  const [firstStart, init, warm, settings, secondStart, setup, report] = readBlocks('README.md').map(({ text }) =>
+    text.replaceAll('localhost:8443', `localhost:${port}`).replace('redis://localhost:6379', redis.url),
+  );
+  const example = join(cwd, 'example');
+  const env = { PATH: process.env.PATH, HOME, HTTPS_PROXY: registry.proxy, NO_PROXY: 'localhost' };
+  const run = async (commands, directory = cwd) => {
+    const { exited, output } = start('sh', ['-ec', commands], { cwd: directory, env });
+    expect(await exited, output()).toBe(0);
+    return output();
   };
 
   // `npm start` builds the program, and then runs this.
-  const command = `exec ${shellWord(process.execPath)} ${shellWord(MAIN)} serve`;
+  const command = `${shellWord(process.execPath)} ${shellWord(MAIN)} serve`;
+  const withoutNpm = (line) => `exec env ${line.trim().replace(/(?:npm ci && )?npm start(?: --)?/, () => command)}`;
   const NODE_EXTRA_CA_CERTS = join(inject('identity'), 'ca.pem');
-  const serve = (line) => start('sh', ['-c', line], { cwd, env: { ...env, NODE_EXTRA_CA_CERTS, PORT: `${port}` } });
-  const server = serve(onTerminal(command));
-  await vi.waitFor(() => expect(server.output()).toContain(setup.trim()), 60_000);
-  expectOutput(server.output(), banner);
+  const serve = async (line) => {
+    const started = start('sh', ['-c', line], { cwd, env: { ...env, NODE_EXTRA_CA_CERTS, PORT: `${port}` } });
+    await vi.waitFor(() => expect(started.output()).toContain(setup.trim()), 60_000);
+    return started;
+  };
+  const server = await serve(onTerminal(withoutNpm(firstStart)));
+  const url = `https://localhost:${port}`;
+  expectOutput(server.output(), `...Open ${url}/#token=...network_mirror { url = "${url}/providers/" }...`);
 
-  const client = start('sh', ['-c', setup], { cwd, env });
-  expect(await client.exited, client.output()).toBe(0);
-  expectOutput(client.output(), report);
+  expectOutput(await run(init), '...Installed hashicorp/random v3.7.2...Warning: Incomplete lock file...');
+  expect(JSON.parse(await run(warm, example))).toHaveProperty('job');
+  const warmed = 'data/providers/registry.opentofu.org/hashicorp/null/terraform-provider-null_3.2.4_linux_amd64.zip';
+  await expect.poll(() => existsSync(join(cwd, warmed))).toBe(true);
 
   server.child.kill('SIGINT');
   await server.exited;
-  const restarted = serve(command);
-  await vi.waitFor(() => expect(restarted.output()).toContain(setup.trim()), 60_000);
-  expectOutput(restarted.output(), `Larder is ready. Open https://localhost:${port}\nThe admin token is in ...`);
+  writeFileSync(join(cwd, 'larder.yaml'), settings);
+  const restarted = await serve(withoutNpm(secondStart));
+  expectOutput(restarted.output(), `...Open ${url}\nThe admin token is in ...Redis      ${new URL(redis.url).host}...`);
+  rmSync(join(example, '.terraform'), { recursive: true });
+  const vault = 'vault = { source = "registry.corp.example/platform/vault" }';
+  writeFileSync(join(example, 'private.tf'), `terraform {\nrequired_providers { ${vault} }\n}\n`);
+  const both = await run(init);
+  expect(both).toContain('Installed hashicorp/random');
+  expect(both).toContain('Installed registry.corp.example/platform/vault');
+  expect(
+    registry.requests.filter(({ via }) => !via),
+    'no client goes past Larder',
+  ).toEqual([]);
+
+  expectOutput(await run(setup), report);
 });
 
 test.for(['Warning: a lock file', '{"level":"warn"}', 'npm warn prepare', 'Error: no such host'])(

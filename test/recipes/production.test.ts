@@ -17,7 +17,7 @@ import { CLIENT_ADDRESS, canStartMachine } from '../support/machine.ts';
 import { readBlocks } from '../support/manual.ts';
 import { listen } from '../support/proxy.ts';
 
-const canRun = canStartMachine('chromium', 'tofu', 'dbus-daemon');
+const canRun = canStartMachine('chromium', 'tofu', 'dbus-daemon', 'redis-server');
 const CONFIG = '/etc/larder/larder.yaml';
 const SUB_PATH = `${PUBLIC_URL}/larder`;
 
@@ -61,11 +61,28 @@ test.runIf(canRun)(
     await waitForService(machine);
 
     // 4.
-    const [script] = readBlocks(PAGE, '4. Connect clients');
+    const [networkMirror, script] = readBlocks(PAGE, '4. Connect clients');
+    machine.write('/home/plain/.tofurc', networkMirror.text);
+    machine.write(
+      '/home/plain/main.tf',
+      `terraform {\nrequired_providers { widget = { source = "${provider}" } }\n}\n`,
+    );
+    const plain = { network: 'office', env: { HOME: '/home/plain' }, cwd: '/home/plain' } as const;
+    expect(await machine.run('tofu init -no-color', plain)).toContain('acme/widget v1.0.0 (verified checksum)');
     await machine.run('mkdir -p /home/anybody');
     await machine.run(script.text, { network: 'office', env: { HOME: '/home/anybody' }, cwd: '/home/anybody' });
     await company.init('/home/anybody');
     await expectDownloadBy('anonymous');
+
+    // 5 and 6.
+    await machine.run(`systemd-run --service-type notify redis-server --bind 127.0.0.1 --save '' --supervised systemd`);
+    await follow(machine, '5. Add Redis');
+    await machine.run('systemctl restart larder');
+    await waitForService(machine);
+    const aws = registry.provider('registry.opentofu.org/hashicorp/aws', { versions: ['6.1.0'] });
+    expect(await asOperator(readBlocks(PAGE, '6. Warm the cache')[0].text)).toContain('"job"');
+    await expect.poll(() => machine.run(`ls /var/lib/larder/providers/${aws}`)).toContain('6.1.0_linux_amd64.zip');
+    await expect.poll(() => machine.run('redis-cli --scan')).toContain(`${aws}`);
 
     // Single sign-on.
     await addSignIn(machine);

@@ -37,7 +37,8 @@ export function serveCopyOf(url: string) {
   );
 }
 
-async function serveHttps(server: string, http = '') {
+/** @param server what is in its `server` block */
+export async function serveHttps(server: string, http = '') {
   const port = await freePort();
   const identity = inject('identity');
   const { pid } = await startNginx(
