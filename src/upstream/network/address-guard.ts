@@ -2,7 +2,7 @@ import type { LookupAddress } from 'node:dns';
 import { isIP } from 'node:net';
 import ipaddr from 'ipaddr.js';
 import { LarderError } from '../../common/errors.ts';
-import { lookUpName } from './lookup.ts';
+import { lookUpName } from '../../common/lookup.ts';
 import { learnPrefixes, translate } from './nat64.ts';
 import { hostOf } from './proxy.ts';
 import { LOOP_HINT } from './via.ts';

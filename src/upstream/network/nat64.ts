@@ -2,7 +2,7 @@
 import ipaddr from 'ipaddr.js';
 import { type AddressRange, type Ip, isInRange, parseAddressRange, parseIp } from '../../address/ip.ts';
 import { unlessLate } from '../../common/async.ts';
-import { lookUpName } from './lookup.ts';
+import { lookUpName } from '../../common/lookup.ts';
 
 const WELL_KNOWN_PREFIX = parseAddressRange('64:ff9b::/96');
 const PREFIX_BITS = [96, 64, 56, 48, 40, 32];

@@ -9,7 +9,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { getDefaultResultOrder, type LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import { SingleFlight, Turns, unlessLate } from '../../common/async.ts';
+import { SingleFlight, Turns, unlessLate } from './async.ts';
 
 const PROMPT_MS = 250;
 /** The child process ends when it has had no lookup for this long. */
