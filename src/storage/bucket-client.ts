@@ -7,9 +7,16 @@ import { hasCode, LarderError } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
 import type { Config } from '../settings/schema.ts';
 
+/** Is called for each new connection, with the name that is looked up for it. */
+type OnConnect = (name: string) => void;
+
 export type BucketSettings = Config['s3'] & {
   /** Creates HTTP agents that use the egress proxy and the trusted CAs. Without this, the SDK connects directly. */
-  readonly createAgents?: (pool: AgentOptions, timeoutMs: number) => { httpAgent: HttpAgent; httpsAgent: HttpsAgent };
+  readonly createAgents?: (
+    pool: AgentOptions,
+    timeoutMs: number,
+    onConnect?: OnConnect,
+  ) => { httpAgent: HttpAgent; httpsAgent: HttpsAgent };
 };
 
 /** Each download needs its own connection. Idle connections never time out, so only a few are kept. */
@@ -38,11 +45,11 @@ const NETWORK_HINT = 'check that the bucket is up, and the network on the way to
 const NO_ANSWER = /^(?:no answer within|its answer stalled|E(?:CONN\w+|TIMEDOUT|\w+UNREACH|NOTFOUND|AI_AGAIN|PIPE)$)/;
 
 /** Creates the S3 client. For settings that are not given, the SDK uses its usual sources, such as AWS_REGION. */
-export function createBucketClient(settings: BucketSettings, maxAttempts: number): S3 {
+export function createBucketClient(settings: BucketSettings, maxAttempts: number, onConnect?: OnConnect): S3 {
   const { endpoint, pathStyle } = settings;
   const region = settings.region ?? (endpoint && findRegion());
   const credentials = credentialsOf(settings);
-  const agents = settings.createAgents?.(POOL, PROXY_MS) ?? { httpAgent: POOL, httpsAgent: POOL };
+  const agents = settings.createAgents?.(POOL, PROXY_MS, onConnect) ?? { httpAgent: POOL, httpsAgent: POOL };
   const requestHandler = {
     connectionTimeout: CONNECT_MS,
     requestTimeout: SLOW_MS,

@@ -7,8 +7,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { GetObjectCommand, type GetObjectCommandInput, type S3 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
-import { within } from '../common/async.ts';
+import { unlessLate, within } from '../common/async.ts';
 import type { LarderError } from '../common/errors.ts';
+import { getAddresses, hasKnownAddress } from '../common/lookup.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { type Call, callWithRetries, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
@@ -22,6 +23,7 @@ const CALL_MS = 7_000;
 /** The deadline for an upload or a copy. */
 const TRANSFER_MS = 1_800_000;
 const PROBE_EVERY_MS = 500;
+const SLOW_LOOKUP_MS = 500;
 const LINK_SECONDS = 300;
 
 /** Stores files in an S3 bucket. While the bucket is down, every method fails immediately. */
@@ -31,6 +33,8 @@ export class BucketFiles implements Files {
   private readonly transfers: S3;
   /** Set during an outage. Resolves to the error that explains the outage, or to undefined if the bucket is back. */
   private outage: Promise<LarderError | undefined> | undefined;
+  /** The latest first lookup that was slow. The name may be that of the bucket, the proxy or a source of credentials. */
+  private slowLookup: { readonly result: Promise<unknown> } | undefined;
   private isClosed = false;
 
   constructor(
@@ -38,8 +42,9 @@ export class BucketFiles implements Files {
     private readonly settings: BucketSettings,
     protected readonly metrics: Metrics,
   ) {
-    this.s3 = createBucketClient(settings, 1);
-    this.transfers = createBucketClient(settings, 3);
+    const onConnect = (name: string): void => void this.watchLookup(name);
+    this.s3 = createBucketClient(settings, 1, onConnect);
+    this.transfers = createBucketClient(settings, 3, onConnect);
   }
 
   /** Stops checking whether the bucket is back, because these requests would keep a command from exiting. */
@@ -196,7 +201,7 @@ export class BucketFiles implements Files {
     try {
       const outage = await this.outage;
       if (outage) throw outage;
-      const answer = await callWithRetries(call, ms, ms === TRANSFER_MS);
+      const answer = await this.send(call, ms);
       this.metrics.bucketRequests.inc({ operation, outcome: 'ok' });
       return answer;
     } catch (cause) {
@@ -206,6 +211,29 @@ export class BucketFiles implements Files {
       if (isUnavailable(cause)) this.outage ??= Promise.race([this.probe(), delay(PROBE_EVERY_MS, error)]);
       throw error;
     }
+  }
+
+  /**
+   * Sends a request with retries. The first lookup of a name can use up its timeouts, so a request that has failed
+   * during such a lookup waits for the result and starts over.
+   */
+  private async send<T>(call: Call<T>, ms: number): Promise<T> {
+    for (;;) {
+      const earlier = this.slowLookup;
+      try {
+        return await callWithRetries(call, ms, ms === TRANSFER_MS);
+      } catch (error) {
+        if (this.slowLookup === earlier || !isUnavailable(error)) throw error;
+        await this.slowLookup?.result;
+      }
+    }
+  }
+
+  private async watchLookup(name: string): Promise<void> {
+    if (hasKnownAddress(name)) return;
+    const result = getAddresses(name);
+    const hasEnded = await unlessLate(SLOW_LOOKUP_MS, Promise.allSettled([result]));
+    if (!hasEnded) this.slowLookup = { result };
   }
 
   /** Polls the bucket, and ends the outage as soon as the bucket responds. */

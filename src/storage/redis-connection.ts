@@ -1,9 +1,11 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import type { SecureContextOptions } from 'node:tls';
+import { type ConnectionOptions, checkServerIdentity, type SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
+import { within } from '../common/async.ts';
 import { atStep, describeConnectionError } from '../common/connection-errors.ts';
+import { getAddresses, hasKnownAddress, socketLookup } from '../common/lookup.ts';
 import { decodeText } from '../common/text.ts';
 import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
@@ -13,9 +15,21 @@ export type RedisSettings = Config['redis'] & {
   readonly tlsOptions?: () => SecureContextOptions;
 };
 type Login = Config['redis']['sentinel'];
+/** The socket options that differ between servers. */
+type Target = RedisNode & Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> & { connectTimeout?: number };
 
 /** Larder polls the Sentinels, because a master that is cut off from them does not know that it was replaced. */
 const ASK_SENTINELS_EVERY_MS = 5_000;
+/** The deadline for all steps of `connect` together. */
+export const CONNECT_MS = 10_000;
+const PING_EVERY_MS = 1_000;
+const SILENCE_MS = 3_000;
+
+/** Waits until one of the URL's servers has an address, so that slow DNS does not use up the timeouts of `connect`. */
+export async function lookUpServers(settings: RedisSettings): Promise<void> {
+  const lookups = readUrl(settings).nodes.map(({ host }) => getAddresses(host));
+  await Promise.any(lookups).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+}
 
 /**
  * Connects to a single server, to the master that the Sentinels report, or to a cluster. It does not reconnect. The
@@ -23,20 +37,45 @@ const ASK_SENTINELS_EVERY_MS = 5_000;
  * @param life aborted with the reason when the connection fails. Abort it yourself to close the connection
  */
 export async function connect(settings: RedisSettings, life: AbortController): Promise<RedisClientType> {
-  const url = parseRedisUrl(settings.url ?? '');
-  if (!url) throw new TypeError('redis.url cannot be read');
+  const url = readUrl(settings);
   const options = await readOptions(url, { ...url, passwordFile: settings.passwordFile }, settings);
   if (url.topology === 'cluster') return connectToCluster(url, options, life);
-  const node = url.topology === 'sentinel' ? await followMaster(url, settings, life) : url.nodes[0];
-  return connectToNode(node, { ...options, database: url.database }, life);
+  const master = url.topology === 'sentinel' && (await followMaster(url, settings, life));
+  const target = master ? reportedTarget(master, url) : withServerName(url.nodes[0]);
+  const client = await connectToNode(target, { ...options, database: url.database }, life);
+  requireResponses(() => [client], life);
+  return client;
+}
+
+function readUrl(settings: RedisSettings): RedisUrl {
+  const url = parseRedisUrl(settings.url ?? '');
+  if (!url) throw new TypeError('redis.url cannot be read');
+  return url;
+}
+
+/**
+ * Pings each server, and aborts `life` when one does not respond. The socket's idle timeout misses a connection that a
+ * firewall has dropped, because each write resets it.
+ */
+function requireResponses(
+  listClients: () => { readonly isReady: boolean; ping(): Promise<unknown> }[],
+  life: AbortController,
+): void {
+  const silent = (): Error => new Error(`no answer within ${SILENCE_MS / 1_000} s`);
+  const timer = setInterval(() => {
+    for (const client of listClients()) {
+      if (client.isReady) within(SILENCE_MS, client.ping(), silent).catch((error) => life.abort(error));
+    }
+  }, PING_EVERY_MS);
+  atEnd(life, () => clearInterval(timer));
 }
 
 async function connectToNode(
-  node: RedisNode,
+  target: Target,
   options: RedisClientOptions,
   life: AbortController,
 ): Promise<RedisClientType> {
-  const client = createClient({ ...options, socket: { ...options.socket, ...withServerName(node) } });
+  const client = createClient({ ...options, socket: { ...options.socket, ...target } });
   let isConnected = false;
   client.on('error', (error) => life.abort(isConnected ? error : atStep('connect', error)));
   await client.connect();
@@ -55,7 +94,7 @@ async function connectToCluster(
     defaults: options,
     nodeAddressMap: (address) => {
       const colon = address.lastIndexOf(':');
-      return withServerName({ host: address.slice(0, colon), port: Number(address.slice(colon + 1)) });
+      return reportedTarget({ host: address.slice(0, colon), port: Number(address.slice(colon + 1)) }, url);
     },
   });
   let reason: unknown;
@@ -63,6 +102,7 @@ async function connectToCluster(
     reason = error; // the next node may still respond
   });
   cluster.on('node-error', (error) => life.abort(error));
+  requireResponses(() => cluster.masters.flatMap(({ client }) => client ?? []), life);
   try {
     await cluster.connect();
   } catch (error) {
@@ -97,7 +137,7 @@ async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisN
   const ask = async (node: RedisNode): Promise<void> => {
     const life = new AbortController();
     try {
-      const sentinel = await connectToNode(node, options, life);
+      const sentinel = await connectToNode(withServerName(node), options, life);
       const address = await sentinel.sendCommand<[string, string] | null>([
         'SENTINEL',
         'GET-MASTER-ADDR-BY-NAME',
@@ -127,20 +167,44 @@ export function reasonOf(error: unknown): string {
 
 async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSettings): Promise<RedisClientOptions> {
   const password = login.passwordFile ? decodeText(await readFile(login.passwordFile)).trim() : login.password;
-  const socket = { connectTimeout: 1_000, socketTimeout: 3_000, reconnectStrategy: false } as const;
+  const socket = {
+    connectTimeout: 1_000,
+    socketTimeout: SILENCE_MS,
+    reconnectStrategy: false,
+    lookup: socketLookup,
+  } as const;
   const ca = hasTls && settings.ca && toPem(await readFile(settings.ca));
   return {
     ...(login.username && { username: login.username }),
     ...(password && { password }),
     disableOfflineQueue: true,
-    pingInterval: 1_000,
     socket: hasTls ? { ...socket, tls: true, ...settings.tlsOptions?.(), ...(ca && { ca }) } : socket,
   };
 }
 
 /** Adds the TLS server name (SNI). Node.js does not send it by default, and hosted Redis services route by it. */
-function withServerName({ host, port }: RedisNode): RedisNode & { servername?: string } {
+function withServerName({ host, port }: RedisNode): Target {
   return isIP(host) ? { host, port } : { host, port, servername: host };
+}
+
+/**
+ * Returns how to connect to a server that the cluster or the Sentinels have reported. Hosted services report IP
+ * addresses, but have certificates only for their hostnames, so a hostname of the URL is accepted too.
+ */
+function reportedTarget(node: RedisNode, url: RedisUrl): Target {
+  // The library's timeout includes the first lookup of a name.
+  if (!hasKnownAddress(node.host)) return { ...withServerName(node), connectTimeout: CONNECT_MS };
+  const names = url.nodes.map(({ host }) => host).filter((host) => !isIP(host));
+  const [servername] = names;
+  if (!isIP(node.host) || !servername) return withServerName(node);
+  return {
+    ...node,
+    servername,
+    checkServerIdentity: (_name, certificate) => {
+      const errors = [node.host, ...names].map((name) => checkServerIdentity(name, certificate));
+      return errors.includes(undefined) ? undefined : errors[0];
+    },
+  };
 }
 
 function isSameNode(a: RedisNode, b: RedisNode): boolean {

@@ -8,9 +8,8 @@ import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { remember } from '../common/remember.ts';
 import { Guard } from './guard.ts';
-import { connect, type RedisSettings, reasonOf } from './redis-connection.ts';
+import { CONNECT_MS, connect, lookUpServers, type RedisSettings, reasonOf } from './redis-connection.ts';
 
-const CONNECT_MS = 10_000;
 const RECONNECT_AFTER_MS = 500;
 /** If a process is killed while it holds a lease, the other processes wait this long. */
 const LEASE_MS = 10_000;
@@ -110,6 +109,8 @@ export class Redis {
       this.life = new AbortController();
       const ended = once(this.life.signal, 'abort');
       try {
+        await lookUpServers(settings);
+        this.life.signal.throwIfAborted();
         const connecting = connect(settings, this.life).then(requirePrimary);
         this.connection = await within(CONNECT_MS, connecting, () => new Error('no answer'));
         this.guard.reportSuccess();

@@ -7,20 +7,24 @@ import { learnPrefixes, translate } from './nat64.ts';
 import { hostOf } from './proxy.ts';
 import { LOOP_HINT } from './via.ts';
 
-/** Refuses a URL with a private address in it. Names are checked by `lookUp`, unless a proxy looks them up. */
+/** Refuses a URL with a private address in it. Names are checked by `requirePublic`, unless a proxy looks them up. */
 export function checkAddress(url: URL): void {
   const address = hostOf(url);
   if (isIP(address) && !isPublic(address)) throw refusal(url.hostname, address);
 }
 
-/** Returns the addresses of a URL's host. @throws UPSTREAM_INVALID for a private address, unless `mayBePrivate` */
+/** Returns the current addresses of a URL's host. @throws UPSTREAM_INVALID for a private address, unless `mayBePrivate` */
 export async function lookUp(url: URL, mayBePrivate: boolean): Promise<LookupAddress[]> {
   const addresses = await lookUpName(hostOf(url));
-  if (mayBePrivate) return addresses;
+  if (!mayBePrivate) await requirePublic(url, addresses);
+  return addresses;
+}
+
+/** @throws UPSTREAM_INVALID if one of the addresses of a URL's host is private */
+export async function requirePublic(url: URL, addresses: readonly LookupAddress[]): Promise<void> {
   if (addresses.some(({ family, address }) => family === 6 && address !== '::1')) await learnPrefixes();
   const hidden = addresses.find(({ address }) => !isPublic(address));
   if (hidden) throw refusal(url.hostname, hidden.address);
-  return addresses;
 }
 
 function isPublic(address: string): boolean {

@@ -6,10 +6,11 @@ import { type ConnectionOptions, connect as connectTls, type SecureContext, type
 import { setFlagsFromString } from 'node:v8';
 import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici';
 import { atStep, type ConnectionStep } from '../../common/connection-errors.ts';
+import { connectByName, socketLookup } from '../../common/lookup.ts';
 import { remember } from '../../common/remember.ts';
 import { unreachable } from '../failures.ts';
 import type { Certificates } from '../upstream.ts';
-import { lookUp } from './address-guard.ts';
+import { requirePublic } from './address-guard.ts';
 import { dial } from './dial.ts';
 import type { Network } from './network.ts';
 import { hostOf, portOf } from './proxy.ts';
@@ -24,7 +25,7 @@ interface ConnectionsOptions {
   readonly certificates?: Partial<Certificates>;
   /** Whether hosts may have private addresses. A proxy is always allowed to. */
   readonly privateNetwork: boolean;
-  /** The timeout for each step: connecting, the proxy's response, the TLS handshake. */
+  /** The timeout for each step: connecting, the proxy's response, the TLS handshake. DNS has its own. */
   readonly timeoutMs: number;
 }
 
@@ -57,12 +58,11 @@ export class Connections {
   async open(url: URL): Promise<Socket> {
     const { privateNetwork, timeoutMs } = this.options;
     const proxy = this.network.proxyFor(url);
-    const signal = AbortSignal.timeout(timeoutMs);
     let socket: Socket | undefined;
     let step: ConnectionStep = 'connect';
     try {
-      if (!proxy) return await dial(await lookUp(url, privateNetwork), portOf(url), signal);
-      socket = await dial(await lookUp(proxy, true), portOf(proxy), signal);
+      if (!proxy) return await this.connect(url, privateNetwork);
+      socket = await this.connect(proxy, true);
       if (proxy.protocol === 'https:') socket = await this.secure(proxy, socket);
       step = 'tunnel';
       await openTunnel(socket, proxy, url, timeoutMs);
@@ -101,6 +101,13 @@ export class Connections {
     await this.dispatcher.destroy();
   }
 
+  private connect(url: URL, mayBePrivate: boolean): Promise<Socket> {
+    return connectByName(hostOf(url), async (addresses) => {
+      if (!mayBePrivate) await requirePublic(url, addresses);
+      return dial(addresses, portOf(url), AbortSignal.timeout(this.options.timeoutMs));
+    });
+  }
+
   private createPool(url: URL): Dispatcher {
     // Otherwise the first request makes V8 optimize all of undici's HTTP parser, which takes 0.2 s of CPU time. It is
     // set this late because V8 rejects the cached bytecode of Node.js's own modules once a flag has changed.
@@ -108,7 +115,7 @@ export class Connections {
     const proxy = this.network.proxyFor(url);
     // Most proxies open tunnels to port 443 only. Go sends them plain HTTP requests as they are.
     if (url.protocol === 'http:' && proxy?.protocol === 'http:')
-      return new ProxyAgent({ uri: proxy.href, proxyTunnel: false });
+      return new ProxyAgent({ uri: proxy.href, proxyTunnel: false, proxyTls: { lookup: socketLookup } });
     const connect: buildConnector.connector = (_options, done) => {
       this.open(url)
         .then<Socket>((socket) => (url.protocol === 'https:' ? this.secure(url, socket) : socket))

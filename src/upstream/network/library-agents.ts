@@ -2,6 +2,7 @@ import { type AgentOptions, type ClientRequest, Agent as HttpAgent } from 'node:
 import { Agent as HttpsAgent, type RequestOptions } from 'node:https';
 import { isIPv6, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { socketLookup } from '../../common/lookup.ts';
 import { Connections, watchSteps } from './connections.ts';
 import type { Network } from './network.ts';
 import { hostOf, portOf } from './proxy.ts';
@@ -17,28 +18,35 @@ interface AgentHooks {
 
 /**
  * Creates the agents for a library that sends its requests with `node:http`, to hosts that an operator has named. They
- * follow the egress proxy and the trusted authorities, as the requests to upstreams do.
+ * look names up, and follow the egress proxy and the trusted authorities, as the requests to upstreams do.
  * @param timeoutMs for connecting to the proxy, and for its response
+ * @param onConnect is called for each new connection, with the name of the host or proxy that is looked up for it
  */
 export function createLibraryAgents(
   network: Network,
   pool: AgentOptions,
   timeoutMs: number,
+  onConnect: (name: string) => void = () => {},
 ): { httpAgent: HttpAgent; httpsAgent: HttpsAgent } {
   const connections = new Connections(network, { privateNetwork: true, timeoutMs });
   const httpAgent = new HttpAgent(pool);
   const httpsAgent = new HttpsAgent(pool);
-  followProxy(httpAgent, 'http:', connections);
-  followProxy(httpsAgent, 'https:', connections);
+  followProxy(httpAgent, 'http:', connections, onConnect);
+  followProxy(httpsAgent, 'https:', connections, onConnect);
   return { httpAgent, httpsAgent };
 }
 
-function followProxy(agent: HttpAgent, protocol: string, connections: Connections): void {
+function followProxy(
+  agent: HttpAgent,
+  protocol: string,
+  connections: Connections,
+  onConnect: (name: string) => void,
+): void {
   const hooks = agent as unknown as AgentHooks;
   const addRequest = hooks.addRequest.bind(agent);
   const createConnection = hooks.createConnection.bind(agent);
   const connectDirectly = (options: RequestOptions, done: Done): Duplex | undefined => {
-    const socket = createConnection(options, done);
+    const socket = createConnection({ ...options, lookup: socketLookup }, done);
     return socket && watchSteps(socket, 'connect');
   };
   const originOf = ({ host, port }: RequestOptions): URL =>
@@ -59,6 +67,7 @@ function followProxy(agent: HttpAgent, protocol: string, connections: Connection
   hooks.createConnection = (options, done) => {
     const origin = originOf(options);
     const proxy = connections.network.proxyFor(origin);
+    onConnect(hostOf(proxy ?? origin));
     if (isForwarded(proxy)) return connectDirectly({ ...options, host: hostOf(proxy), port: portOf(proxy) }, done);
     if (!proxy) return connectDirectly({ ...options, ...(protocol === 'https:' && connections.trust()) }, done);
     // A failure arrives as the error of a socket, as without a proxy. Libraries stop their timers only when they get one.

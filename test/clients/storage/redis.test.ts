@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { connect, createServer as createTcpServer } from 'node:net';
+import { connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
@@ -166,4 +166,54 @@ test('a primary that is full keeps its connection, because it can still be read'
   expect(redis.guard.failure).toContain('OOM');
   expect(await client.get('key')).toBeNull();
   expect(redis.client).toBe(client);
+});
+
+/** Starts a cluster of one node, which reports the given address as its own. */
+async function startCluster(host: string, port: number): ReturnType<typeof startRedis> {
+  const node = await startRedis(
+    `--cluster-enabled yes --cluster-port ${await freePort()} --dir ${temporaryDirectory()}`,
+    `--cluster-announce-ip ${host} --cluster-announce-port ${port}`,
+  );
+  node.command('cluster', 'addslotsrange', '0', '16383');
+  await expect.poll(() => node.command('cluster', 'info')).toContain('cluster_state:ok');
+  return node;
+}
+
+test.for(['redis', 'redis+cluster'])(
+  '%s reconnects when a firewall drops the connection while leases are released',
+  async (scheme) => {
+    const port = await freePort();
+    const server = await (scheme === 'redis' ? startRedis() : startCluster('127.0.0.1', port));
+    const sockets: Socket[] = [];
+    const firewall = createTcpServer((socket) => {
+      sockets.push(socket);
+      pipeline(socket, connect(server.port, '127.0.0.1'), socket, () => {});
+    });
+    await once(firewall.listen(port, '127.0.0.1'), 'listening');
+    atEnd(() => firewall.close());
+    const redis = await openRedis({ url: `${scheme}://127.0.0.1:${port}` });
+    const dropped = await vi.waitFor(() => redis.client, 10_000);
+
+    for (const socket of sockets) socket.unpipe().resume();
+    const downloads = setInterval(async () => (await redis.lease('name'))?.(), 200);
+    atEnd(() => clearInterval(downloads));
+    await expect.poll(() => redis.client !== dropped && redis.client.ping(), { timeout: 15_000 }).toBe('PONG');
+  },
+);
+
+test("a cluster's node that is reported by IP address may have a certificate for the URL's hostname", async () => {
+  const port = await freePort();
+  const node = await startCluster('127.0.0.2', port); // the certificate is for localhost and 127.0.0.1
+  const identity = inject('identity');
+  const pair = { cert: readFileSync(join(identity, 'server.pem')), key: readFileSync(join(identity, 'server.key')) };
+  for (const host of ['127.0.0.1', '127.0.0.2']) {
+    const front = createServer(pair, (socket) => pipeline(socket, connect(node.port, '127.0.0.1'), socket, () => {}));
+    await once(front.listen(port, host), 'listening');
+    atEnd(() => front.close());
+  }
+  const ca = join(identity, 'ca.pem');
+  const named = await openRedis({ url: `rediss+cluster://localhost:${port}`, ca });
+  await expect.poll(() => named.client.set('key', 'value')).toBe('OK');
+  const otherName = await openRedis({ url: `rediss+cluster://127.0.0.1:${port},other.invalid:${port}`, ca });
+  await expect.poll(() => otherName.guard.failure).toContain('its certificate is for other names');
 });
