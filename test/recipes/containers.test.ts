@@ -11,6 +11,7 @@ import {
   follow,
   PAGE,
   PUBLIC_URL,
+  readHostBlockWithLogin,
   startCompany,
   waitUntilReady,
 } from '../support/company.ts';
@@ -35,7 +36,7 @@ describe.runIf(canRun)('containers', { timeout: 180_000 }, () => {
     await addSignIn(machine);
     image = await buildImage(machine);
     forwardPort(machine, MACHINE_ADDRESS, 443, 8443);
-    machine.write('/home/job/.tofurc', readBlocks(ACCESS_PAGE, 'Signing in with the CLI')[0].text);
+    machine.write('/home/job/.tofurc', readHostBlockWithLogin());
     await startCluster(machine);
   }, 600_000);
 

@@ -11,7 +11,7 @@ import { atEnd, freePort, start, temporaryDirectory, testWith } from '../support
 import { onTerminal } from '../support/terminal.ts';
 
 const PRIVATE_HOST = 'registry.corp.example:8443';
-const PRIVATE_TOKEN = 'YOUR TOKEN';
+const PRIVATE_TOKEN = 'token-of-the-registry';
 
 async function startInternet() {
   const registry = await startRegistry();
@@ -48,7 +48,8 @@ testWith(
 
   let stopServer = null;
   /** The first terminal, which alone reaches the internet. Stops the server that runs there. */
-  const serve = async (commands) => {
+  const serve = async (shown) => {
+    const commands = shown.replace('YOUR TOKEN', PRIVATE_TOKEN);
     await stopServer?.();
     const internet = { PORT: `${port}`, HTTPS_PROXY: registry.proxy, NODE_EXTRA_CA_CERTS: ca };
     const options = { cwd: stopServer ? trial : checkout, env: { ...env, ...internet }, detached: true };
@@ -135,14 +136,15 @@ testWith(
   expectOutput(server.output(), `...Open ${url}/#token=...network_mirror { url = "${url}/providers/" }...`);
 
   expectOutput(await run(init), '...Installed hashicorp/random v3.7.2...Warning: Incomplete lock file...');
-  expect(JSON.parse(await run(warm, example))).toHaveProperty('job');
+  const { job } = JSON.parse(await run(warm, example));
+  await expect.poll(server.output).toContain(job);
   const warmed = 'data/providers/registry.opentofu.org/hashicorp/null/terraform-provider-null_3.2.4_linux_amd64.zip';
   await expect.poll(() => existsSync(join(cwd, warmed))).toBe(true);
 
   server.child.kill('SIGINT');
   await server.exited;
   writeFileSync(join(cwd, 'larder.yaml'), settings);
-  const restarted = await serve(withoutNpm(secondStart));
+  const restarted = await serve(withoutNpm(secondStart.replace('YOUR TOKEN', PRIVATE_TOKEN)));
   expectOutput(restarted.output(), `...Open ${url}\nThe admin token is in ...Redis      ${new URL(redis.url).host}...`);
   rmSync(join(example, '.terraform'), { recursive: true });
   const vault = 'vault = { source = "registry.corp.example/platform/vault" }';

@@ -10,6 +10,7 @@ import {
   follow,
   PAGE,
   PUBLIC_URL,
+  readHostBlockWithLogin,
   startCompany,
   waitUntilReady,
 } from '../support/company.ts';
@@ -93,8 +94,9 @@ test.runIf(canRun)(
     await company.init('/home/first');
     await expectDownloadBy('engineering@example.test');
 
-    const [block, login] = readBlocks(ACCESS_PAGE, 'Signing in with the CLI');
-    machine.write('/home/second/.tofurc', block.text);
+    const block = readHostBlockWithLogin();
+    const [, login] = readBlocks(ACCESS_PAGE, 'Signing in with the CLI');
+    machine.write('/home/second/.tofurc', block);
     await signInWithCli(machine, '/home/second', login.text);
     await company.init('/home/second');
 
@@ -143,7 +145,7 @@ test.runIf(canRun)(
     await asOperator('larder doctor', SUB_PATH);
     await connect(machine, '/home/third', script.text, SUB_PATH);
     await company.init('/home/third');
-    machine.write('/home/fourth/.tofurc', block.text.replaceAll(PUBLIC_URL, SUB_PATH));
+    machine.write('/home/fourth/.tofurc', block.replaceAll(PUBLIC_URL, SUB_PATH));
     await signInWithCli(machine, '/home/fourth', login.text);
     await company.init('/home/fourth');
     await job({ repository_owner_id: '4711', repository: 'acme/dns' }, SUB_PATH);

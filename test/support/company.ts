@@ -79,6 +79,13 @@ export async function addSignIn(machine: Machine): Promise<void> {
   await follow(machine, 'Single sign-on', ACCESS_PAGE);
 }
 
+/** Returns the manual's `host` block, with the service for `tofu login` added to it. */
+export function readHostBlockWithLogin(): string {
+  const [block] = readBlocks('docs/clients.md', '`host` blocks');
+  const [service] = readBlocks(ACCESS_PAGE, 'Signing in with the CLI');
+  return `${block?.text}`.replace('services = {\n', `$&${service?.text}`);
+}
+
 /** Runs the commands below a heading of a page, and adds the other blocks to the files that they name. */
 export async function follow(machine: Machine, heading: string, page = PAGE): Promise<string> {
   let output = '';
