@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { StartedJob } from '../../admin/jobs.ts';
-import { LarderError } from '../../common/errors.ts';
+import { explain, hasCode, LarderError } from '../../common/errors.ts';
 import { formatTime } from '../../common/text.ts';
 import type { Job, JobSummary } from '../../jobs/jobs.ts';
 import { countFailures, outcomeOf } from '../../jobs/outcome.ts';
@@ -9,13 +9,15 @@ import { describeCoverage, describeUnchecked } from '../arguments/needs.ts';
 import type { Server, ServerOptions } from '../client/admin-client.ts';
 import { hasStored, ITEM_WORDS, type Report, reportItems, serverCommand } from '../command.ts';
 import { describeProgress, JobProgress } from '../output/job-progress.ts';
-import { hasLiveProgress, printError } from '../output/print.ts';
+import { hasLiveProgress, printError, showProgress } from '../output/print.ts';
 
 /** The pause between two requests for a job's state doubles from the first to the longest, so a short job ends promptly. */
 const FIRST_PAUSE_MS = 20;
 const LONGEST_PAUSE_MS = 500;
 /** A replica saves its job every second, and another replica takes it over within 15 seconds. */
 const STALLED_AFTER_MINUTES = 5;
+/** How long the mirror may be away, as during a restart. */
+const AWAY_MINUTES = 5;
 
 export const jobsCommand: Command = serverCommand<{ wait?: true; cancel?: true }>(
   'jobs [id]',
@@ -34,7 +36,8 @@ export const jobsCommand: Command = serverCommand<{ wait?: true; cancel?: true }
       });
     if (id === undefined) return listJobs(server);
     if (options.cancel) return cancelJob(server, id);
-    return showJob(options.wait ? await waitForJob(server, id, options) : await readJob(server, id));
+    const job = await readJob(server, id); // a wrong --server fails here, instead of being waited for
+    return showJob(options.wait ? await waitForJob(server, id, options) : job);
   },
 )
   .option('--wait', 'show the progress until the job has ended')
@@ -58,12 +61,39 @@ async function readJob(server: Server, id: string): Promise<Job> {
   });
 }
 
+/** Reads a job, and keeps trying while the mirror or its store is away. @throws an error that names the job */
+async function readJobWhenBack(server: Server, id: string, isLogged: boolean): Promise<Job> {
+  let failingSince: number | undefined;
+  for (;;) {
+    try {
+      return await readJob(server, id);
+    } catch (error) {
+      if (!(error instanceof LarderError) || error.code === 'NOT_FOUND') throw error;
+      const isFirstFailure = failingSince === undefined;
+      failingSince ??= performance.now();
+      // A load balancer's own error page is UPSTREAM_INVALID.
+      const mayPass = hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_INVALID', 'STORAGE');
+      if (!mayPass || performance.now() - failingSince > AWAY_MINUTES * 60_000) throw unknownOutcome(id, error);
+      if (isFirstFailure && isLogged) {
+        showProgress();
+        printError([`larder: ${error.message}; still waiting for job ${id}`]);
+      }
+      await delay(LONGEST_PAUSE_MS);
+    }
+  }
+}
+
+function unknownOutcome(id: string, error: LarderError): LarderError {
+  const hint = `the job was not cancelled; to keep waiting, run larder jobs ${id} --wait`;
+  return new LarderError(error.code, `the outcome of job ${id} is not known: ${explain(error)}`, { hint });
+}
+
 /** Shows the progress of a job, and returns the job when it has ended. @throws UPSTREAM_UNREACHABLE */
 async function waitForJob(server: Server, id: string, { json }: ServerOptions): Promise<Job> {
   const progress = new JobProgress(!json);
   let saved = { updatedAt: '', seenAt: 0 };
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
-    const job = await readJob(server, id);
+    const job = await readJobWhenBack(server, id, !json);
     progress.update(job);
     if (job.state !== 'running') return job;
     if (job.updatedAt !== saved.updatedAt) saved = { updatedAt: job.updatedAt, seenAt: performance.now() };
