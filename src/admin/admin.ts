@@ -1,5 +1,6 @@
 import { type RequestHandler, Router } from 'express';
 import { LarderError } from '../common/errors.ts';
+import { groupBy } from '../common/remember.ts';
 import { clientOf } from '../http/access.ts';
 import { isJson, type Route } from '../http/route.ts';
 import { jsonBody } from './json-body.ts';
@@ -9,10 +10,11 @@ export function admin(routes: readonly Route[]): Router {
   const router = Router();
   const readBody = jsonBody();
   for (const route of routes) {
-    const { method, path, role, body, takesBytes = false } = route;
+    const { method, path, body, takesBytes = false } = route;
     router[method](path, requireRole(route), isJson(body) ? readBody(takesBytes) : [], respond(route));
-    if (role === 'refresh') router.all(path, refuseMethod(method.toUpperCase()));
   }
+  for (const [path, atPath] of groupBy(routes, ({ path }) => path))
+    if (atPath.every(({ method }) => method === 'post')) router.all(path, refuseMethod('POST'));
   return router;
 }
 

@@ -5,8 +5,9 @@ import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
 import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
 import { completedLockFileSchema, completeLockFile, lockOptionsSchema } from '../needs/lock-hashes.ts';
+import { requireNeeds } from '../needs/require-needs.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
-import { needsSchema } from '../terraform/needs.ts';
+import { NEEDS_EXAMPLE, needsSchema } from '../terraform/needs.ts';
 import { startedJobSchema } from './jobs.ts';
 import { keepAlive, writeNow } from './keep-alive.ts';
 import type { AdminParts } from './parts.ts';
@@ -32,10 +33,14 @@ export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminPa
       isChange: 'without body',
       role: 'warm',
       body: needsSchema,
+      bodyHint: NEEDS_EXAMPLE,
       status: 202,
       answer: startedJobSchema,
       handle: async ({ body, res }) => {
-        const { name, isAdmin, addresses } = clientOf(res);
+        const client = clientOf(res);
+        // `larder warm` sends its own platform. It lists all problems of its job and exits with 1, which a 400 would make 2.
+        if (!body.ownPlatform) await requireNeeds(body, { workers, config, client });
+        const { name, isAdmin, addresses } = client;
         const startedBy = isAdmin ? undefined : { name, addresses: addresses.map(({ text }) => text) };
         return { job: await jobs.start('warm', body, { startedBy }) };
       },
@@ -46,6 +51,7 @@ export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminPa
       summary: 'Find what would fail for this client if every upstream were unreachable',
       role: 'read',
       body: needsSchema,
+      bodyHint: NEEDS_EXAMPLE,
       answer: gapsSchema,
       handle: async ({ body, res }) => {
         await catalog.requireStore();

@@ -58,6 +58,8 @@ interface Declaration<Path extends string, Query, Body, Answer>
   readonly path: Path;
   readonly query?: Query;
   readonly body?: Body;
+  /** The hint for an invalid body. */
+  readonly bodyHint?: string;
   readonly answer: Answer;
   handle(request: {
     params: RouteParameters<Path>;
@@ -73,11 +75,11 @@ interface Declaration<Path extends string, Query, Body, Answer>
 export function route<Path extends string, Query extends z.ZodObject, Body extends Payload, Answer extends Payload>(
   declaration: Declaration<Path, Query, Body, Answer>,
 ): Route {
-  const { handle, ...declared } = declaration;
+  const { handle, bodyHint, ...declared } = declaration;
   const run = async ({ req, res, isHeld = false, ...input }: Input): Promise<unknown> => {
     const params = req.params as RouteParameters<Path>;
     const query = parse('query', declared.query, input.query);
-    const body = parse('body', declared.body, input.body);
+    const body = parse('body', declared.body, input.body, bodyHint);
     return handle({ params, query, body, req, res, isHeld });
   };
   return { ...declared, run };
@@ -97,11 +99,12 @@ export function parse<Schema extends Payload>(
   part: string,
   schema: Schema | undefined,
   value: unknown,
+  hint?: string,
 ): z.output<Schema> {
   const { data, error } = (isJson(schema) ? schema : z.unknown()).safeParse(value);
   if (!error) return data as z.output<Schema>;
   const faults = error.issues.map(
     ({ path, message }) => `${toDotPath(path) || `the ${part} of the request`} is not valid: ${message}`,
   );
-  throw new LarderError('INVALID_REQUEST', faults.join('; '));
+  throw new LarderError('INVALID_REQUEST', faults.join('; '), { hint });
 }

@@ -7,8 +7,8 @@ import type { JobNeeds, RecordedInit, Recording } from './recorded.ts';
 const refuse = (): never => {
   throw new LarderError('UPSTREAM_UNREACHABLE', 'no upstream is asked while needs are recorded');
 };
-/** A mirror that refuses everything. A plan then stops at each remote module, and finds only what the request names. */
-const NO_MIRROR: Mirror = {
+/** A mirror that refuses everything as unreachable. A plan then stops at each remote module, and finds only what the request names. */
+export const NO_MIRROR: Mirror = {
   isSealed: () => false,
   openProvider: refuse,
   openModule: refuse,

@@ -217,6 +217,7 @@ export class Resolver {
     listKey = address,
   ): Promise<Version> {
     return remember(this.choices, `${address} ${constraints}`, async () => {
+      pick([]); // throws when the constraints cannot be read
       const suffices = (versions: Version[]): boolean => pick(versions) !== undefined;
       const known = (await remember(this.offers, listKey, () => list())).value;
       const hasFit = suffices([...known.versions, ...known.withheld].map(({ version }) => version));

@@ -8,7 +8,27 @@ import { CLI_NAMES, cliNameSchema, problemSchema } from './input.ts';
 export const platformSchema = z.string().transform(parsePlatform).describe('Such as linux_amd64');
 
 const path = z.string().max(4_096);
-const entries = z.array(z.string().max(2_000)).optional();
+const text = z.string().max(2_000);
+
+export const ENTRY_FORMS = 'write an item as text, or with source and version';
+
+/** An item of a list, in a request or in a warm list. It becomes `SOURCE` or `SOURCE CONSTRAINTS`. */
+export const entrySchema = z.union(
+  [
+    text,
+    z
+      .strictObject({ source: text, version: text.default('') })
+      .transform(({ source, version }) => `${source} ${version}`),
+  ],
+  ENTRY_FORMS,
+);
+
+/** As in a warm list, a single item needs no brackets, and a field without a value is an empty list. */
+function toList(value: unknown): unknown[] {
+  return [value ?? []].flat();
+}
+
+const entries = z.preprocess(toList, z.array(entrySchema)).optional();
 
 const fileSchema = z.strictObject({
   path,
@@ -32,13 +52,16 @@ export const LIST_KINDS = Object.keys(lists) as readonly ListKind[];
 export const needsSchema = z.strictObject({
   files: z.array(fileSchema).max(100_000).optional(),
   ...lists,
-  platforms: z.array(platformSchema).max(100).optional(),
+  platforms: z.preprocess(toList, z.array(platformSchema).max(100)).optional(),
   ownPlatform: platformSchema.optional().describe('Counts when neither platforms nor warm.platforms names one'),
   client: cliNameSchema
     .optional()
     .describe('Decides what hashicorp/aws means. By default the settings or the files tell, or else both are covered'),
 });
 export type Needs = Infer<typeof needsSchema>;
+
+export const NEEDS_EXAMPLE =
+  'send a body such as {"providers": ["hashicorp/aws ~> 5.0"], "platforms": ["linux_amd64"]}';
 
 /** The clients and platforms for which a plan holds, and what the plan could not check. */
 export const coverageSchema = z.object({

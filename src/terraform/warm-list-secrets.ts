@@ -1,7 +1,8 @@
 /** Reduces a file with the name of a warm list to its entries. Any YAML, JSON or text file has such a name. Runs in browsers, too. */
 import type { ConfigFile } from './input.ts';
+import { entrySchema } from './needs.ts';
 import { isTree, YamlFile } from './syntax/yaml.ts';
-import { FORMS, guessKind, isStructured, itemSchema, MAX_LENGTH, normalizeEntry, SECTIONS } from './warm-list.ts';
+import { FORMS, guessKind, isStructured, MAX_LENGTH, normalizeEntry, SECTIONS } from './warm-list.ts';
 
 /** How the entry of a line begins. `PASSWORD=a/b` has the right number of slashes too. */
 const ADDRESS = /^[\p{L}\d_.:/-]+(?:\s|$)/u;
@@ -45,7 +46,7 @@ function withOnlySections(file: ConfigFile): ConfigFile {
   for (const [name, items = []] of sections) {
     put(`${JSON.stringify(name)}: [`, yaml.findLine([name]));
     for (const [index, item] of (isKnown(name) ? [items].flat() : []).entries())
-      put(`${JSON.stringify(itemSchema.safeParse(item).data ?? {})},`, yaml.findLine([name, index]));
+      put(`${JSON.stringify(entrySchema.safeParse(item).data ?? {})},`, yaml.findLine([name, index]));
     put('],');
   }
   return { path: file.path, text: `${lines.join('\n')} }` };

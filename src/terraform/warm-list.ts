@@ -1,11 +1,10 @@
-import * as z from 'zod';
 import { type Platform, parsePlatform } from '../address/address.ts';
 import { WELL_KNOWN_CLIS } from '../address/cli.ts';
 import { isToolAddress, WELL_KNOWN_TOOLS } from '../address/tool.ts';
 import { explain } from '../common/errors.ts';
 import { hasTflintBlock, kindOf } from './file-kinds.ts';
 import type { ConfigFile, Problem } from './input.ts';
-import { LIST_KINDS, type ListKind } from './needs.ts';
+import { ENTRY_FORMS, entrySchema, LIST_KINDS, type ListKind } from './needs.ts';
 import { isTree, YamlFile } from './syntax/yaml.ts';
 
 export interface WarmList {
@@ -33,13 +32,6 @@ const STRUCTURE = /^[ \t\uFEFF]*(?:\{|["']?\w+["']? *:(?:\s|$))/m;
 const BLOCK_TYPES = 'terraform|provider|module|resource|data|ephemeral|variable|output|locals';
 const BLOCK = new RegExp(`^[ \\t\\uFEFF]*(?:${BLOCK_TYPES})\\b[\\w \\t"-]*\\{`, 'm');
 const BLOCK_IN_JSON = new RegExp(`^\\s*\\{\\s*"(?://"|(?:${BLOCK_TYPES})"\\s*:\\s*[[{])`);
-
-export const itemSchema = z.union([
-  z.string(),
-  z
-    .strictObject({ source: z.string(), version: z.string().default('') })
-    .transform(({ source, version }) => `${source} ${version}`),
-]);
 
 export function isWarmList({ path, link, error }: ConfigFile): boolean {
   return /\.(?:ya?ml|txt|json)$/i.test(path) && !kindOf(path) && link === undefined && error === undefined;
@@ -90,9 +82,9 @@ function readSections({ path: file, text }: ConfigFile, { entries, platforms, pr
     }
     for (const [index, item] of [items].flat().entries()) {
       const line = yaml.findLine([kind, index]);
-      const { data } = itemSchema.safeParse(item);
+      const { data } = entrySchema.safeParse(item);
       try {
-        if (data === undefined) throw new Error('write an item as text, or with source and version');
+        if (data === undefined) throw new Error(ENTRY_FORMS);
         if (kind === 'platforms') platforms.push(parsePlatform(data));
         else entries.push({ kind, text: normalizeEntry(data), file, line });
       } catch (error) {

@@ -114,7 +114,8 @@ describe('the role warm', () => {
 
   test("shows and cancels no other client's job", async () => {
     const token = (await larder.command(['create-token', 'nightly', '--warm'])).output.split('\n')[0];
-    const { job } = (await ask('POST /admin/warm', await sign({ project: 'acme/warm' }))).json();
+    const needs = { providers: [`${widget}`] };
+    const { job } = (await ask('POST /admin/warm', await sign({ project: 'acme/warm' }), needs)).json();
     expect((await ask('GET /admin/jobs', token)).json()).toEqual([]);
     for (const request of [`GET /admin/jobs/${job}`, `GET /admin/jobs/${job}/events`, `POST /admin/jobs/${job}/cancel`])
       expect(await statusOf(request, token), request).toBe(403);

@@ -137,9 +137,10 @@ test('a command says when its job is cancelled, even before anything is found', 
 
 test('jobs start while others remove the old ones', async () => {
   const larder = await startInProcess({ registry });
-
+  const needs = { providers: ['registry.other.test/acme/good'] };
   const startMany = async () => {
-    for (let count = 0; count < 15; count += 1) expect(await larder.admin('POST', '/warm')).toHaveProperty('job');
+    for (let count = 0; count < 15; count += 1)
+      expect(await larder.admin('POST', '/warm', needs)).toHaveProperty('job');
   };
   await Promise.all(Array.from({ length: 8 }, startMany));
 });
