@@ -290,8 +290,10 @@ policy:
   block: []
 
 limits:
-  # The maximum number of simultaneous downloads from one upstream host.
+  # The maximum number of simultaneous downloads from one upstream host. Stalled downloads do not count.
   downloads: 16
+  # How long a download may stall before it fails. Raise it if a proxy holds files back for longer while it scans them.
+  downloadStall: 5m
   # Larder refreshes recently used version lists before they expire. This limits those requests per second, for each
   # registry. `0` turns the refreshing off.
   refreshesPerSecond: 1

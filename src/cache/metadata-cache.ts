@@ -7,7 +7,7 @@ import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 
 /** How often a client that waits for a fetch checks whether the host has turned out to be in trouble. */
-const CHECK_EVERY_MS = 50;
+export const CHECK_EVERY_MS = 50;
 /** How long a client waits to learn whether another replica has cached a newer value. The disk or Redis may stall. */
 const REREAD_MS = 100;
 /** How many other cached values a fetch may need: a release needs the discovery document and the list of versions. */
@@ -27,9 +27,19 @@ export interface Fetched<T> {
 }
 
 export interface Trouble {
-  /** `slow`: the host responds, but late. `silent`: a response is overdue. `failing`: requests have failed. */
-  readonly kind: 'slow' | 'silent' | 'failing';
+  /**
+   * - `slow`: the host responds, but late.
+   * - `quiet`: a response is late, and it is too early to tell whether the host is slow or down.
+   * - `silent`: the host has sent nothing at all for `silentMs`.
+   * - `failing`: requests have failed.
+   */
+  readonly kind: 'slow' | 'quiet' | 'silent' | 'failing';
   readonly error: LarderError;
+}
+
+/** Whether the trouble may change what clients get. Any other trouble only makes them get cached values sooner. */
+export function isOutage(trouble: Trouble | undefined): boolean {
+  return trouble?.kind === 'silent' || trouble?.kind === 'failing';
 }
 
 /** The health of the hosts that a value is fetched from. */
@@ -72,6 +82,8 @@ interface ReadOptions<T> {
   isCurrent?: (value: T) => boolean;
   /** Builds a fallback value from the stored files. It is used when no cached value can be served stale. */
   findStored?: () => Promise<T | undefined>;
+  /** Whether that fallback lacks what is not stored. A host that is only slow is then awaited until the deadline. */
+  isStoredPartial?: boolean;
   /** While one of these hosts is in trouble, a stale value is served immediately. */
   hosts?: HostState;
 }
@@ -82,15 +94,31 @@ interface Fetch<T> {
   readonly startedAt: number;
 }
 
+/** How long a client waits for a fetch before it gets a stale value. */
+interface Patience {
+  /** By `performance.now()`. */
+  readonly until: number;
+  readonly hosts: HostState | undefined;
+  /** Whether this trouble of the hosts ends the wait early. */
+  readonly endsWait: (trouble: Trouble) => boolean;
+}
+
+/** A response is late, but no request has failed. */
+export class LateError extends LarderError {
+  constructor(message: string) {
+    super('UPSTREAM_UNREACHABLE', message);
+  }
+}
+
 /** The caller's deadline has passed. The fetch goes on. */
-class DeadlineError extends LarderError {
+export class DeadlineError extends LateError {
   constructor(
     key: string,
     trouble: Trouble | undefined,
     readonly fetching: Promise<unknown>,
   ) {
     const reason = trouble ? ` (${trouble.error.message})` : '';
-    super('UPSTREAM_UNREACHABLE', `the registry takes too long to answer for ${key.split(' ')[1]}${reason}`);
+    super(`the registry takes too long to answer for ${key.split(' ')[1]}${reason}`);
   }
 }
 
@@ -194,7 +222,9 @@ export class MetadataCache {
     // 2. While the host is in trouble, a stale value is served immediately, and fetched again in the background.
     const startFetch = (): Fetch<T> => this.startOrJoin(key, () => this.fetchAndCache(key, cached, load));
     const trouble = hosts?.findTrouble();
-    const prefersStale = trouble && (trouble.kind === 'failing' || !this.options.isForJobs);
+    const isPatient = !cached && options.isStoredPartial === true;
+    const endsWait = (found: Trouble): boolean => !isPatient || isOutage(found);
+    const prefersStale = trouble && (this.options.isForJobs ? trouble.kind === 'failing' : endsWait(trouble));
     const stale = prefersStale && (await this.findStale(key, cached, trouble.error, options));
     if (stale) {
       if (!this.fetches.has(key) && hosts?.mayRefresh()) startFetch().result.catch(() => {});
@@ -204,8 +234,9 @@ export class MetadataCache {
     // 3. Otherwise the value is fetched, and served if it arrives promptly.
     const fetch = startFetch();
     const deadlineError = (): LarderError => new DeadlineError(key, hosts?.findTrouble(), fetch.result);
+    const until = isPatient ? startedAt + this.options.deadlineMs : fetch.startedAt + this.options.patienceMs;
     try {
-      return await this.waitBeforeFallback(fetch, hosts, deadlineError);
+      return await this.waitBeforeFallback(fetch, { until, hosts, endsWait }, deadlineError);
     } catch (reason) {
       // 4. If the fetch is slow or has failed, a stale value is served.
       const fallback = await this.findStale(key, cached, reason as LarderError, options);
@@ -247,29 +278,29 @@ export class MetadataCache {
     reason: LarderError,
     { isComplete = () => true, findStored }: ReadOptions<T>,
   ): Promise<Fetched<T> | undefined> {
-    const isOutage = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
+    const isTemporary = !hasCode(reason, 'NOT_FOUND', 'NOT_ALLOWED', 'BLOCKED', 'INTEGRITY');
     const isDeleted = this.deletedUpstream.get(key) === cached?.fetchedAt;
-    if (cached && isComplete(cached.value) && isOutage && !isDeleted) return { ...cached, stale: reason };
+    if (cached && isComplete(cached.value) && isTemporary && !isDeleted) return { ...cached, stale: reason };
     const value = await findStored?.();
     return value !== undefined && isComplete(value) ? { value, fetchedAt: 0, stale: reason } : undefined;
   }
 
   /**
-   * Waits for a fetch until it is time to look for a stale value, and then throws. A client waits until `patienceMs` is
-   * over or a host turns out to be in trouble. A job waits for the whole `deadlineMs`.
+   * Waits for a fetch until it is time to look for a stale value, and then throws. A job waits for the whole
+   * `deadlineMs` instead.
    */
   private async waitBeforeFallback<T>(
-    { result, startedAt }: Fetch<T>,
-    hosts: HostState | undefined,
+    { result }: Fetch<T>,
+    { until, hosts, endsWait }: Patience,
     deadlineError: () => LarderError,
   ): Promise<Fetched<T>> {
     if (this.options.isForJobs) return within(this.options.deadlineMs, result, deadlineError);
     for (;;) {
-      const leftMs = startedAt + this.options.patienceMs - performance.now();
+      const leftMs = until - performance.now();
       const arrived = await unlessLate(Math.min(leftMs, CHECK_EVERY_MS), result);
       if (arrived) return arrived;
       const trouble = hosts?.findTrouble();
-      if (trouble || leftMs <= CHECK_EVERY_MS) throw trouble?.error ?? deadlineError();
+      if ((trouble && endsWait(trouble)) || leftMs <= CHECK_EVERY_MS) throw trouble?.error ?? deadlineError();
     }
   }
 

@@ -58,6 +58,7 @@ export function atStep<E>(step: ConnectionStep, error: E): E {
 export function describeConnectionError(error: unknown): string | undefined {
   if (!(error instanceof Object) || 'path' in error) return undefined; // a file on a network mount has the same codes
   const { code, name, syscall, cause } = error as NodeJS.ErrnoException;
+  if (name === 'LarderError') return undefined; // its own message says more, such as the host
   const step = steps.get(error) ?? (syscall === 'connect' ? 'connect' : undefined);
   if (code === 'ABORT_ERR' && cause) return describeConnectionError(step ? atStep(step, cause) : cause);
   const when = step ? ` ${STEPS[step]}` : '';

@@ -17,6 +17,13 @@ export interface Timing {
   readonly countsMs: number;
   /** A host that takes longer to send metadata is slow. No client waits longer if a stale value is cached. */
   readonly slowMs: number;
+  /**
+   * A host that has sent nothing for this long, while a document is awaited, has an outage. It leaves a host with a latency
+   * of 5 s the time to connect.
+   */
+  readonly silentMs: number;
+  /** A download that gets almost nothing for this long is idle. It goes on, but no other download waits for it. */
+  readonly idleDownloadMs: number;
   /** When a download has had no response for this long, its host is probed. Some hosts first fetch the file themselves. */
   readonly suspectMs: number;
   /** A git host that has not listed its refs after this time counts as silent. */
@@ -29,7 +36,7 @@ export interface Timing {
   readonly storeMs: number;
   /** The deadline for a metadata request to an upstream. Clients give up earlier, and get the result on a retry. */
   readonly documentMs: number;
-  /** The pause between two probes of a host in trouble. */
+  /** The pause between two probes of a host in trouble. It grows while the host is only slow. */
   readonly probeMs: number;
   /**
    * How long a cached response is fresh if it lacks what a client wants. It is not 0, or each request for an unknown
@@ -49,6 +56,8 @@ export const TIMING: Timing = {
   listingMs: 5_000,
   countsMs: 30_000,
   slowMs: 1_500,
+  silentMs: 6_000,
+  idleDownloadMs: 10_000,
   suspectMs: 5_000,
   silentGitMs: 7_000,
   unavailableMs: 30_000,

@@ -27,6 +27,8 @@ export interface DateParts {
 export interface DatedAddress {
   readonly address: string;
   readonly source: DateSource | undefined;
+  /** True if no cooldown depends on the dates. Nobody has to act when their lookup fails. */
+  readonly isOptional: boolean;
   readonly metadata: MetadataCache;
   /** The validity of the request's response. It ends when the next lookup of missing dates is due. */
   readonly validity: Validity;
@@ -48,14 +50,14 @@ interface DatesQuery {
  */
 export async function readDates(
   parts: DateParts,
-  { address, source, metadata, validity }: DatedAddress,
+  { address, source, isOptional, metadata, validity }: DatedAddress,
   { wanted, startedAt = performance.now(), canDoWithout }: DatesQuery,
 ): Promise<Publication> {
   if (!source) return { hasDates: false, dates: {} };
   const unknown = (problem: string): Publication => ({ hasDates: true, dates: {}, problem });
   const read = (freshMs: number, earlier?: Publication): Promise<Fetched<Publication>> =>
     metadata
-      .read(`dates ${address}`, freshMs, () => lookUp(parts, address, source, wanted, earlier), {
+      .read(`dates ${address}`, freshMs, () => lookUp(parts, { address, isOptional }, source, wanted, earlier), {
         startedAt,
         findStored: async () => (canDoWithout ? unknown('the registry takes too long to answer') : undefined),
       })
@@ -83,19 +85,19 @@ export async function readDates(
 /** Fetches the dates. A failure is returned as a value, so that it is cached and the next client does not wait. */
 async function lookUp(
   parts: DateParts,
-  address: string,
+  { address, isOptional }: Pick<DatedAddress, 'address' | 'isOptional'>,
   source: DateSource,
   wanted: readonly Version[],
   earlier: Publication | undefined,
 ): Promise<Publication> {
   const dates = { ...Object.fromEntries(wanted.map((version) => [version, null])), ...earlier?.dates };
   try {
-    const found = await source.fetch();
+    const found = await source.fetch({ isOptional });
     return { hasDates: found !== undefined, dates: { ...dates, ...found } };
   } catch (error) {
     if (hasCode(error, 'SEALED')) throw error;
     if (hasCode(error, 'NOT_FOUND')) return { hasDates: true, dates }; // the dates lag behind the list of versions
-    parts.logger.warn('the dates of publication could not be read', { address, error });
+    parts.logger[isOptional ? 'debug' : 'warn']('the dates of publication could not be read', { address, error });
     return { hasDates: earlier?.hasDates ?? true, dates, problem: explain(error) };
   }
 }

@@ -17,8 +17,9 @@ import { type DatedAddress, type Publication, readDates } from './dates.ts';
 import type { Download } from './download.ts';
 import { confirmToken, type TokenParts } from './forwarded-tokens.ts';
 import { hasAdditions, noteAdditions, selectDisplacing } from './new-versions.ts';
-import { findOmission, leaveOutInOutage, makeOffer, type Offer } from './offer.ts';
+import { findOmission, makeOffer, type Offer } from './offer.ts';
 import type { DateSource, Origin } from './origin.ts';
+import type { Outages } from './outages.ts';
 import { RequestStore, type StoreParts } from './request-store.ts';
 import type { UsedLists } from './used-lists.ts';
 import { refuseIfSealed, type View } from './view.ts';
@@ -31,6 +32,7 @@ const SETTLE_MS = 6_000;
 /** The dependencies of every kind of content that has versions. */
 export interface VersionParts extends StoreParts, CooldownParts, TokenParts {
   readonly health: HostHealth;
+  readonly outages: Outages;
   readonly usedLists: UsedLists;
 }
 
@@ -149,7 +151,10 @@ export abstract class Mirrored<
     if (displacing.length === 0) return result;
     const storedHost = await this.findStoredFileHost(result.value.stored);
     const fileHost = this.healthOf(() => [storedHost ?? this.origin.fileHost]);
-    return leaveOutInOutage(result, displacing, { hostname, listHost: this.listHost, fileHost }, this.validity);
+    const { listHost, startedAt, validity } = this;
+    const { deadlineMs } = this.view.metadata.options;
+    const request = { address, hostname, listHost, fileHost, startedAt, deadlineMs, validity };
+    return this.parts.outages.hide(result, displacing, request);
   }
 
   /** Returns the publication dates that the origin provides. */
@@ -382,7 +387,7 @@ export abstract class Mirrored<
   }
 
   /**
-   * Returns the origin's list of versions through the metadata cache. If the fetch is slow or fails and no cached list
+   * Returns the origin's list of versions through the metadata cache. If the origin has an outage and no cached list
    * can be served, the fallback is an empty list marked as stale, provided that versions are stored. `versions` then
    * adds the stored ones.
    * @param isSufficient as for `versions`
@@ -399,6 +404,7 @@ export abstract class Mirrored<
       isCurrent: (list) => this.origin.isCurrent?.(list) ?? true,
       findStored: async () =>
         (await this.listStoredIfKnown()).length > 0 ? { versions: [], warnings: [] } : undefined,
+      isStoredPartial: true,
       hosts: this.listHost,
     });
     const list = await reading.catch((error) => this.store.rethrow(error));
@@ -420,6 +426,7 @@ export abstract class Mirrored<
     return {
       address: `${this.address}`,
       source: this.dateSource,
+      isOptional: !this.rules.hasCooldown,
       metadata: this.view.metadata,
       validity: this.validity,
     };

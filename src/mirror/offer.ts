@@ -1,5 +1,4 @@
 import type { Version } from '../address/version.ts';
-import type { Fetched, HostState } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { explain, type LarderError } from '../common/errors.ts';
 import { WithheldError } from '../policy/rules/withheld-error.ts';
@@ -10,7 +9,7 @@ import type { News } from './new-versions.ts';
 import { describeWithheld, readWithheld, type Withheld } from './withheld.ts';
 
 const SEALED_WARNING = 'This mirror is sealed and lists only what is stored.';
-const OUTAGE_WARNING = 'Not stored, and left out while';
+export const OUTAGE_WARNING = 'Not stored, and left out while';
 
 /** The versions that are listed for a client, and those that the policy withholds from it. */
 export interface Offer extends VersionList, News {
@@ -78,35 +77,4 @@ export function makeOffer(
 /** Returns the warning with which another Larder says that its list omits versions, because it is sealed or in an outage. */
 export function findOmission({ warnings }: VersionList): string | undefined {
   return warnings.find((warning) => warning === SEALED_WARNING || warning.startsWith(OUTAGE_WARNING));
-}
-
-interface Hosts {
-  /** The hostname of the origin, for the warning. */
-  readonly hostname: string;
-  readonly listHost: HostState;
-  readonly fileHost: HostState;
-}
-
-/**
- * Removes the `unstored` versions from an offer if the list host or the file host is silent or failing, or if the offer is
- * stale for another reason than a slow host. A shortened offer is never reused, and a full one only until an outage begins.
- */
-export function leaveOutInOutage(
-  offer: Fetched<Offer>,
-  unstored: readonly Version[],
-  { hostname, listHost, fileHost }: Hosts,
-  validity: Validity,
-): Fetched<Offer> {
-  const findFailure = (): LarderError | undefined =>
-    [listHost.findTrouble(), fileHost.findTrouble()].find((trouble) => trouble && trouble.kind !== 'slow')?.error;
-  const outage = findFailure() ?? (listHost.findTrouble()?.kind === 'slow' ? undefined : offer.stale);
-  validity.while(() => !outage && !findFailure());
-  if (!outage) return offer;
-  const versions = offer.value.versions.filter(({ version }) => !unstored.includes(version));
-  const warning = `${OUTAGE_WARNING} ${hostname} or its files cannot be reached: ${unstored.join(', ')}.`;
-  return {
-    ...offer,
-    stale: outage,
-    value: { ...offer.value, versions, warnings: [...offer.value.warnings, warning] },
-  };
 }

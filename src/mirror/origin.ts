@@ -33,5 +33,5 @@ export interface DateSource {
   /** Tells operators what to do if the dates cannot be read. */
   readonly hint: string;
   /** Omits versions without a date. Resolves to undefined if the upstream is another mirror that provides no dates. */
-  fetch(): Promise<Dates | undefined>;
+  fetch(options: Pick<Upstream, 'isOptional'>): Promise<Dates | undefined>;
 }

@@ -66,7 +66,8 @@ export abstract class RegistryOrigin<A extends Provider | Module, P extends Regi
     return {
       canBeBackdated: canBeBackdated(upstream),
       hint: datesHint(upstream),
-      fetch: async () => fetchDates(parts.upstreamClient, upstream, await parts.discover(upstream), address),
+      fetch: async (options) =>
+        fetchDates(parts.upstreamClient, { ...upstream, ...options }, await parts.discover(upstream), address),
     };
   }
 

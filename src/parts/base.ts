@@ -92,6 +92,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
     userAgent: `Larder/${version}`,
     timeoutMs: upstreamDeadline(config),
     documentMs: timing.documentMs,
+    stallMs: Math.ceil(config.limits.downloadStall),
     downloads: config.limits.downloads,
     isSealed,
     github: config.github,

@@ -7,6 +7,7 @@ import { Mirrors } from '../kinds/mirrors.ts';
 import { createModulePages, type ModulePages } from '../kinds/modules/page/module-pages.ts';
 import { discoverCached } from '../mirror/cached-discovery.ts';
 import { FirstSeenRecords } from '../mirror/first-seen.ts';
+import { Outages } from '../mirror/outages.ts';
 import { RegistryHosts } from '../mirror/registry-hosts.ts';
 import { UsedLists } from '../mirror/used-lists.ts';
 import { Views } from '../mirror/view.ts';
@@ -82,6 +83,7 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
     createLocalCache: (timing) => createCache().fork(timing),
     requireRoom: (bytes) => parts.retention.selectEvicted(bytes),
     firstSeen,
+    outages: new Outages(parts.timing, parts.logger),
     usedLists: new UsedLists(documents),
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
     parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],

@@ -390,6 +390,7 @@ export const schema = z.strictObject({
   policy: z.strictObject({ block: z.array(z.strictObject({ pattern: z.string(), reason: blockReason })) }),
   limits: z.strictObject({
     downloads: z.number().int().min(1),
+    downloadStall: duration.refine((ms) => ms >= 1_000 && ms <= 6 * 3_600_000, 'must be between 1s and 6h'),
     refreshesPerSecond: z.number('write a number such as 1 or 0.2; 0 turns it off').min(0).max(100),
     disk: size.nullable(),
     metadataDeadline: duration.refine(

@@ -1,4 +1,6 @@
+import { setMaxListeners } from 'node:events';
 import { within } from '../common/async.ts';
+import { atStep } from '../common/connection-errors.ts';
 import { hasCode } from '../common/errors.ts';
 
 /** How often an overdue request is sent again at most. */
@@ -25,6 +27,7 @@ export async function waitPastTimeouts<T>(
 ): Promise<T> {
   const createTimeout = (): Error => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
   const stop = new AbortController();
+  setMaxListeners(0, stop.signal); // each repeat listens
   const timer = setTimeout(() => stop.abort(createTimeout()), deadlineMs);
   const sent: Promise<T>[] = [];
   let overdue: Error | undefined;
@@ -50,4 +53,19 @@ export async function waitPastTimeouts<T>(
     clearTimeout(timer);
     if (overdue) stop.abort();
   }
+}
+
+/** Rejects when the signal of a request aborts. undici itself does so only once the request has a connection. */
+export function abortWhileConnecting<T>(sent: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    let immediate: NodeJS.Immediate | undefined;
+    const abort = (): void => {
+      immediate = setImmediate(() => reject(atStep('connect', signal.reason)));
+    };
+    signal.addEventListener('abort', abort);
+    sent.then(resolve, reject).finally(() => {
+      clearImmediate(immediate);
+      signal.removeEventListener('abort', abort);
+    });
+  });
 }

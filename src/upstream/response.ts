@@ -9,9 +9,10 @@ import { type ResponseDetails, unreachable } from './failures.ts';
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
 /** The size limit for SHA256SUMS or a signature, which can come from any host that a publisher names. */
 export const MAX_FILE_BYTES = 16 * 1024 * 1024;
-const MIN_BYTES_PER_SECOND = 1_000;
-/** How long a host may send nothing, or less than the minimum rate. */
+export const MIN_BYTES_PER_SECOND = 1_000;
+/** How long a document may arrive below the minimum rate. Downloads have `limits.downloadStall`. */
 export const STALL_MS = 30_000;
+export const STALL_HINT = 'if a proxy scans downloads for longer, raise limits.downloadStall';
 const EXCERPT_CHARACTERS = 64 * 1024;
 const EXCERPT_MS = 500;
 
@@ -46,7 +47,7 @@ async function* atMinimumRate({ body, onBytes, url }: Response, stallMs: number)
   const check = (): void => {
     if (askedAt === undefined || portion.waitedMs + performance.now() - askedAt < stallMs) return;
     const reason = `sends less than ${MIN_BYTES_PER_SECOND} bytes a second for ${stallMs / 1_000} s`;
-    const details = { connection: { reason, isTimeout: true, isAtProxy: false }, isHostDown: true };
+    const details = { connection: { reason, isTimeout: true, isAtProxy: false }, isHostDown: true, hint: STALL_HINT };
     body.destroy(new LarderError('UPSTREAM_UNREACHABLE', `${url.host} ${reason}`, details));
   };
   // Bytes that arrived while the process was busy are read after the timer and before the immediate.

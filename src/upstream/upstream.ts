@@ -12,6 +12,8 @@ export interface Upstream {
   readonly credentialName?: string;
   /** If set, a rate-limit response to this request does not pause other requests to the host. */
   readonly startsNoPause?: boolean;
+  /** Set if no download depends on the request. Its outcome raises no alarm, and starts neither probes nor a pause. */
+  readonly isOptional?: boolean | undefined;
   /** Whether a request for this URL is repeated without the token when an IP allow list has refused the token. */
   readonly isPublic?: (url: URL) => boolean;
   /** Returns the Authorization header for archives, SHA256SUMS and signatures at `HOST` or `HOST:PORT`. */

@@ -33,7 +33,7 @@ test.for([
 
 test('git gets the HTTP version of its host', () => {
   const host = load('git: { github.com: { httpVersion: HTTP/1.1 } }').git['github.com'];
-  const env = environmentOf(new Network({}), { target: new URL('https://github.com/a/b'), host }, 'ca.pem');
+  const env = environmentOf(new Network({}), { target: new URL('https://github.com/a/b'), host }, 'ca.pem', 60_000);
   const [name = ''] = Object.entries(env).find(([, value]) => value === 'http.version') ?? [];
   expect(env[name.replace('KEY', 'VALUE')]).toBe('HTTP/1.1');
 });

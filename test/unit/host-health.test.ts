@@ -10,10 +10,12 @@ import { pass, sleep, timed, useFakeClock } from './clock.ts';
 useFakeClock();
 
 const unreachable = (details: object) => new LarderError('UPSTREAM_UNREACHABLE', 'no luck', details);
-const noConnection = (reason: string) => unreachable({ isHostDown: true, connection: { reason } });
+const noConnection = (reason: string) =>
+  unreachable({ isHostDown: true, connection: { reason, isTimeout: reason === 'timeout' } });
 const BEHAVIOURS = {
   good: () => sleep(80),
   slow: () => sleep(3_000),
+  verySlow: (isPatient?: boolean) => (isPatient ? sleep(9_000) : BEHAVIOURS.silent()),
   endless: () => sleep(120_000),
   silent: () => sleep(7_000).then(() => Promise.reject(noConnection('timeout'))),
   refusing: () => sleep(600).then(() => Promise.reject(noConnection('ECONNREFUSED'))),
@@ -34,9 +36,9 @@ async function createMirror() {
   const host = { behaviour: 'good' as Behaviour, byPath: {} as Record<string, Behaviour>, asked: [] as string[] };
   const restart = vi.fn();
   const send = (path: string, isDownload = false, cancelled?: AbortSignal) => {
-    const ask = (asked: string) => async () => {
+    const ask = (asked: string) => async (isPatient?: boolean) => {
       host.asked.push(asked);
-      await BEHAVIOURS[host.byPath[asked] ?? host.behaviour]();
+      await BEHAVIOURS[host.byPath[asked] ?? host.behaviour](isPatient);
       return Date.now();
     };
     const url = new URL(path, 'https://registry.test');
@@ -53,7 +55,7 @@ async function createMirror() {
   health.start(new Background(logger), logger);
   await timed(init());
   host.asked.length = 0;
-  return { host, hosts, logger, restart, send, read, init };
+  return { health, host, hosts, logger, restart, send, read, init };
 }
 
 test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
@@ -70,7 +72,7 @@ test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
   },
 );
 
-test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
+test.for<Behaviour>(['silent', 'refusing', 'failing', 'busy'])(
   'without any client, a host that was %s is known to be back within 10 s',
   async (behaviour) => {
     for (const outageMs of [0, 2_100, 20_300, 61_000]) {
@@ -95,6 +97,46 @@ test.for<Behaviour>(['silent', 'refusing', 'failing', 'busy'])(
     expect(host.asked.length).toBeLessThan(45);
   },
 );
+
+test('an idle mirror probes a slow host ever more rarely, and one request shows that it is back', async () => {
+  const { host, hosts, send } = await createMirror();
+  host.behaviour = 'slow';
+  await timed(send('/p0'));
+  await pass(600_000);
+  expect(host.asked.length).toBeLessThan(11);
+  expect(hosts.findTrouble()?.kind).toBe('slow');
+  host.behaviour = 'good';
+  await timed(send('/p0'));
+  expect(hosts.findTrouble()).toBeUndefined();
+});
+
+test('a host that was down comes back, and stays, although it takes 9 s to respond', async () => {
+  const { host, hosts, read } = await createMirror();
+  host.behaviour = 'silent';
+  await timed(Promise.allSettled(['/a', '/b', '/c'].map(read)));
+  host.behaviour = 'verySlow';
+  await pass(20_000);
+  for (let second = 0; second < 60; second += 1) {
+    expect(hosts.findTrouble()?.kind).toBe('slow');
+    await pass(1_000);
+  }
+});
+
+test.for([
+  ['nothing', [undefined, 'quiet', 'silent', 'failing']],
+  ['bytes', [undefined, 'slow', 'slow', 'slow']],
+] as const)('the states of a host that sends %s until a request times out', async ([sends, expected]) => {
+  const { health, host, hosts, send } = await createMirror();
+  host.behaviour = 'silent';
+  send('/p0').catch(() => {});
+  const states = [];
+  for (const ms of [1_000, 4_400, 1_000, 1_000]) {
+    await pass(ms);
+    if (sends === 'bytes') health.noteProgress(REGISTRY);
+    states.push(hosts.findTrouble()?.kind);
+  }
+  expect(states).toEqual(expected);
+});
 
 test('a slow host still has its answers refreshed', async () => {
   const { host, init, read } = await createMirror();

@@ -21,13 +21,14 @@ export function environmentOf(
   network: Network,
   { target, host, authorization }: Connection,
   caFile: string,
+  stallMs: number,
 ): NodeJS.ProcessEnv {
   const settings = [
     ['remote.origin.url', target.href],
     ['fetch.unpackLimit', '1'], // one file instead of one for each object
     ['http.followRedirects', 'false'],
     ['http.lowSpeedLimit', '1'], // less than a byte a second
-    ['http.lowSpeedTime', '60'], // for a minute
+    ['http.lowSpeedTime', `${Math.ceil(stallMs / 1_000)}`],
     ...(host.httpVersion ? [['http.version', host.httpVersion]] : []),
     ['http.proxy', spellProxy(network.proxyFor(target))],
     ['http.sslCAInfo', caFile],

@@ -33,6 +33,8 @@ interface RunOptions {
   readonly env?: NodeJS.ProcessEnv;
   readonly input?: string | Buffer | AsyncIterable<Uint8Array>;
   readonly signal?: AbortSignal;
+  /** Is called with the standard error so far, whenever git has traced the status line of a response. */
+  readonly onResponse?: (stderr: string) => void;
 }
 
 /** A failed git command. Its standard error may contain local paths, so it goes only to the log. */
@@ -59,7 +61,7 @@ export class GitError extends LarderError {
 export async function* streamGit(
   directory: string,
   args: readonly string[],
-  { env, input = '', signal }: RunOptions = {},
+  { env, input = '', signal, onResponse }: RunOptions = {},
 ): AsyncGenerator<Buffer, void> {
   // Without --bare, git would mistake an enclosing repository for this one if this one is damaged.
   const child = spawn('git', ['--bare', ...args], {
@@ -74,6 +76,7 @@ export async function* streamGit(
   let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text) => {
     stderr = (stderr + text).slice(-100_000);
+    if (text.includes('Recv header: HTTP/')) onResponse?.(stderr);
   });
   const written = pipeline(Readable.from(input), child.stdin).catch((error) => error);
   const kill = (): void => {

@@ -89,12 +89,14 @@ export class Remote {
 
   /**
    * Returns what `ls-remote` says about HEAD and the refs that begin with one of the prefixes.
-   * @param limitMs ends the wait for a silent host
+   * @param limitMs ends the wait for a silent host. A host that is known to be slow gets `documentMs` instead.
    * @throws as `run`
    */
-  listRefs(directory: string, prefixes: readonly string[], limitMs?: number): Promise<string> {
-    const { client, signal } = this.options;
-    const until = limitMs ? withTimeout(signal, limitMs) : signal;
+  async listRefs(directory: string, prefixes: readonly string[], limitMs?: number): Promise<string> {
+    const { client, signal, hosts } = this.options;
+    const host = client.health.of(() => [targetOf(hosts, this.url, this.options.rightsFor(this.url))], 'git');
+    const isSlow = host.findTrouble()?.kind === 'slow';
+    const until = limitMs ? withTimeout(signal, isSlow ? client.timing.documentMs : limitMs) : signal;
     const args = ['ls-remote', '--symref', 'origin', 'HEAD', ...prefixes.map((prefix) => `${prefix}*`)];
     const withoutGit = (connection: Connection, ended: AbortSignal): Promise<string | undefined> =>
       requestRefs(client, connection, prefixes, withTimeout(ended, client.timing.silentGitMs));
@@ -141,7 +143,7 @@ export class Remote {
       const restart = (isBack: boolean): void => {
         if (isBack && !isReceiving(directory)) restarting.abort();
       };
-      const probe = (): Promise<void> => this.watchTrouble(() => this.probe(destination));
+      const probe = (isPatient: boolean): Promise<void> => this.watchTrouble(() => this.probe(destination, isPatient));
       const request = {
         url: destination.target,
         upstream: destination.upstream,
@@ -158,9 +160,9 @@ export class Remote {
   }
 
   /** Requests the repository's HEAD to test the host. This may run long after the failed fetch has ended. */
-  private async probe(destination: Destination): Promise<void> {
+  private async probe(destination: Destination, isPatient: boolean): Promise<void> {
     const { client, scratch } = this.options;
-    const signal = AbortSignal.timeout(client.timing.silentGitMs);
+    const signal = AbortSignal.timeout(isPatient ? client.timing.documentMs : client.timing.silentGitMs);
     const wasRemoved = await mkdir(scratch).then(
       () => true,
       () => false,
@@ -183,13 +185,16 @@ export class Remote {
     const caFile = resolve(this.options.scratch, randomUUID());
     const { client } = this.options;
     const { network } = client;
-    const env = { ...environmentOf(network, connection, caFile), ...TRACING };
+    const env = { ...environmentOf(network, connection, caFile, client.stallMs), ...TRACING };
     const trusted = network.gitAuthorities(connection.upstream.certificates().ca);
     const logResult = network.log.begin(`git ${args[0]}`, connection.target);
+    const onResponse = (stderr: string): void => {
+      if (readTrace(stderr).answers.length > 0) client.health.noteProgress(connection.target);
+    };
     try {
       await storing(() => writeFile(caFile, `${trusted.join('\n')}\n`));
       await client.admitNow(connection.upstream, connection.target, connection.authorization);
-      const output = await runGit(directory, args, { env, signal });
+      const output = await runGit(directory, args, { env, signal, onResponse });
       logResult?.({});
       return output;
     } catch (error) {

@@ -53,6 +53,11 @@ export class HostHealth {
     return host.observe(request, send);
   }
 
+  /** Records that a part of a response has arrived for a request to this URL, so its host is not silent. */
+  noteProgress(url: URL): void {
+    this.hosts.peek(originOf(url))?.noteProgress();
+  }
+
   /** Whether this process has sent a request for an upstream. If not, its health is unknown. */
   hasAsked(upstream: AskedFor): boolean {
     return this.asked.has(nameOf(upstream));
@@ -65,7 +70,7 @@ export class HostHealth {
   async notePause(upstream: Upstream, response: Refusal): Promise<Pause | undefined> {
     const { url, statusCode } = response;
     const pause = readPause(response, this.timing.unavailableMs, upstream.loginSetting);
-    if (!pause || upstream.startsNoPause || isPassedOn(response)) return pause;
+    if (!pause || upstream.startsNoPause || upstream.isOptional || isPassedOn(response)) return pause;
     if (statusCode < 500) this.hostAt(url).becomeHealthy(); // the host works, so other identities may use it
     const { hostname, gitHost } = upstream;
     await this.pauses.add({ ...pause, origin: originOf(url), upstream: { hostname, gitHost } });
@@ -113,7 +118,8 @@ export class HostHealth {
   }
 
   /** Remembers an error for `listLastTroubles`, if it is the fault of the upstream. */
-  noteLastTrouble(url: URL, upstream: AskedFor, error: unknown): void {
+  noteLastTrouble(url: URL, upstream: AskedFor & Pick<Upstream, 'isOptional'>, error: unknown): void {
+    if (upstream.isOptional) return;
     if (hasCode(error, 'UPSTREAM_UNREACHABLE', 'UPSTREAM_REFUSED', 'UPSTREAM_INVALID', 'INTEGRITY'))
       this.hostAt(url).lastTroubles.set(nameOf(upstream), { upstream, at: Date.now(), message: explain(error) });
   }

@@ -1,4 +1,4 @@
-import type { Trouble } from '../../cache/metadata-cache.ts';
+import { LateError, type Trouble } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import type { Timing } from '../../common/timing.ts';
@@ -7,6 +7,8 @@ import { ANONYMOUS, type Identity, isClient } from './identity.ts';
 
 /** The longest time between two probes after a `Retry-After`, so that Larder notices a recovery within 10 s. */
 const LONGEST_PROBE_GAP_MS = 8_000;
+/** The time between two probes of a host that is only slow doubles up to this. Other requests show a recovery too. */
+const LONGEST_SLOW_GAP_MS = 600_000;
 /** A host counts as down when this many different paths in a row get no response. One broken path is not enough. */
 const DOWN_AFTER_PATHS = 3;
 
@@ -29,8 +31,13 @@ export interface HostRequest {
   readonly isDownload: boolean;
   /** Set if the request has timed out once, and Larder still waits for it. It is also sent while its host is down. */
   readonly isOverdue?: boolean;
-  /** Sends a small request with a deadline, to find out whether the host is back. Rejects if it is not. */
-  readonly probe: () => Promise<unknown>;
+  /** Returns the URL whose response is awaited. After a redirect, that is not `url`. */
+  readonly currentUrl?: () => URL;
+  /**
+   * Sends a small request with a deadline, to find out whether the host is back. Rejects if it is not.
+   * @param isPatient whether the deadline is `documentMs`, so that a very slow host can meet it
+   */
+  readonly probe: (isPatient: boolean) => Promise<unknown>;
   /**
    * Tells the request to drop its connection and try again, because another request to its host has timed out.
    * @param isBack whether the host responds again
@@ -44,18 +51,28 @@ export interface HostRequest {
  * | state   | begins when                                              | requests                   |
  * | ------- | -------------------------------------------------------- | -------------------------- |
  * | healthy | a response arrives within `slowMs`                       | are sent                   |
- * | silent  | a request for a document has waited for `slowMs`         | are sent                   |
- * | slow    | a document arrives after more than `slowMs`              | are sent                   |
+ * | slow    | a document takes more than `slowMs`, but bytes arrive    | are sent                   |
+ * | quiet   | a document is awaited, and nothing arrives for `slowMs`  | are sent                   |
+ * | silent  | the same for `silentMs`                                  | are sent                   |
  * | failing | a request gets no response, or two paths get an error    | are sent                   |
  * | down    | requests for `DOWN_AFTER_PATHS` paths get no response    | fail at once, if documents |
  *
  * A document is any response that is not a download. In every state but `healthy`, the host is "in trouble": Larder
  * probes it, and clients get cached responses without waiting for it.
  */
-type State = 'healthy' | 'silent' | 'slow' | 'failing' | 'down';
+type State = 'healthy' | 'slow' | 'quiet' | 'silent' | 'failing' | 'down';
 
 /** How a request for one path went wrong. */
 type Fault = 'late' | 'error' | 'unanswered';
+
+/** A request that has no response yet. */
+interface Waiting {
+  readonly request: HostRequest;
+  readonly startedAt: number;
+  /** Whether it has more time than a client would give it. */
+  readonly isPatient: boolean;
+  sentAt: number;
+}
 
 /** The mirror may have different credentials for git and for other requests to the same host. */
 export type Protocol = 'git' | 'http';
@@ -76,7 +93,7 @@ export class Host {
   /** The credentials that were last sent to the host. */
   private readonly credentials: Partial<Record<Protocol, Identity>> = {};
   /** The requests that were sent after the last timely response and have no response yet, the oldest first. */
-  private readonly waiting = new Set<{ readonly request: HostRequest; readonly startedAt: number; sentAt: number }>();
+  private readonly waiting = new Set<Waiting>();
   /** The last few paths that went wrong since the last timely response. */
   private readonly faults = new Map<string, Fault>();
   private lastSent: HostRequest | undefined;
@@ -86,7 +103,15 @@ export class Host {
   private hasTimedOut = false;
   /** An overdue response proves that the host is slow, not down. `admit` refuses nothing until this time. */
   private mayBeSlowUntil = 0;
-  private isProbing = false;
+  /** Whether the last response took so long that the next one is likely to be overdue. */
+  private isVerySlow = false;
+  /** When the last part of any response has arrived. */
+  private progressAt = Number.NEGATIVE_INFINITY;
+  private lateResponseAt = Number.NEGATIVE_INFINITY;
+  private readonly runningProbes = new Set<'brief' | 'patient'>();
+  /** The number of probes since the host became slow. */
+  private slowProbes = 0;
+  private probedAt = Number.NEGATIVE_INFINITY;
   private nextProbeAt = 0;
   private nextRefreshAt = 0;
 
@@ -102,7 +127,8 @@ export class Host {
     const error = this.findPause(protocol) ?? (this.failure && this.withoutAddress(this.failure));
     if (error) return { kind: 'failing', error };
     const { state } = this;
-    return state === 'slow' || state === 'silent' ? { kind: state, error: this.tooSlow() } : undefined;
+    const isLate = state === 'slow' || state === 'quiet' || state === 'silent';
+    return isLate ? { kind: state, error: this.tooSlow() } : undefined;
   }
 
   /** Returns the error of the current state with all its details, for operators. Ignores pauses. */
@@ -115,6 +141,10 @@ export class Host {
     if (identity !== ANONYMOUS) this.credentials[protocolOf(upstream)] = identity;
   }
 
+  noteProgress(): void {
+    this.progressAt = performance.now();
+  }
+
   /** Resets the state without logging a recovery, which stops the probes. Keeps `lastTroubles`. */
   forget(): void {
     this.becomeHealthy();
@@ -125,6 +155,8 @@ export class Host {
     this.lastState = 'healthy';
     this.failure = undefined;
     this.hasTimedOut = false;
+    this.isVerySlow = false;
+    this.slowProbes = 0;
     this.waiting.clear();
     this.faults.clear();
   }
@@ -149,20 +181,24 @@ export class Host {
   }
 
   /** Sends a request, and changes the state according to its outcome. */
-  async observe<T>(request: HostRequest, send: () => Promise<T>): Promise<T> {
-    const entry = { request, startedAt: performance.now(), sentAt: performance.now() };
+  async observe<T>(request: HostRequest, send: () => Promise<T>, isPatient = request.isOverdue === true): Promise<T> {
+    const entry = { request, isPatient, startedAt: performance.now(), sentAt: performance.now() };
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
       const isOutdated = !this.waiting.delete(entry); // the host has responded to another request in time since
-      const isLate = !request.isDownload && performance.now() - entry.startedAt >= this.timing.slowMs;
+      const tookMs = performance.now() - entry.startedAt;
+      const isLate = !request.isDownload && (request.isOverdue || tookMs >= this.timing.slowMs);
       if (hasCode(error, 'SEALED')) this.forget(); // a sealed mirror sends no probes, so it would see no recovery
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
       if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
         if (isOutdated || error.limited) return; // a rate limit is about one identity, not about the host
-        this.noteFailure(request, error);
-        if (isLate && error.isHostDown) this.noteTimeout();
+        if (isLate && this.isOnlySlow(entry, error)) this.becomeSlow(request);
+        else {
+          this.noteFailure(request, error);
+          if (isLate && error.isHostDown) this.noteTimeout();
+        }
       } else if (!isLate) this.noteTimelyResponse(request);
-      else if (!isOutdated) this.noteLateResponse(request);
+      else if (!isOutdated) this.noteLateResponse(request, tookMs);
     };
     try {
       const result = await send();
@@ -186,26 +222,57 @@ export class Host {
   /**
    * Repeats the last request. While only one path is known to fail, every second probe repeats the last request that
    * succeeded instead, so that one broken path does not keep its host in trouble.
+   *
+   * After a timeout, two probes run side by side: brief ones notice a recovery soon, and a patient one lets a very slow
+   * host come back.
    */
   probeIfDue(): void {
-    if (this.isProbing || performance.now() < this.nextProbeAt) return;
-    if (this.state === 'healthy' && !this.hasWaitedFor(this.timing.suspectMs, () => true)) return;
+    if (!this.isProbeDue()) return;
+    const isSlow = this.lastState === 'slow';
+    const isPatient = isSlow || (this.hasTimedOut && !this.runningProbes.has('patient'));
+    const kind = isPatient ? 'patient' : 'brief';
+    if (this.runningProbes.has(kind)) return;
     const triesAnother = this.faults.size === 1 && this.lastProbed === this.lastSent;
     const request = (triesAnother && this.lastSucceeded) || this.lastSent;
     if (!request || this.findPause(protocolOf(request.upstream))) return;
     this.lastProbed = request;
-    this.isProbing = true;
-    this.nextProbeAt = performance.now() + this.timing.probeMs;
-    this.observe({ ...request, isDownload: false, cancelled: undefined, restart: undefined }, request.probe)
+    this.runningProbes.add(kind);
+    this.slowProbes = isSlow ? this.slowProbes + 1 : 0;
+    this.probedAt = performance.now();
+    this.nextProbeAt = this.probedAt + this.timing.probeMs;
+    const probe = { ...request, isDownload: false, isOverdue: false, cancelled: undefined, restart: undefined };
+    this.observe(probe, () => request.probe(isPatient), isPatient)
       .catch(() => {}) // `observe` has recorded the failure
-      .finally(() => {
-        this.isProbing = false;
-      });
+      .finally(() => this.runningProbes.delete(kind));
+  }
+
+  private isProbeDue(): boolean {
+    const now = performance.now();
+    const { suspectMs, probeMs } = this.timing;
+    if (now < this.nextProbeAt) return false;
+    const suspects = [...this.waiting].filter(({ startedAt }) => now - startedAt >= suspectMs);
+    if (this.lastState !== 'slow') return this.state !== 'healthy' || suspects.length > 0;
+    if (suspects.some(({ request, startedAt }) => request.isDownload && startedAt > this.probedAt)) return true;
+    return now - this.probedAt >= Math.min(probeMs * 2 ** this.slowProbes, LONGEST_SLOW_GAP_MS);
   }
 
   private get state(): State {
     if (this.lastState !== 'healthy') return this.lastState;
-    return this.hasWaitedFor(this.timing.slowMs, (request) => !request.isDownload) ? 'silent' : 'healthy';
+    const { slowMs, silentMs } = this.timing;
+    const oldest = this.findOldestDocument();
+    if (!oldest || performance.now() - oldest.startedAt < slowMs) return 'healthy';
+    const quietMs = performance.now() - Math.max(oldest.startedAt, this.progressAt);
+    if (quietMs < slowMs) return 'slow';
+    return quietMs < silentMs ? 'quiet' : 'silent';
+  }
+
+  /** Whether a request has timed out although its host still responds. */
+  private isOnlySlow({ startedAt, isPatient }: Waiting, { connection, isHostDown, answer }: LarderError): boolean {
+    const isTimeout = connection ? connection.isTimeout : isHostDown && !answer; // git reports no details
+    if (!isTimeout || this.failure) return false;
+    if (this.lateResponseAt > startedAt) return true;
+    if (isPatient) return false; // a host that sends bytes and never completes a response is of no use
+    return this.isVerySlow || this.progressAt > Math.max(startedAt, performance.now() - this.timing.silentMs);
   }
 
   /**
@@ -233,7 +300,13 @@ export class Host {
     }
   }
 
-  private noteLateResponse({ url }: HostRequest): void {
+  private noteLateResponse(request: HostRequest, tookMs: number): void {
+    this.lateResponseAt = performance.now();
+    this.isVerySlow = request.isOverdue || tookMs >= this.timing.silentMs;
+    this.becomeSlow(request);
+  }
+
+  private becomeSlow({ url }: HostRequest): void {
     if (this.failure) this.faults.clear();
     this.noteFault(url, 'late');
     this.lastState = 'slow';
@@ -261,10 +334,8 @@ export class Host {
     if (this.faults.size > DOWN_AFTER_PATHS) this.faults.delete(oldest);
   }
 
-  /** Whether the oldest waiting request that `counts` accepts has waited for this long. */
-  private hasWaitedFor(ms: number, counts: (request: HostRequest) => boolean): boolean {
-    for (const { request, startedAt } of this.waiting) if (counts(request)) return performance.now() - startedAt >= ms;
-    return false;
+  private findOldestDocument(): Waiting | undefined {
+    for (const entry of this.waiting) if (!entry.request.isDownload) return entry;
   }
 
   /** Removes the requested path from an error. All clients of the host get this error, and the path may be private. */
@@ -275,10 +346,8 @@ export class Host {
   }
 
   private tooSlow(): LarderError {
-    return new LarderError(
-      'UPSTREAM_UNREACHABLE',
-      `${this.name} takes more than ${this.timing.slowMs / 1_000} s to answer`,
-    );
+    const host = this.findOldestDocument()?.request.currentUrl?.().host ?? this.name;
+    return new LateError(`${host} takes more than ${this.timing.slowMs / 1_000} s to answer`);
   }
 
   private gapAfter(error: LarderError | undefined): number {

@@ -2,6 +2,8 @@ import type { LookupAddress } from 'node:dns';
 import { connect, type Socket } from 'node:net';
 
 const NEXT_ATTEMPT_MS = 250;
+/** TCP keep-alive stops a firewall from forgetting a connection during a scan, and ends one that it has forgotten. */
+const KEEP_ALIVE_MS = 15_000;
 
 /**
  * Connects to the address that accepts first (RFC 8305). Node.js aborts each attempt when it begins the next one, so
@@ -25,7 +27,7 @@ export function dial(addresses: readonly LookupAddress[], port: number, signal: 
     const tryNext = (): void => {
       const host = untried.shift();
       if (host === undefined) return;
-      const socket = connect({ host, port, noDelay: true });
+      const socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS });
       attempts.add(socket);
       socket.once('connect', () => {
         attempts.delete(socket);
