@@ -7,10 +7,12 @@ import { LarderError } from '../common/errors.ts';
 import { doctorProbe } from '../doctor/probe.ts';
 import { AnswerCache } from '../http/answer-cache.ts';
 import { application } from '../http/application.ts';
+import { pathOf } from '../http/audit.ts';
 import { answerConditionally } from '../http/conditions.ts';
 import { errorHandler } from '../http/errors.ts';
 import { health } from '../http/health.ts';
 import { login } from '../http/login.ts';
+import { logRequests } from '../http/request-log.ts';
 import { createServer } from '../http/server.ts';
 import { protocols } from '../protocols/protocols.ts';
 import { upgradeRoutes } from '../upgrade/api.ts';
@@ -48,10 +50,12 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
   app.use(protocols({ ...shared, kinds, mirrors, access, defaultRegistry: config.upstreams.default }));
   app.use(application(config, version, programDirectory, access, discoverByName));
   app.use((req, _res) => {
-    throw new LarderError('NOT_FOUND', `nothing is served at ${req.path}`, {
+    throw new LarderError('NOT_FOUND', `nothing is served at ${pathOf(req)}`, {
       hint: 'the network mirror serves /providers/HOSTNAME/NAMESPACE/TYPE/index.json; registries begin with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',
     });
   });
   app.use(errorHandler(parts.logger, counts.failures));
-  return { ...(await createServer(config, store, parts.local, background, metrics, app)), responses, leave };
+  const { server, close } = await createServer(config, store, parts.local, background, metrics, app);
+  logRequests(server, parts.logger, parts.addresses);
+  return { server, close, responses, leave };
 }

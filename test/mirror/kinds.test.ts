@@ -189,6 +189,14 @@ describe.for(ENTRIES)('$name', (entry) => {
     await expectServed(mirror);
   });
 
+  test('is logged when it is fetched, but not when it is uploaded', async () => {
+    const what = kind === 'repository' ? `"repository":"${sample.address}` : `"path":"${await findFile()}"`;
+    const lines = mirror.output().match(/^.*"message":"fetched .*$/gm) ?? [];
+    const logged = lines.filter((line) => line.includes(what)).map((line) => JSON.parse(line));
+    if (sample.upload) return expect(logged).toEqual([]);
+    expect(logged).toMatchObject([{ from: expect.any(String), bytes: expect.any(Number), ms: expect.any(Number) }]);
+  });
+
   test('is listed, counted and found', async () => {
     const { address, version } = sample;
     const { size } = statSync(join(mirror.data, await findFile()));

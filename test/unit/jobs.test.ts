@@ -3,6 +3,7 @@ import { Background } from '../../src/common/background.ts';
 import { Jobs, jobSchema } from '../../src/jobs/jobs.ts';
 import { nameItem } from '../../src/terraform/needs.ts';
 import { MemoryFiles } from '../support/memory-files.ts';
+import { silentLogger } from '../support/parts.ts';
 import { useFakeClock } from './clock.ts';
 
 useFakeClock();
@@ -10,7 +11,7 @@ useFakeClock();
 function open() {
   const files = new MemoryFiles();
   const warm = vi.fn(async () => {});
-  return { files, warm, jobs: new Jobs(files, console, { warm, verify: warm }, async () => ({})) };
+  return { files, warm, jobs: new Jobs(files, silentLogger(), { warm, verify: warm }, async () => ({})) };
 }
 
 test.for(['', 'null', '{"id":"1"}'])('a job whose file is %j says so, and harms no other', async (text) => {
