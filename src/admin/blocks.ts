@@ -1,8 +1,10 @@
 import * as z from 'zod';
+import { Pattern } from '../address/pattern.ts';
+import { isPossible } from '../address/version.ts';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { blockListSchema } from '../policy/rules/block-list.ts';
-import { blockSchema } from '../policy/rules/blocks.ts';
+import { blockListSchema, overlap } from '../policy/rules/block-list.ts';
+import { type Block, blockSchema } from '../policy/rules/blocks.ts';
 import { importedBlocksSchema } from '../policy/rules/inherited-blocks.ts';
 import type { Infer } from '../schemas.ts';
 import { blockReason } from '../settings/schema.ts';
@@ -14,7 +16,11 @@ const lifted = z
   .array(blockSchema.pick({ pattern: true, reason: true }).extend({ origin: z.string() }))
   .optional()
   .describe('The blocks of other mirrors that are lifted here and still hold there; missing when there are none');
-const blocksInForceSchema = z.object({ blocks: z.array(blockSchema), lifted });
+const warnings = z
+  .array(z.string())
+  .optional()
+  .describe('After a lift: the other blocks that refuse the same releases');
+const blocksInForceSchema = z.object({ blocks: z.array(blockSchema), lifted, warnings });
 export type BlocksInForce = Infer<typeof blocksInForceSchema>;
 
 const common = { path: '/blocks', role: 'admin', answer: blocksInForceSchema } as const;
@@ -58,7 +64,8 @@ export function blockRoutes({ policy: { blocks }, access }: AdminParts): Route[]
       isChange: true,
       handle: async ({ body }) => {
         await blocks.lift(body.patterns);
-        return list();
+        const warnings = body.patterns.flatMap((pattern) => describeOtherBlocks(pattern, blocks.list()));
+        return { ...list(), warnings: warnings.length > 0 ? warnings : undefined };
       },
     }),
     route({
@@ -83,4 +90,14 @@ export function blockRoutes({ policy: { blocks }, access }: AdminParts): Route[]
       handle: ({ body }) => blocks.inherited.takeFromExport(body, body.dryRun),
     }),
   ];
+}
+
+/** Names the blocks that still refuse releases which a lifted block has refused. */
+function describeOtherBlocks(text: string, blocks: readonly Block[]): string[] {
+  const lifted = new Pattern(text);
+  const sharesReleases = (other: Pattern): boolean =>
+    overlap(lifted, other) && isPossible([lifted.constraints, other.constraints].filter(Boolean).join(', '));
+  return blocks
+    .filter(({ pattern }) => sharesReleases(new Pattern(pattern)))
+    .map(({ pattern }) => `releases of ${text} are still refused if they match the block ${pattern}`);
 }

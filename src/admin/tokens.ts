@@ -11,6 +11,7 @@ import { duration } from '../settings/units.ts';
 import { ownTokenRoutes } from './own-tokens.ts';
 import type { AdminParts } from './parts.ts';
 import { tokenAddresses, tokenName, usesSince } from './token-schemas.ts';
+import { listTokenWarnings } from './token-warnings.ts';
 
 const LONGEST_LIFETIME_MS = 730 * 86_400_000;
 
@@ -27,6 +28,11 @@ const request = z.strictObject({
     .refine((ms) => ms > 0 && ms <= LONGEST_LIFETIME_MS, 'must be above 0s and at most 730d')
     .prefault('90d'),
 });
+
+const newTokenSchema = createdTokenSchema.extend({
+  warnings: z.array(z.string()).optional().describe('Where the token will not work as requested; missing if it will'),
+});
+export type NewToken = Infer<typeof newTokenSchema>;
 
 const tokenListSchema = z.object({
   tokens: z.array(issuedTokenSchema),
@@ -66,15 +72,17 @@ export function tokenRoutes(parts: AdminParts): Route[] {
       isChange: true,
       body: request,
       status: 201,
-      answer: createdTokenSchema,
-      handle: ({ body: { lifetime, ...grant }, res }) => {
+      answer: newTokenSchema,
+      handle: async ({ body: { lifetime, ...grant }, res }) => {
         if (grant.name === 'anonymous' || config.access.tokens.some(({ name }) => name === grant.name))
           throw new LarderError('INVALID_REQUEST', `another client has the name ${grant.name}`, {
             hint: 'choose another',
           });
         for (const address of grant.addresses ?? []) checkReadable(address, config);
         res.set('Cache-Control', 'no-store');
-        return issued.create(grant, lifetime, clientOf(res).name);
+        const warnings = listTokenWarnings(grant, config);
+        const token = await issued.create(grant, lifetime, clientOf(res).name);
+        return { ...token, ...(warnings.length > 0 && { warnings }) };
       },
     }),
     route({

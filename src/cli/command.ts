@@ -194,6 +194,7 @@ export function describeProblems(problems: readonly Problem[]): string[][] {
 
 /** Writes a number of bytes for people. */
 export function bytes(count: number): string {
+  if (count < 100_000) return `${Math.ceil(count / 1_000)} kB`;
   return count < 1e9 ? `${(count / 1e6).toFixed(1)} MB` : `${(count / 1e9).toFixed(1)} GB`;
 }
 

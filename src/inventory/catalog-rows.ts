@@ -17,7 +17,8 @@ import { KIND_RULES } from '../policy/rules/kind-rules.ts';
 import type { Rules } from '../policy/rules/rules.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import type { DatedEntry } from './inventory.ts';
-import { type Found, nameKey, type SearchResult, sumUp } from './search.ts';
+import { nameKey } from './name-key.ts';
+import { type Found, type SearchResult, sumUp } from './search.ts';
 import { toRows } from './version-rows.ts';
 
 /** How long a search waits for the current versions of the own modules that it shows, and for how many modules. */

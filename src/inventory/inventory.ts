@@ -8,6 +8,8 @@ import { type Infer, kind, time } from '../schemas.ts';
 import type { Catalog } from '../storage/catalog.ts';
 import { type Listing, WITHDRAWN_FILE } from '../storage/listing.ts';
 import type { StoredFile, StoredFiles } from '../storage/stored-files.ts';
+import { isPublicRegistry } from '../terraform/sources.ts';
+import { nameKey } from './name-key.ts';
 
 /** What operators see of a version or a repository that is stored. */
 export const inventoryEntrySchema = z.object({
@@ -109,7 +111,10 @@ async function markWithdrawn(
 const countNames = [...Object.values(PLURALS), 'clis', 'files', 'bytes'] as const;
 type CountName = (typeof countNames)[number];
 
-/** How many addresses of each kind are stored, and the number and size of all artifacts. `providers` includes `clis`. */
+/**
+ * How many names of each kind are stored, and the number and size of all artifacts. As in the search, a name at both
+ * public registries counts once. `providers` includes `clis`.
+ */
 export const storedCountsSchema = z.object(
   Object.fromEntries(countNames.map((name) => [name, z.number()])) as Record<CountName, z.ZodNumber>,
 );
@@ -120,12 +125,17 @@ export const NOTHING_STORED = Object.fromEntries(countNames.map((name) => [name,
 /** @throws STORAGE */
 export async function countStored({ catalog, kinds }: Store): Promise<StoredCounts> {
   const counts = { ...NOTHING_STORED, bytes: (await catalog.survey()).bytes };
+  const counted = new Set<string>();
   for (const kind of kinds) {
     const counting = (await kind.listDirectories()).map(async ([directory, summary]) => {
       const addresses = await kind.countIn(directory, summary);
-      counts[PLURALS[kind.layout.kind]] += addresses;
-      if (Cli.at(directory.slice(kind.layout.root.length + 1))) counts.clis += addresses;
+      const address = directory.slice(kind.layout.root.length + 1);
+      const key = isPublicRegistry(address.split('/')[0]) ? nameKey({ kind: kind.layout.kind, address }) : directory;
       counts.files += summary.artifacts;
+      if (addresses === 0 || counted.has(key)) return;
+      counted.add(key);
+      counts[PLURALS[kind.layout.kind]] += addresses;
+      if (Cli.at(address)) counts.clis += addresses;
     });
     await Promise.all(counting);
   }

@@ -8,7 +8,7 @@ import { remember } from '../common/remember.ts';
 import { DAY_MS } from '../common/timing.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import type { Counts } from '../storage/tally.ts';
-import { nameKey } from './search.ts';
+import { nameKey } from './name-key.ts';
 
 const MAX_MOST_USED = 10;
 const MAX_OUTDATED = 500;

@@ -1,11 +1,11 @@
 import * as z from 'zod';
-import type { Subject } from '../address/pattern.ts';
 import { compareVersions } from '../address/version.ts';
 import { groupBy } from '../common/remember.ts';
 import { pagedSchema, pageOf, pagingSchema } from '../paging.ts';
 import { type Infer, kind, time } from '../schemas.ts';
 import { isPublicRegistry } from '../terraform/sources.ts';
 import type { InventoryEntry } from './inventory.ts';
+import { nameOf } from './name-key.ts';
 import { withheldSchema } from './version-rows.ts';
 
 /** One search result: an address, with the totals of its stored versions. */
@@ -142,17 +142,6 @@ function rankOf(item: Found, sort: SearchQuery['sort'], words: readonly string[]
   if (sort) return sort === 'name' ? name : (item[sort] ?? '');
   if (words.includes(name) || words.includes(name.split('/')[1] ?? '')) return 0;
   return words.every((word) => isInAddress(word, item.address)) ? 1 : 2;
-}
-
-/** Returns one key for a name at both public registries. The same name at a private registry gets another key. */
-export function nameKey({ kind, address }: Subject): string {
-  const [hostname] = address.split('/');
-  return `${kind} ${isPublicRegistry(hostname) ? '*' : hostname}/${nameOf(address)}`;
-}
-
-/** Returns an address without its hostname, in lower case. */
-function nameOf(address: string): string {
-  return address.slice(address.indexOf('/') + 1).toLowerCase();
 }
 
 function compare(a: string | number, b: string | number): number {

@@ -57,6 +57,7 @@ async function changeBlocks(server: Server, args: string[], options: Options & S
   for (const pattern of isBlocking ? patterns : []) notes.push(...(await noteIfUnknown(server, pattern)));
   if (!answer)
     return { value: { usage, proposals }, notes, rows: [...downloads, ['nothing was changed']], isChanged: false };
+  notes.push(...(answer.warnings ?? []));
   const value = { ...answer, usage, proposals };
   const rows = value.blocks.map((block) => [block.pattern, describeOrigin(block), block.reason]);
   const isChanged = patterns.length > 0 || undefined;

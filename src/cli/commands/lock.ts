@@ -43,8 +43,7 @@ export const lockCommand = serverCommand<LockOptions>(
       problems.push(...found);
       providers.push(...answer.providers.map((one) => ({ file: path, ...one })));
       rows.push(...describeProblems(found));
-      if (found.length === 0)
-        rows.push([isChanged ? `${path}: added the missing hashes` : `${path}: no hashes are missing`]);
+      if (found.length === 0) rows.push(...describeResult(path, answer.providers, isChanged));
     }
     return {
       value: { problems, providers },
@@ -71,6 +70,12 @@ async function readLockFile(path: string): Promise<string> {
 /** Any other file may hold secrets. A lock file without providers has only comments. */
 function isLockFile(text: string): boolean {
   return /\bprovider\s+"[^"\n]+\/[^"\n]*"\s*\{/.test(text) || text.replace(/(?:#|\/\/).*/g, '').trim() === '';
+}
+
+function describeResult(file: string, providers: readonly LockedProvider[], isChanged: boolean): string[][] {
+  const unchecked = describeProblems(providers.flatMap((one) => findLacks(file, { ...one, added: [] })));
+  if (unchecked.length === 0) return [[`${file}: ${isChanged ? 'added the missing hashes' : 'no hashes are missing'}`]];
+  return [...unchecked, [`${file}: ${isChanged ? 'added' : 'it has'} the hashes that the mirror knows`]];
 }
 
 function findLacks(file: string, { address, version, added, missing }: LockedProvider): Problem[] {

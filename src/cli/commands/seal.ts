@@ -1,4 +1,5 @@
 import { Option } from 'commander';
+import type { JobSummary } from '../../jobs/jobs.ts';
 import type { SealStatus } from '../../policy/rules/seal.ts';
 import type { Server, ServerOptions } from '../client/admin-client.ts';
 import { type Report, serverCommand } from '../command.ts';
@@ -40,5 +41,12 @@ const OUTCOMES = {
 async function setSeal(server: Server, sealed: boolean, options: ServerOptions): Promise<Report> {
   const value = await server.json<SealStatus>('/admin/seal', 'PUT', { sealed });
   const outcome = OUTCOMES[options.server ? 'mirror' : 'store'][value.sealed ? 'sealed' : 'unsealed'];
-  return { value, rows: [[outcome]], isChanged: true };
+  return { value, rows: [[outcome]], notes: sealed ? await noteRunningJobs(server) : [], isChanged: true };
+}
+
+async function noteRunningJobs(server: Server): Promise<string[]> {
+  const jobs = await server.json<JobSummary[]>('/admin/jobs').catch(() => []); // the seal is set all the same
+  return jobs
+    .filter(({ operation, state }) => operation === 'warm' && state === 'running')
+    .map(({ id }) => `a warm job is still running, and can start no further download; see larder jobs ${id} --wait`);
 }

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { type Command, Option } from 'commander';
-import type { RevokedTokens, TokenList } from '../../admin/tokens.ts';
+import type { NewToken, RevokedTokens, TokenList } from '../../admin/tokens.ts';
 import { LarderError } from '../../common/errors.ts';
 import { formatTime } from '../../common/text.ts';
-import { type CreatedToken, type IssuedToken, TOKEN_PREFIX } from '../../policy/identity/issued-tokens.ts';
+import { type IssuedToken, TOKEN_PREFIX } from '../../policy/identity/issued-tokens.ts';
 import { isJobToken } from '../../policy/identity/job-tokens.ts';
 import { collect } from '../arguments/needs.ts';
 import { serverCommand } from '../command.ts';
@@ -43,8 +43,8 @@ export const createTokenCommand: Command = serverCommand<{
     const given = Object.entries({ read: !refresh, refresh, warm, publish, admin });
     const roles = given.flatMap(([role, isGiven]) => (isGiven ? role : []));
     const request = { name, roles, addresses, lifetime };
-    const value = await server.json<CreatedToken>('/admin/tokens', 'POST', request);
-    const notes = [`the token expires on ${formatTime(value.expiresAt)}`];
+    const value = await server.json<NewToken>('/admin/tokens', 'POST', request);
+    const notes = [`the token expires on ${formatTime(value.expiresAt)}`, ...(value.warnings ?? [])];
     return { value, rows: [[value.token]], notes, isChanged: true };
   },
 )

@@ -56,10 +56,10 @@ export class JobProgress {
 /** Returns a line for the whole job, and a line for each of its downloads. @param rate in bytes per second */
 export function describeProgress(job: Job, rate?: number): string[] {
   const { downloadedBytes, downloads = [] } = job;
-  const speed = rate === undefined || downloads.length === 0 ? '' : ` at ${describeBytes(rate)}/s`;
+  const speed = rate === undefined || downloads.length === 0 ? '' : ` at ${bytes(rate)}/s`;
   const others = downloads.length - SHOWN_DOWNLOADS;
   return [
-    describeCounts(job) + (downloadedBytes ? `; ${describeBytes(downloadedBytes)}${speed}` : ''),
+    describeCounts(job) + (downloadedBytes ? `; ${bytes(downloadedBytes)}${speed}` : ''),
     ...downloads.slice(0, SHOWN_DOWNLOADS).map(describeDownload),
     ...(others > 0 ? [`  and ${others} more`] : []),
   ];
@@ -77,13 +77,8 @@ function describeCounts(job: Job): string {
 }
 
 function describeDownload({ item, bytes: received, size }: RunningDownload): string {
-  if (size) return `  ${describeBytes(received)} of ${describeBytes(size)}  ${item}`;
-  return `  ${received > 0 ? describeBytes(received) : 'fetching'}  ${item}`;
-}
-
-/** Most modules, and the rate of a slow link, would read "0.0 MB". */
-function describeBytes(count: number): string {
-  return count < 100_000 ? `${Math.ceil(count / 1_000)} kB` : bytes(count);
+  if (size) return `  ${bytes(received)} of ${bytes(size)}  ${item}`;
+  return `  ${received > 0 ? bytes(received) : 'fetching'}  ${item}`;
 }
 
 /** A module's needs are known only once it has been downloaded. A warm job gets its clients when it knows all items. */

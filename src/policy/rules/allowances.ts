@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { hostnameHint, isHostname, Pattern, parsePatterns, type Subject } from '../../address/pattern.ts';
+import { hostnameHint, isHostname, KIND_NAMES, Pattern, parsePatterns, type Subject } from '../../address/pattern.ts';
 import { canonicalModuleVersion, type Version } from '../../address/version.ts';
 import { LarderError } from '../../common/errors.ts';
 import { remember } from '../../common/remember.ts';
@@ -72,12 +72,19 @@ export class Allowances {
     });
   }
 
-  /** Lists the address and version that a pattern names, once for each host that it matches. @throws INVALID_ADDRESS */
+  /**
+   * Lists the address and version that a pattern names, once for each host that it matches. If any of these hosts
+   * mirrors the address, the others are left out.
+   * @throws INVALID_ADDRESS
+   */
   expand(text: string): { address: string; version: Version }[] {
     const { path, version } = parseRelease(text);
     const pattern = new Pattern(text);
-    const addresses = Object.values(KIND_RULES).flatMap((kind) => kind.listAddresses(this.rules, pattern, path));
-    return addresses.map((address) => ({ address, version }));
+    const subjects = KIND_NAMES.flatMap((kind) =>
+      KIND_RULES[kind].listAddresses(this.rules, pattern, path).map((address) => ({ kind, address })),
+    );
+    const mirrored = subjects.filter((subject) => !KIND_RULES[subject.kind].notMirrored(this.rules, subject));
+    return (mirrored.length > 0 ? mirrored : subjects).map(({ address }) => ({ address, version }));
   }
 }
 

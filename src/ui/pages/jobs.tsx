@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { ItemProgress, Job, JobSummary } from '../../jobs/jobs.ts';
+import { countFailures, type Outcome, outcomeOf } from '../../jobs/outcome.ts';
 import type { ListKind } from '../../terraform/needs.ts';
 import { json, startJob, useData } from '../api.ts';
 import { Action, Choice, Failure, Field, Form, Loading, Problems, plural, Time } from '../components/components.tsx';
@@ -11,6 +12,12 @@ import { ITEM_COLUMN, parsePlatforms, Scope } from './gaps.tsx';
 /** In the order in which items are listed, with the class of their tag. */
 const ITEM_STATES = { failed: 'bad', waiting: '', stored: 'good', present: '' };
 const ORDER = Object.keys(ITEM_STATES);
+const OUTCOME_TAGS: Record<Outcome, string> = {
+  running: 'tag',
+  succeeded: 'tag good',
+  failed: 'tag bad',
+  cancelled: 'tag',
+};
 
 const LISTS: Record<ListKind, { label: string; example: string }> = {
   providers: { label: 'Provider', example: 'hashicorp/aws ~> 5.0' },
@@ -85,11 +92,12 @@ function WarmByName(): VNode {
   );
 }
 
-function State({ state, failures }: { state: Job['state']; failures: number }) {
+function State({ state, failures }: { state: Job['state']; failures: number }): VNode {
+  const outcome = outcomeOf(state, failures);
   return (
     <>
-      <span class={state === 'done' && failures === 0 ? 'tag good' : 'tag'}>{state}</span>{' '}
-      {failures > 0 && <span class="tag bad">{failures.toLocaleString()} failed</span>}
+      <span class={OUTCOME_TAGS[outcome]}>{outcome}</span>{' '}
+      {failures > 0 && <span class="tag bad">{plural(failures, 'error')}</span>}
     </>
   );
 }
@@ -107,7 +115,7 @@ function JobPage({ id }: { id: string }) {
   const items = job.items.toSorted((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state));
   const count = (wanted: ItemProgress['state']) => items.filter(({ state }) => state === wanted).length;
   const finished = items.length - count('waiting');
-  const failures = count('failed') + job.problems.length;
+  const failures = countFailures(job);
   const act = (action: string) => () => json('POST', `jobs/${id}/${action}`).then(reload);
   return (
     <>

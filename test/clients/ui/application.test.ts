@@ -222,7 +222,7 @@ test.for([
       '/manual/docs/operating': 'Health and metrics',
       '/overview': 'Last hour',
       '/stored': 'acme/demo',
-      '/jobs': 'done',
+      '/jobs': 'succeeded',
       [`/jobs/${job}`]: 'answered 404',
       '/failures': 'answered 403',
       [`/blocks?pattern=${provider}`]: 'Counted since',

@@ -52,8 +52,8 @@ const { job } = await larder.admin('POST', '/warm', {
 /** Each page, with a text that appears once it has loaded. */
 const PAGES = {
   overview: 'Traffic saved',
-  jobs: '1 failed',
-  [`jobs/${job}`]: '1 failed',
+  jobs: 'failed 1 error',
+  [`jobs/${job}`]: 'failed 1 error',
   failures: 'deletes volumes',
   'blocks?pattern=*/hashicorp/aws 5.9.0': 'renovate',
   cooldown: 'Held back until',

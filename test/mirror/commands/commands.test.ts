@@ -53,7 +53,7 @@ test('ls shows what pin has pinned', async () => {
   const provider = await store('hashicorp/listed');
   expect(await larder.command(['pin', `${provider} < 2`])).toEqual(printed(/< 2/));
   expect(await larder.command(['ls', `${provider}`])).toEqual(
-    printed(/^registry\S+listed 1\.0\.0 +0\.0 MB +used \S+ +pinned +linux_amd64$/m),
+    printed(/^registry\S+listed 1\.0\.0 +\d+ kB +used \S+ +pinned +linux_amd64$/m),
   );
 });
 

@@ -101,19 +101,23 @@ export function Overview(): VNode {
           <Figure name="Disk" value={bytes(stored.bytes)}>
             {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
           </Figure>
-          <CatalogueCount name="Providers" kind="provider" />
-          <CatalogueCount name="Modules" kind="module" />
+          <CatalogueCount name="Providers" kind="provider" cached={stored.providers - stored.clis} />
+          <CatalogueCount name="Modules" kind="module" cached={stored.modules} />
         </dl>
       )}
     </>
   );
 }
 
-/** Takes the count from the search, so that it equals the number of rows in the catalogue. */
-function CatalogueCount({ name, kind }: { name: string; kind: 'provider' | 'module' }): VNode {
+/**
+ * Takes the count from the search, so that it equals the number of rows in the catalogue. The catalogue also has own
+ * modules that are only tagged, so the count of `larder status` is added where it differs.
+ */
+function CatalogueCount({ name, kind, cached }: { name: string; kind: 'provider' | 'module'; cached: number }): VNode {
   const { value, error } = useData<SearchResult>(withQuery('search', { kind, catalog: 'true', limit: 1 }));
   return (
     <Figure name={name} value={value && !error ? value.total.toLocaleString() : '–'}>
+      {value && value.total !== cached && `${cached.toLocaleString()} cached. `}
       {error ?? <a href={`#/browse?kind=${kind}`}>See all</a>}
     </Figure>
   );
