@@ -1,7 +1,7 @@
 import type { Request } from 'express';
 import * as z from 'zod';
 import { explain } from '../common/errors.ts';
-import { type Dependencies, diagnose } from '../doctor/doctor.ts';
+import { type Dependencies, diagnose, diagnosisSchema } from '../doctor/doctor.ts';
 import type { Arrival } from '../doctor/public-url.ts';
 import { readStatus, statusSchema } from '../doctor/status.ts';
 import { type Route, route } from '../http/route.ts';
@@ -10,13 +10,10 @@ import { overviewSchema, summarize } from '../inventory/overview.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
 import { describeExpiring } from '../policy/identity/issued-tokens.ts';
 import type { Infer } from '../schemas.ts';
-import { checkSchema } from '../upstream/doctor/examination.ts';
+import { keepAlive } from './keep-alive.ts';
 import type { AdminParts } from './parts.ts';
 
 const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-forwarded-proto', 'x-real-ip'];
-
-const diagnosisSchema = z.object({ checks: z.array(checkSchema) });
-export type Diagnosis = Infer<typeof diagnosisSchema>;
 
 const resumedSchema = z.object({ ended: z.array(z.object({ host: z.string(), message: z.string() })) });
 export type Resumed = Infer<typeof resumedSchema>;
@@ -37,7 +34,10 @@ export function statusRoutes(parts: AdminParts): Route[] {
     listOffered: (address) => mirrors.for(OPERATOR).open({ kind: 'module', address }).versions(),
     describeModule: (module, version) => mirrors.for(OPERATOR).openModule(module).describe(version),
   };
-  const targets = z.array(z.string()).max(100).describe('Private addresses and URLs of repositories, for credentials');
+  const targets = z
+    .array(z.string())
+    .max(100)
+    .describe('Addresses and URLs of repositories, to check their credentials and downloads');
   const hosts = z.array(z.string()).max(100).describe('As the status names them; by default all hosts');
   return [
     route({
@@ -70,7 +70,7 @@ export function statusRoutes(parts: AdminParts): Route[] {
       role: 'admin',
       body: z.strictObject({ targets: targets.default([]) }).prefault({}),
       answer: diagnosisSchema,
-      handle: async ({ body, req }) => ({ checks: await diagnose(dependencies, body.targets, arrivalOf(req)) }),
+      handle: ({ body, req, res }) => keepAlive(res, diagnose(dependencies, body.targets, arrivalOf(req))),
     }),
     route({
       method: 'post',

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { access, constants } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
+import * as z from 'zod';
 import { Module, type Provider, parseAddress } from '../address/address.ts';
 import { compareVersions } from '../address/version.ts';
 import { within } from '../common/async.ts';
@@ -16,15 +17,18 @@ import type { SignIn } from '../policy/identity/sign-in.ts';
 import { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
 import { hasCooldowns } from '../policy/rules/rules.ts';
 import { SEAL_FILE } from '../policy/rules/seal.ts';
+import type { Infer } from '../schemas.ts';
 import { isActingForOwner } from '../storage/owner.ts';
 import { dayOf } from '../upstream/doctor/connection-steps.ts';
-import { type Check, type Examination, examine, type Outcome, type Step } from '../upstream/doctor/examination.ts';
+import { checkSchema, type Examination, examine, type Outcome, type Step } from '../upstream/doctor/examination.ts';
 import { runGit } from '../upstream/git/process.ts';
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import type { Connections } from '../upstream/network/connections.ts';
 import { hostOf } from '../upstream/network/proxy.ts';
 import { readAuthorities } from '../upstream/network/trust.ts';
 import { checkAuditLog } from './audit-log.ts';
+import { Downloads } from './download.ts';
+import { downloadHostSchema } from './download-hosts.ts';
 import { type Arrival, ofPublicUrl } from './public-url.ts';
 import { ofRegistry } from './registry.ts';
 
@@ -32,6 +36,12 @@ import { ofRegistry } from './registry.ts';
 const OLDEST_GIT = '2.31';
 const REDIS_MS = 2_000;
 const STATE_FAILED = { notChecked: 'the check "state" has failed' };
+
+export const diagnosisSchema = z.object({
+  checks: z.array(checkSchema),
+  hosts: z.array(downloadHostSchema).describe('The registries, and the hosts that the checked downloads have led to'),
+});
+export type Diagnosis = Infer<typeof diagnosisSchema>;
 
 export interface Dependencies extends DoctorParts, Pick<SharedParts, 'files' | 'redis'> {
   readonly signIn: SignIn | null;
@@ -42,7 +52,7 @@ export interface Dependencies extends DoctorParts, Pick<SharedParts, 'files' | '
 
 /**
  * Checks all that the mirror depends on. Changes nothing, except that it lists a named own module that has a cooldown.
- * @param targets private addresses of any kind, and URLs of repositories, with which credentials are checked
+ * @param targets addresses of any kind, and URLs of repositories, with which credentials and downloads are checked
  * @param arrival how the request has reached the server; undefined when `doctor` runs without one
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
@@ -50,13 +60,14 @@ export async function diagnose(
   dependencies: Dependencies,
   targets: readonly string[],
   arrival?: Arrival,
-): Promise<Check[]> {
+): Promise<Diagnosis> {
   const { config, files, signIn } = dependencies;
   const { audit } = config.log;
   // A new client, so that open connections and remembered outages do not hide the present state.
   const client = dependencies.client.clone();
   try {
-    const remote = listRemote({ ...dependencies, client }, targets);
+    const downloads = new Downloads(dependencies);
+    const remote = listRemote({ ...dependencies, client }, targets, downloads);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
     const notChecked = await explainSeal(dependencies);
     const loss = dependencies.store.describeLoss();
@@ -87,7 +98,8 @@ export async function diagnose(
       single('certificate', 'names', () => checkCertificate(dependencies)),
       ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, client }) }),
     ];
-    return (await Promise.all(all.map(examine))).flat();
+    const checks = (await Promise.all(all.map(examine))).flat();
+    return { checks, hosts: downloads.hosts.list() };
   } finally {
     await client.close();
   }
@@ -106,7 +118,7 @@ async function explainSeal({ config, store }: Dependencies): Promise<string | un
 }
 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
-function listRemote(dependencies: Dependencies, targets: readonly string[]): Examination[] {
+function listRemote(dependencies: Dependencies, targets: readonly string[], downloads: Downloads): Examination[] {
   const { config, client, upstreams } = dependencies;
   const namespaces = new OwnNamespaces(config);
   const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget?.(target))).map(parseAddress);
@@ -136,7 +148,9 @@ function listRemote(dependencies: Dependencies, targets: readonly string[]): Exa
   const remote = published.map((provider) => single(`${provider}`, 'versions', async () => ({ notChecked })));
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
-    remote.push(withCooldown(ofRegistry(client, upstreams.get(host), own), config, client, upstreams.get(host)));
+    const upstream = upstreams.get(host);
+    const examination = ofRegistry(client, upstream, { addresses: own, downloads, needsSample: targets.length === 0 });
+    remote.push(withCooldown(examination, config, client, upstream));
   }
   for (const kind of KIND_CLASSES) remote.push(...kind.examinations(dependencies, targets));
   for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));

@@ -5,9 +5,19 @@ import type { Examination, Outcome, Step } from '../upstream/doctor/examination.
 import type { UpstreamClient } from '../upstream/http-client.ts';
 import { discover, discoveryUrl, MIRRORED, type Services, serviceUrl } from '../upstream/registry/discovery.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import type { Downloads } from './download.ts';
 
-/** Checks a registry. @param addresses private providers and modules, which show whether it accepts the credentials */
-export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses: (Provider | Module)[]): Examination {
+interface RegistryTargets {
+  /** The providers and modules to download. Private ones also show whether the registry accepts the credentials. */
+  readonly addresses: readonly (Provider | Module)[];
+  /** Whether `doctor` chooses a provider to download, because the operator has named nothing at all. */
+  readonly needsSample: boolean;
+  readonly downloads: Downloads;
+}
+
+/** Checks the connection to a registry, its credentials, and downloads from it. */
+export function ofRegistry(client: UpstreamClient, upstream: Upstream, targets: RegistryTargets): Examination {
+  const { addresses, needsSample, downloads } = targets;
   const { hostname } = upstream;
   let services: Services = {};
   const checkDiscovery = async (): Promise<string> => {
@@ -16,25 +26,49 @@ export function ofRegistry(client: UpstreamClient, upstream: Upstream, addresses
     if (problem) throw new LarderError('UPSTREAM_INVALID', problem);
     return MIRRORED.filter((id) => services[id]).join(' and ');
   };
-  const checkAddressOf = (address: Provider | Module): Step => [
-    `credentials for ${address.path}`,
-    () => {
+  const checkCredentialsAt = (url: URL, exists: boolean): Outcome =>
+    downloads.hosts.watchHost(url, () => checkCredentials(client, upstream, url, exists));
+  const stepsOf = (address: Provider | Module): Step[] => {
+    const checkAddress = (): Outcome => {
       const base = serviceUrl(services, address instanceof Module ? 'modules.v1' : 'providers.v1', hostname);
-      return checkCredentials(client, upstream, new URL(`${address.path}/versions`, base), true);
-    },
-  ];
+      return checkCredentialsAt(new URL(`${address.path}/versions`, base), true);
+    };
+    return inOrder(
+      [`credentials for ${address.path}`, checkAddress],
+      [`download of ${address.path}`, () => downloads.follow(upstream, services, address)],
+    );
+  };
   const checkAnyAddress = (): Outcome => {
     const { 'providers.v1': providers, 'modules.v1': modules } = services;
     const path = providers ? 'larder/doctor/versions' : 'larder/doctor/probe/versions';
-    return checkCredentials(client, upstream, new URL(path, providers ?? modules), false);
+    return checkCredentialsAt(new URL(path, providers ?? modules), false);
   };
   const [first] = Object.values(upstream.services ?? {});
-  const connection = connectionSteps(client, upstream, first ? new URL(`${first}`) : discoveryUrl(upstream));
+  const url = first ? new URL(`${first}`) : discoveryUrl(upstream);
+  const steps: Step[] = [...connectionSteps(client, upstream, url), ['discovery', checkDiscovery]];
+  const credentials: Step = ['credentials', checkAnyAddress];
+  const sample: Step = ['download', () => downloads.followSample(upstream, services)];
+  const withoutAddress = needsSample ? inOrder(credentials, sample) : [credentials];
   return {
     subject: hostname,
-    steps: [...connection, ['discovery', checkDiscovery]],
-    targets: addresses.length > 0 ? addresses.map(checkAddressOf) : [['credentials', checkAnyAddress]],
+    steps: steps.map(([name, run]) => [name, () => downloads.hosts.watchHost(url, run)]),
+    targets: addresses.length > 0 ? addresses.flatMap(stepsOf) : withoutAddress,
   };
+}
+
+/** Returns two steps, of which the second is not checked if the first has failed. */
+function inOrder([firstName, runFirst]: Step, [secondName, runSecond]: Step): Step[] {
+  let hasPassed = false;
+  const first = async (): Outcome => {
+    const found = await runFirst();
+    hasPassed = true;
+    return found;
+  };
+  const second = async (): Outcome => (hasPassed ? runSecond() : { notChecked: `the check "${firstName}" has failed` });
+  return [
+    [firstName, first],
+    [secondName, second],
+  ];
 }
 
 /**

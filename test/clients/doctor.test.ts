@@ -54,7 +54,7 @@ test('a server that is set up well passes, and a sealed one asks nobody', async 
   const larder = await startLarder({ registry, port, config: { ...config, storeId }, env });
   const { exitCode, output } = await larder.command(['doctor', `${widget}`, 'https://git.example.test/acme/net.git']);
   expect(exitCode, output).toBe(0);
-  expect(output).toMatch(/^(?:ok .*\n)+(\d+) checks: \1 ok\n$/);
+  expect(output).toMatch(/^(?:ok .*\n)+(\d+) checks: \1 ok\nHosts to allow .*files\.example\.test.*\n$/);
   for (const name of ['DNS', 'connection', 'TLS', 'discovery', 'credentials for acme/widget +the token is accepted'])
     expect(output).toMatch(new RegExp(`^ok +${HOST} +${name}`, 'm'));
   expect(output).toMatch(

@@ -10,12 +10,11 @@ import { createApp } from '../../app.ts';
 import type { Environment } from '../../common/environment.ts';
 import { LarderError } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
-import { diagnose } from '../../doctor/doctor.ts';
+import { type Diagnosis, diagnose } from '../../doctor/doctor.ts';
 import { createBase } from '../../parts/base.ts';
 import { createSecret } from '../../policy/identity/secrets.ts';
 import type { Config } from '../../settings/schema.ts';
 import { actForOwnerOf, createForOwner } from '../../storage/owner.ts';
-import type { Check } from '../../upstream/doctor/examination.ts';
 import { printError } from '../output/print.ts';
 import { loadConfig } from '../server/load-config.ts';
 import { Server, type ServerOptions } from './admin-client.ts';
@@ -72,7 +71,7 @@ export async function diagnoseAlone(
   options: ServerOptions,
   environment: Environment,
   targets: readonly string[],
-): Promise<{ checks: Check[]; target: Target }> {
+): Promise<{ diagnosis: Diagnosis; target: Target }> {
   const config = loadWithWarnings(options.config, environment);
   const target = { store: placeOfStore(config) };
   announceTarget(target, options);
@@ -84,7 +83,7 @@ export async function diagnoseAlone(
   const logger = createLogger(config.log, environment.log);
   logger.silent = true; // the checks say it all
   const base = await createBase(config, logger, environment);
-  return { checks: await diagnose(base, targets).finally(base.close), target };
+  return { diagnosis: await diagnose(base, targets).finally(base.close), target };
 }
 
 function placeOfStore({ s3: { bucket, prefix }, data }: Config): string {

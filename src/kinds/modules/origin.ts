@@ -14,7 +14,6 @@ import { isOwnFile } from '../../upstream/upstream.ts';
 import { readBindingHeader } from './chain.ts';
 import type { ModuleDetails } from './details.ts';
 import { fetchModule } from './fetch-source.ts';
-import type { CarriedBindings } from './own/carried-bindings.ts';
 import type { BoundLocation } from './record.ts';
 
 const listedModule = anyCase(z.object({ versions: listOf(z.object({ version: z.string() })) }));
@@ -40,16 +39,18 @@ export interface ModuleOrigin extends Origin {
   noteWithheld?(withheld: readonly Withheld[]): void;
 }
 
-interface OriginParts extends RegistryParts {
+export interface OriginParts extends RegistryParts {
   readonly config: Config;
-  readonly bindings: CarriedBindings;
 }
 
 /**
  * Fetches a module from its registry.
  * @see https://opentofu.org/docs/internals/module-registry-protocol/
  */
-export class ModuleAtRegistry extends RegistryOrigin<Module, OriginParts> implements ModuleOrigin {
+export class ModuleAtRegistry<P extends OriginParts = OriginParts>
+  extends RegistryOrigin<Module, P>
+  implements ModuleOrigin
+{
   readonly sharesPackages = true;
 
   /** Leaves out a binding, which counts only in an own namespace. */

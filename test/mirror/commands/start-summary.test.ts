@@ -23,7 +23,7 @@ test('the start says what the mirror runs with', () => {
 
 test('doctor lists failures last, each with a fix, and then counts the checks', async () => {
   const { output } = await larder.command(['doctor']);
-  const lines = output.split('\n').filter((line) => line && !line.startsWith('larder: '));
+  const lines = output.split('\n').filter((line) => line && !/^(?:larder:|Hosts to allow|Failed at:) /.test(line));
   const summary = lines.pop();
   const verdicts = lines.map((line) => line.split('  ')[0]);
   expect([...new Set(verdicts)]).toEqual(['ok', 'not checked', 'warning', 'failed']);

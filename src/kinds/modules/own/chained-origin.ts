@@ -4,11 +4,12 @@ import type { Workspace } from '../../../upstream/archives/module-packer.ts';
 import type { Layout } from '../../../upstream/archives/repack.ts';
 import type { ModulePackage } from '../../../upstream/registry/module-source.ts';
 import type { ListedVersion } from '../../../upstream/registry/version-list.ts';
-import { ModuleAtRegistry } from '../origin.ts';
+import { ModuleAtRegistry, type OriginParts } from '../origin.ts';
 import type { BoundLocation } from '../record.ts';
+import type { CarriedBindings } from './carried-bindings.ts';
 
 /** An own module that comes from another Larder. Each version is bound to the commit that this Larder names first. */
-export class ModuleAtLarder extends ModuleAtRegistry {
+export class ModuleAtLarder extends ModuleAtRegistry<OriginParts & { readonly bindings: CarriedBindings }> {
   /** A Larder of 0.4 names no commit. @throws INTEGRITY when the version is bound to another commit here */
   override async location(listed: Pick<ListedVersion, 'version' | 'published'>): Promise<BoundLocation> {
     const { address, upstream } = this;
