@@ -66,7 +66,7 @@ export async function createBase(config: Config, logger: Logger, environment: En
   const unproven = s3.bucket
     ? new (await import('../storage/cached-bucket.ts')).CachedBucket(
         s3.bucket,
-        { ...s3, createAgents: (pool, timeoutMs) => createLibraryAgents(network, pool, timeoutMs) },
+        { ...s3, createAgents: (...options) => createLibraryAgents(network, ...options) },
         join(config.data, 'cache'),
         scratch,
         logger,
