@@ -1,6 +1,6 @@
 import { LarderError } from '../common/errors.ts';
 import { percentDecode } from '../common/text.ts';
-import { parseHostname } from './address.ts';
+import { parseHostname, withoutDefaultPort } from './address.ts';
 import { parseRange, satisfies, type Version } from './version.ts';
 import { wildcardSource } from './wildcards.ts';
 
@@ -46,12 +46,13 @@ export class Pattern {
   ) {
     const [, address = '', constraints = ''] =
       /^(\S*?)(?:(?:\s+|@(?=[\d<>=~!])|(?=[<>=!]|~>))(.*))?$/s.exec(text.trim()) ?? [];
-    const parts = address
+    const parts = withoutDefaultPort(address)
       .toLowerCase()
       .replace(/(?:\/\*\*|\.git)?\/?$/, '')
       .replace(/^\*\*$/, '*')
       .split('/');
-    if (host !== undefined && (parts[0] !== host.toLowerCase() || !isHostname(host))) parts.unshift(host.toLowerCase());
+    if (host !== undefined && (parts[0] !== withoutDefaultPort(host.toLowerCase()) || !isHostname(host)))
+      parts.unshift(host.toLowerCase());
     const [hostname = '', ...path] = parts;
     if (address.includes('://')) throw this.invalid('leave out the scheme');
     if (parts.includes('')) throw this.invalid('one of its parts is empty');

@@ -3,7 +3,7 @@ import type { RequestHandler } from 'express';
 import { LarderError } from '../common/errors.ts';
 import type { Client } from '../policy/identity/client.ts';
 import type { OwnNamespaces } from '../policy/rules/own-namespaces.ts';
-import { canonicalHostname } from '../settings/normalize.ts';
+import { canonicalHostname } from '../settings/hosts.ts';
 
 /**
  * Routes a registry request for one of the mirror's own hostnames to the registry that serves its namespace. That is

@@ -2,27 +2,39 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { unlessThrown } from '../common/errors.ts';
 import { decodeText } from '../common/text.ts';
-import type { Tree } from '../terraform/syntax/yaml.ts';
+import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
+import { canonicalHostname } from './hosts.ts';
 import { type Reporter, readSecret } from './named-files.ts';
-import { canonicalHostname } from './normalize.ts';
 import { findPlaceholder } from './placeholders.ts';
 import type { Config } from './schema.ts';
 
 /** The variables that replace a setting, by setting. */
 export const SHORTCUTS: Record<string, string> = {
   'listen.port': 'PORT',
+  'tls.mode': 'LARDER_TLS_MODE',
+  publicUrl: 'LARDER_PUBLIC_URL',
   data: 'LARDER_DATA',
   storeId: 'LARDER_STORE_ID',
   'redis.url': 'REDIS_URL',
 };
 
-export function readShortcuts({ PORT, LARDER_DATA, LARDER_STORE_ID, REDIS_URL }: NodeJS.ProcessEnv): Tree {
+export function readShortcuts(env: NodeJS.ProcessEnv): Tree {
+  const { PORT, LARDER_TLS_MODE, LARDER_PUBLIC_URL, LARDER_DATA, LARDER_STORE_ID, REDIS_URL } = env;
   return {
     ...(PORT && { listen: { port: Number(PORT) } }),
+    ...(LARDER_TLS_MODE && { tls: { mode: LARDER_TLS_MODE.trim().toLowerCase() } }),
+    ...(LARDER_PUBLIC_URL && { publicUrl: LARDER_PUBLIC_URL.trim() }),
     ...(LARDER_DATA && { data: LARDER_DATA }),
     ...(LARDER_STORE_ID && { storeId: LARDER_STORE_ID.trim() }),
     ...(REDIS_URL && { redis: { url: REDIS_URL.trim() } }),
   };
+}
+
+/** Leaves out the file's certificate if a variable selects a TLS mode that uses none. */
+export function withoutUnusedCertificate(written: Tree, { tls: override }: Tree): Tree {
+  if (!isTree(override) || override['mode'] === 'files' || !isTree(written['tls'])) return written;
+  const { cert: _cert, key: _key, ...tls } = written['tls'];
+  return { ...written, tls };
 }
 
 /** Returns the token in `LARDER_ADMIN_TOKEN`; empty if there is none. */

@@ -5,11 +5,18 @@ import { decodeText } from '../common/text.ts';
 import { CONFIG_DIRECTORY } from '../installation.ts';
 import { isTree, type Tree, YamlFile } from '../terraform/syntax/yaml.ts';
 import { upgradeSettings } from './earlier-names.ts';
-import { addRegistryTokens, readAdminToken, readShortcuts, SHORTCUTS } from './environment.ts';
+import {
+  addRegistryTokens,
+  readAdminToken,
+  readShortcuts,
+  SHORTCUTS,
+  withoutUnusedCertificate,
+} from './environment.ts';
 import { explainIssue, reportIssue } from './messages.ts';
 import { type Context, normalize, type Report } from './normalize.ts';
 import { removeSecretsFromUrls } from './public-urls.ts';
 import { type Config, schema } from './schema.ts';
+import { explainUnreadVariables } from './unread-variables.ts';
 
 export interface Reports {
   readonly fail: Report;
@@ -90,9 +97,11 @@ export function loadSettings(
         reported.push(path);
       }),
   };
-  const settings = normalize(upgradeSettings(written, context), context);
+  for (const message of explainUnreadVariables(env, written)) onWarning(message);
+  const shortcuts = readShortcuts(env);
+  const settings = normalize(upgradeSettings(withoutUnusedCertificate(written, shortcuts), context), context);
 
-  const { data: config, error } = schema.safeParse(merge(merge(defaults, settings), readShortcuts(env)), {
+  const { data: config, error } = schema.safeParse(merge(merge(defaults, settings), shortcuts), {
     error: explainIssue,
   });
   for (const issue of error?.issues ?? []) reportIssue(issue, fail);

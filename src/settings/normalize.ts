@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ifValid, parseHostname } from '../address/address.ts';
 import { isTree, type Tree } from '../terraform/syntax/yaml.ts';
+import { canonicalKey, hasHostKeys, isHostSetting, NO_WILDCARDS } from './hosts.ts';
 import { checkFile, isKeyOf, type Reporter, readSecret } from './named-files.ts';
 import { explainPlaceholder } from './placeholders.ts';
 import { ANY_KEY, allows, listNames, shapesAt } from './shapes.ts';
@@ -51,14 +51,15 @@ function normalizeValue(value: unknown, path: PropertyKey[], context: Context): 
 
 function normalizeMap(map: Tree, path: PropertyKey[], context: Context): Tree {
   const shapes = shapesAt(path);
-  const hasHostKeys = shapes.some(({ propertyNames }) => isTree(propertyNames) && propertyNames.format === 'hostname');
+  const isByHost = hasHostKeys(path);
   // With too little indentation, a host's `credentials` would be a valid registry of that name.
-  const hostSettings = hasHostKeys || path.join('.') === 'git' ? listNames([...path, ANY_KEY]) : [];
+  const hostSettings = isByHost ? listNames([...path, ANY_KEY]) : [];
   const names = new Set<string>();
   const entries = Object.entries(map).map(([key, value]) => {
     const inner = [...path, key];
     if (hostSettings.includes(key)) context.fail(inner, "this is a setting of a host; indent it under the host's name");
-    const name = hasHostKeys ? canonicalHostname(key) : key;
+    if (isByHost && key.includes('*')) context.warn(inner, NO_WILDCARDS);
+    const name = canonicalKey(path, key, map, (message) => context.warn(inner, message));
     if (names.has(name)) context.warn(inner, `${name} occurs in two spellings; only the last counts`);
     names.add(name);
     // A section cannot be removed, so null leaves it as it is.
@@ -94,6 +95,7 @@ function normalizeText(written: string, path: PropertyKey[], context: Context): 
   const chomp = (value: string): string => (STORE_LOCATIONS.includes(setting) ? value : value.replace(/[\r\n]+$/, ''));
   const text = chomp(written.replace(VARIABLE, (_, name) => chomp(env[name] ?? '')));
   if (SECRET.test(setting)) return readSecret(setting, text, reporterFor(path, 'it', context));
+  if (text.includes('*') && isHostSetting(path)) warn(path, NO_WILDCARDS);
   if (text === '' && isPath) warn(path, 'this path is empty; give it a value, or remove the line');
   else if (isPath) return resolvePath(text, path, context);
   if ((allows(shapes, 'integer') || allows(shapes, 'number')) && /^\d+(?:\.\d+)?$/.test(text.trim()))
@@ -124,9 +126,4 @@ function resolvePath(text: string, path: PropertyKey[], context: Context): unkno
 /** @param subject the first word of each message */
 function reporterFor(path: PropertyKey[], subject: string, { fail, warn }: Context): Reporter {
   return { fail: (text) => fail(path, `${subject} ${text}`), warn: (text) => warn(path, `${subject} ${text}`) };
-}
-
-/** Returns a text that is no hostname as it is. */
-export function canonicalHostname(text: string): string {
-  return ifValid(() => parseHostname(text)) ?? text;
 }

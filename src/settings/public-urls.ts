@@ -1,3 +1,4 @@
+import { withoutDefaultPort } from '../address/address.ts';
 import type { Report } from './normalize.ts';
 import type { Config } from './schema.ts';
 
@@ -10,7 +11,7 @@ export function removeSecretsFromUrls(config: Config, warn: Report): void {
     return bare;
   };
   const { s3, access } = config;
-  config.publicUrl &&= clean(config.publicUrl, 'publicUrl').replace(/\/+$/, '');
+  config.publicUrl &&= withoutDefaultPort(clean(config.publicUrl, 'publicUrl')).replace(/\/+$/, '');
   s3.endpoint &&= clean(s3.endpoint, 's3', 'endpoint');
   if (access.login) access.login.issuer = clean(access.login.issuer, 'access', 'login', 'issuer');
   for (const [index, entry] of access.issuers.entries())

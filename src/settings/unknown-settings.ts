@@ -117,7 +117,10 @@ function findNearest(parent: readonly PropertyKey[], matches: (path: string[]) =
     return shared < 0 ? parent.length - path.length + 2 : parent.length + path.length - 2 * shared;
   };
   const isRelated = (path: string[]): boolean => parent.length === 0 || path.length === 1 || path[0] === parent[0];
-  const found = listSettings().filter((path) => isRelated(path) && matches(path));
+  const all = listSettings().filter((path) => isRelated(path) && matches(path));
+  // The hosts under `clis` repeat the settings of a registry, and a registry is far more likely to be meant.
+  const isForRegistry = all.some(([section]) => section === 'upstreams');
+  const found = all.filter(([section]) => !isForRegistry || section !== 'clis');
   const fewest = Math.min(...found.map(countSteps));
   const nearest = found.filter((path) => countSteps(path) === fewest);
   return nearest.slice(0, 4).map(formatSetting).join(' or ') || undefined;

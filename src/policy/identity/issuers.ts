@@ -1,5 +1,6 @@
 import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import { LRUCache } from 'lru-cache';
+import { withoutDefaultPort } from '../../address/address.ts';
 import { unlessLate } from '../../common/async.ts';
 import type { Background } from '../../common/background.ts';
 import { hasCode, LarderError, unlessThrown } from '../../common/errors.ts';
@@ -131,7 +132,9 @@ async function verifyWith(
   token: string,
   currentDate: Date,
 ): Promise<Client> {
-  const checks = { currentDate, issuer, audience, algorithms: ALGORITHMS, requiredClaims: ['exp'] };
+  // The set-up script requests a token for `publicUrl`, which never has the port 443.
+  const audiences = [audience, withoutDefaultPort(audience)];
+  const checks = { currentDate, issuer, audience: audiences, algorithms: ALGORITHMS, requiredClaims: ['exp'] };
   const { payload } = await jwtVerify(token, keys.find, { ...checks, clockTolerance: CLOCK_TOLERANCE_S }).catch(
     (cause) => {
       if (cause instanceof LarderError) throw cause;

@@ -4,6 +4,7 @@ import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../common/async.ts';
 import { explain, LarderError, unlessThrown } from '../../common/errors.ts';
+import { canonicalHostname } from '../../settings/hosts.ts';
 import { storing } from '../../storage/files.ts';
 import { GITHUB_HOST } from '../credentials/github-credential.ts';
 import { identityOf } from '../health/identity.ts';
@@ -314,7 +315,9 @@ function isReceiving(directory: string): boolean {
 
 /** Returns the settings of a repository's host; none when it is not configured. */
 export function settingsOf(hosts: RemoteOptions['hosts'], { host }: Pick<URL, 'host'>): GitHost {
-  return (Object.hasOwn(hosts, host) && hosts[host]) || {};
+  // Unlike an HTTPS URL, an ssh URL keeps its capitals and the port 443.
+  const name = Object.hasOwn(hosts, host) ? host : canonicalHostname(host);
+  return (Object.hasOwn(hosts, name) && hosts[name]) || {};
 }
 
 /** Returns the URL that a repository is fetched from, which is below the replacement URL if its host has one. */

@@ -35,7 +35,9 @@ const ON_GITHUB = trust(github, [
 ]);
 const issuers = [
   ON_GITHUB,
-  trust(gitlab, [{ claims: { namespace_path: 'acme/*', ref_protected: true }, name: '{project_path}' }]),
+  trust(gitlab, [{ claims: { namespace_path: 'acme/*', ref_protected: true }, name: '{project_path}' }], {
+    audience: `${AUDIENCE}:443`,
+  }),
   trust(kubernetes, [{ claims: { 'kubernetes.io.namespace': 'ci' } }], { tokenFile }),
   ...['https://down.example.test', gitlab.issuer, kubernetes.issuer].map((url, index) =>
     trust({ issuer: 'cluster' }, [{ claims: { sub: `job ${index}` } }], { keysUrl: `${url}/keys`, tokenFile }),

@@ -103,8 +103,7 @@ test.for(['gaps', 'status'])('%s names its mirror first, and in JSON', async (na
 });
 
 describe('a new store', () => {
-  const warm = (data: string) =>
-    runCommand(['warm', temporaryDirectory()], { LARDER_DATA: data, LARDER_SEALED: 'true' });
+  const warm = (data: string) => runCommand(['warm', temporaryDirectory()], { LARDER_DATA: data });
 
   test('is created for a script with a warning, and the next verdict names it first', async () => {
     const data = join(temporaryDirectory(), 'data');

@@ -28,7 +28,7 @@ test.for([
   ['import .', 'holds no providers'],
 ])('larder %s is refused, and creates no store', async ([line, refusal]) => {
   const directory = enter();
-  expect(await runCommand(line.split(' '), { HOME: directory, LARDER_SEALED: 'true' })).toEqual(refused(refusal));
+  expect(await runCommand(line.split(' '), { HOME: directory })).toEqual(refused(refusal));
   expect(readdirSync(directory)).toEqual([]);
 });
 

@@ -137,3 +137,10 @@ test('one login page does not hide the private submodule in a package of 0.2', a
   const upgraded = await startInProcess({ registry, config: { git: hostsWith(), data } });
   expect(await download(upgraded, PUBLIC, 'submodule')).toContain('UPSTREAM_REFUSED');
 });
+
+test('a host that is listed with the port 443 gets its token, under the same rules', async () => {
+  const git = { 'git.example.test:443': { ca, token: 'git-token' } };
+  const withPort = await startInProcess({ registry, config: { git } });
+  expect(await download(withPort, PRIVATE, 'direct')).toContain('confidential');
+  expect(await download(withPort, PUBLIC, 'direct')).toContain('only if git.git.example.test.registries names it');
+});
