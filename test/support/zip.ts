@@ -1,7 +1,13 @@
 import { crc32, deflateRawSync } from 'node:zlib';
 
-/** Makes a zip of executable files, by default without compression. The same files give the same bytes. */
-export function zip(files: Record<string, string | Buffer>, { deflate = false } = {}): Buffer {
+/**
+ * Makes a zip, by default of executable files and without compression. The same files give the same bytes.
+ * @param system where the zip says that it was made: 3 is Unix, and 0 is Windows
+ */
+export function zip(
+  files: Record<string, string | Buffer>,
+  { deflate = false, mode = 0o100755, system = 3 } = {},
+): Buffer {
   const local: Buffer[] = [];
   const directory: Buffer[] = [];
   let offset = 0;
@@ -18,10 +24,10 @@ export function zip(files: Record<string, string | Buffer>, { deflate = false } 
     common.writeUInt32LE(plain.length, 18);
     common.writeUInt16LE(name.length, 22);
     const rest = Buffer.alloc(14);
-    rest.writeUInt32LE(0o100755 * 0x10000, 6);
+    rest.writeUInt32LE(mode * 0x10000, 6);
     rest.writeUInt32LE(offset, 10);
     local.push(Buffer.from('PK\x03\x04'), common, name, body);
-    directory.push(Buffer.from('PK\x01\x02\x14\x03'), common, rest, name);
+    directory.push(Buffer.from('PK\x01\x02\x14'), Buffer.of(system), common, rest, name);
     offset += 30 + name.length + body.length;
   }
   const end = Buffer.alloc(18);

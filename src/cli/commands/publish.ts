@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
+import { ProblemList } from '../../common/errors.ts';
 import type { Published } from '../../kinds/providers/own/publication.ts';
 import { type LocalPublication, readPublication } from '../../kinds/providers/own/read-publication.ts';
 import type { Server } from '../client/admin-client.ts';
@@ -19,16 +20,18 @@ export const publishCommand: Command = serverCommand<{ key?: string; dryRun?: tr
     prepare: ([namespace = '', ...paths], { key }) => readPublication(namespace, paths, key),
   },
   async (server, local, { dryRun = false }) => {
-    const { publication, leftOut, warnings } = local;
+    const { publication, leftOut, faults } = local;
+    const { type, version, archives } = publication;
     const verdict = await server.json<Published>('/admin/publish/check', 'POST', publication);
+    // A version that 0.6 has accepted with these faults must stay repairable.
+    if (verdict.isNew && faults.length > 0) throw new ProblemList(`${type} ${version} cannot be published:`, faults);
     const { provider, isNew } = dryRun ? verdict : await upload(server, local);
-    const { version, archives } = publication;
     const platforms = archives.map(({ platform }) => platform);
     const outcome = isNew ? `${dryRun ? 'would be ' : ''}published` : 'already published';
     return {
-      value: { provider, version, platforms, isNew, dryRun, leftOut, warnings },
+      value: { provider, version, platforms, isNew, dryRun, leftOut, warnings: faults },
       rows: [[`${provider} ${version}`, outcome, platforms.join(' ')]],
-      notes: [...leftOut.map((path) => `${path} is left out`), ...warnings.map((warning) => `warning: ${warning}`)],
+      notes: [...leftOut.map((path) => `${path} is left out`), ...faults.map((fault) => `warning: ${fault}`)],
       isChanged: isNew && !dryRun,
     };
   },

@@ -60,9 +60,11 @@ async function requestFor(directory: string, change = {}) {
 describe('publishing', () => {
   test("takes GoReleaser's output, names the other files, and never changes the version", async () => {
     const { directory, checksums } = writeRelease('widget', { platforms: PLATFORMS, hasChecksums: true });
-    writeFileSync(join(directory, 'metadata.json'), '{}');
+    for (const name of ['artifacts.json', 'config.yaml', 'metadata.json', 'notes.txt'])
+      writeFileSync(join(directory, name), '{}');
+    mkdirSync(join(directory, 'terraform-provider-widget_linux_amd64_v1'));
     const row = (outcome: string) => `${ACME}/widget 1.0.0  ${outcome}  darwin_arm64 linux_amd64\n`;
-    const note = `larder: ${directory}/metadata.json is left out\n`;
+    const note = `larder: ${directory}/notes.txt is left out\n`;
     expect(await publish(directory, '--dry-run')).toEqual({ exitCode: 0, output: row('would be published') + note });
     expect((await listVersions('widget')).status).toBe(404);
     expect(await publish(directory)).toEqual({ exitCode: 0, output: row('published') + note });

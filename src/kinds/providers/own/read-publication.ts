@@ -8,10 +8,16 @@ import { decodeText } from '../../../common/text.ts';
 import { hashFile } from '../../../storage/files.ts';
 import { digestsIn } from '../registry.ts';
 import { checkZip } from './check-zip.ts';
+import { describeMissingZips } from './missing-zips.ts';
 import type { Publication } from './publication.ts';
 
 const ZIP_NAME = /^terraform-provider-(.+?)_(v?\d[^_]*)_([a-z0-9]+_[a-z0-9]+)\.zip$/;
 const ZIP_FORM = 'terraform-provider-NAME_VERSION_OS_ARCH.zip';
+/** What GoReleaser writes beside a release. The manifest is only for the public registries. */
+const METADATA =
+  /^(?:artifacts\.json|metadata\.json|config\.yaml|CHANGELOG\.md|digests\.txt|.+_manifest\.json|.+_checksums\.txt)$/;
+/** The directory in which GoReleaser builds the program for one platform. */
+const BUILD_DIRECTORY = /_(?:linux|darwin|windows|\w+bsd|solaris)_\w/;
 
 export interface LocalPublication {
   readonly publication: Publication;
@@ -19,7 +25,8 @@ export interface LocalPublication {
   readonly files: readonly string[];
   /** The paths that are not published. */
   readonly leftOut: readonly string[];
-  readonly warnings: readonly string[];
+  /** Why the CLIs could not install or start it, with the remedies. */
+  readonly faults: readonly string[];
 }
 
 /**
@@ -33,7 +40,9 @@ export async function readPublication(namespace: string, given: string[], keyFil
   const [first] = zips;
   if (!first) {
     const misnamed = paths.find((path) => path.endsWith('.zip'));
-    const hint = misnamed && `rename ${misnamed}, with a platform such as linux_amd64`;
+    const hint = misnamed
+      ? `rename ${misnamed}, with a platform such as linux_amd64`
+      : 'the CLIs install only zips; for GoReleaser, set formats: [zip] in archives';
     throw new LarderError('INVALID_REQUEST', `${given.join(', ')} has no file named like ${ZIP_FORM}`, { hint });
   }
   const { type, version } = first;
@@ -50,14 +59,14 @@ export async function readPublication(namespace: string, given: string[], keyFil
   for (const name of digests?.keys() ?? [])
     if (parseZipName(name) && !zips.some(({ filename }) => filename === name))
       problems.push(`${name}: ${sumsFile} lists it, but it is missing; a platform cannot be added later`);
-  const warnings: string[] = [];
+  const platforms = zips.map(({ platform }) => platform);
+  const faults = describeMissingZips(paths, first, platforms);
   const archives: Publication['archives'] = [];
   for (const { path, filename, platform } of zips) {
     try {
       const { size } = await stat(path);
       if (size > MAX_ARTIFACT_BYTES) throw new Error(`it is over the limit of ${MAX_ARTIFACT_BYTES / 2 ** 30} GiB`);
-      const isExecutable = ((await checkZip(path, type)) & 0o111) !== 0 || platform.startsWith('windows_');
-      if (!isExecutable) warnings.push(`the program in ${path} is not executable, so plan will fail`);
+      for (const fault of await checkZip(path, type, platform)) faults.push(`${path}: ${fault}`);
       const [sha256, listed] = [await hashFile(path), digests?.get(filename)];
       if (digests && listed !== sha256)
         throw new Error(`its SHA-256 is ${sha256}, but ${sumsFile} ${listed ? `gives ${listed}` : 'does not list it'}`);
@@ -70,7 +79,7 @@ export async function readPublication(namespace: string, given: string[], keyFil
   }
   if (keyFile && !paths.includes(`${sumsFile}.sig`))
     problems.push(`--key needs ${sumsFile ?? 'SHA256SUMS'} and its signature, which has the same name with .sig`);
-  if (problems.length > 0) throw new ProblemList(`${type} ${version} cannot be published:`, problems);
+  if (problems.length > 0) throw new ProblemList(`${type} ${version} cannot be published:`, [...problems, ...faults]);
 
   // Unless the publisher has signed it, SHA256SUMS is written again in the only form that the CLIs read.
   const lines = [...(digests ?? archives.map(({ filename, sha256 }) => [filename, sha256]))];
@@ -78,12 +87,16 @@ export async function readPublication(namespace: string, given: string[], keyFil
   const signed = keyFile ? await readSignature(`${sumsFile}.sig`, keyFile) : await signWithNewKey(shasums);
   const files = zips.map(({ path }) => path);
   const taken = [...files, sumsFile, ...(keyFile ? [`${sumsFile}.sig`, keyFile] : [])];
-  const leftOut = paths.filter((path) => !taken.includes(path));
-  return { publication: { namespace, type, version, archives, shasums, ...signed }, files, leftOut, warnings };
+  const leftOut = paths.filter((path) => !taken.includes(path) && !METADATA.test(basename(path)));
+  return { publication: { namespace, type, version, archives, shasums, ...signed }, files, leftOut, faults };
 }
 
 async function listFiles(path: string): Promise<string[]> {
-  return (await stat(path)).isDirectory() ? (await readdir(path)).map((name) => join(path, name)) : [join(path)];
+  if (!(await stat(path)).isDirectory()) return [join(path)];
+  const entries = await readdir(path, { withFileTypes: true });
+  return entries
+    .filter((entry) => !(entry.isDirectory() && BUILD_DIRECTORY.test(entry.name)))
+    .map(({ name }) => join(path, name));
 }
 
 function parseZipName(path: string): Record<'path' | 'filename' | 'type' | 'version' | 'platform', string> | undefined {
