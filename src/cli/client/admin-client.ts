@@ -79,6 +79,13 @@ export class Server {
     type Answer = { errors?: string[]; error_description?: string; code?: ErrorCode; hint?: string };
     const answer = (await response.body.json().catch(() => ({}))) as Answer;
     const { errors, error_description: ofOAuth, code = 'UPSTREAM_INVALID', hint } = answer;
+    if (statusCode === 413 && !answer.code) {
+      const hint =
+        'raise its limit: client_max_body_size in nginx, or the annotation nginx.ingress.kubernetes.io/proxy-body-size';
+      throw new LarderError(code, `a proxy in front of ${this.url} refused the upload as too large (HTTP 413)`, {
+        hint,
+      });
+    }
     const message = errors?.[0] ?? ofOAuth ?? `${this.url} responded with HTTP ${statusCode} to ${path}`;
     if (!['UNAUTHENTICATED', 'TOKEN_REFUSED', 'FORBIDDEN'].includes(code))
       throw new LarderError(code, message, { hint });
