@@ -14,7 +14,10 @@ export const purgeRequestSchema = z.strictObject({
   platform: z.string().transform(parsePlatform).optional().describe('Only the archives of this platform'),
   unused: duration.optional().describe('Only what nobody has used for so long, such as 90d'),
   pinned: z.boolean().optional().describe('Also what is pinned; by default, unless platform or unused is given'),
-  rebind: z.boolean().optional().describe('Also let versions of own modules take the commits that their tags have now'),
+  rebind: z
+    .boolean()
+    .optional()
+    .describe('Also let versions of own modules take the commits that their tags have now; removes no provider'),
   dryRun: z.boolean().optional().describe('Remove nothing'),
 });
 type PurgeRequest = Infer<typeof purgeRequestSchema>;
@@ -37,13 +40,15 @@ export type Purged = Infer<typeof purgedSchema>;
  * @throws INVALID_ADDRESS, INVALID_REQUEST, STORAGE
  */
 export async function purge(
-  { catalog, kinds }: Store,
+  { catalog, kinds: allKinds }: Store,
   pins: readonly string[],
   request: PurgeRequest,
 ): Promise<Purged> {
   const { patterns, platform, unused, rebind = false, dryRun = false } = request;
   const isWhole = platform === undefined && unused === undefined;
   if (rebind && !isWhole) throw new LarderError('INVALID_REQUEST', 'rebind cannot be combined with platform or unused');
+  // A pattern for a module, such as acme/widget, can also match a provider.
+  const kinds = allKinds.filter(({ layout }) => !rebind || layout.kind !== 'provider');
   const isNamed = parsePatterns(patterns);
   const isSpared = parsePatterns((request.pinned ?? isWhole) ? [] : pins);
   const namesOwn = parsePatterns(isWhole ? patterns.filter(namesOneProvider) : []);

@@ -87,6 +87,7 @@ beforeAll(async () => {
   for (const entry of entries) await entry.publish(entry.addresses.kept, 'later');
   const kept = entries.filter(({ version }) => version).map((entry) => nameOf(entry, 'kept'));
   await first.admin('POST', '/purge', { patterns: kept, rebind: true });
+  await first.admin('POST', '/purge', { patterns: kept }); // the providers
   await store(first, 'kept');
   rebound = await exportFrom(first, ...kept);
 });

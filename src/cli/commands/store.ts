@@ -2,6 +2,8 @@ import { LarderError } from '../../common/errors.ts';
 import type { InventoryEntry } from '../../inventory/inventory.ts';
 import type { Purged } from '../../inventory/purge.ts';
 import type { DamagedFile } from '../../inventory/verify.ts';
+import { ownProviderLayout } from '../../kinds/providers/layout.ts';
+import { isInLayout } from '../../storage/layout.ts';
 import { expandShortAddresses } from '../arguments/short-addresses.ts';
 import type { Server } from '../client/admin-client.ts';
 import { bytes, type Report, serverCommand } from '../command.ts';
@@ -60,7 +62,7 @@ export const purgeCommand = serverCommand<PurgeOptions>(
   {
     summary: 'Remove releases from the cache.',
     details:
-      'Larder downloads them again when a client requests them, except for own providers. To keep a release from clients, use larder block.',
+      'Larder downloads them again when a client requests them, except for own providers, about which a terminal asks first. To keep a release from clients, use larder block.',
     arguments: { patterns: PATTERNS },
     examples: ["larder purge 'registry.terraform.io/hashicorp/aws < 4.0'", "larder purge '*' --unused 90d --dry-run"],
     exitsWith1: 'there was nothing to remove',
@@ -68,7 +70,7 @@ export const purgeCommand = serverCommand<PurgeOptions>(
   async (server, args, options) => {
     const { platform, unused, pinned, rebind, dryRun } = options;
     const request = { patterns: expandShortAddresses(args, options), platform, unused, pinned, rebind, dryRun };
-    if (pinned === undefined && !dryRun && canAsk()) await confirmPinned(server, request);
+    if (!dryRun && canAsk()) await confirmPurge(server, request);
     const value = await server.json<Purged>('/admin/purge', 'POST', request);
     const outcome = dryRun ? 'would be removed' : 'removed';
     const rows = [
@@ -85,7 +87,8 @@ export const purgeCommand = serverCommand<PurgeOptions>(
     const isBad = value.purged.length === 0;
     return {
       value,
-      rows: rows.length === 0 ? [['nothing in the cache matches']] : rows,
+      rows:
+        rows.length === 0 ? [[`nothing in the cache matches${rebind ? '; --rebind removes no provider' : ''}`]] : rows,
       isBad,
       isChanged: !isBad && !dryRun,
     };
@@ -98,18 +101,32 @@ export const purgeCommand = serverCommand<PurgeOptions>(
     'remove pinned releases too; the default without --platform and --unused, but a terminal asks first',
   )
   .option('--no-pinned', 'keep pinned releases')
-  .option('--rebind', 'for your own modules: if a git tag has moved, serve its new commit from now on')
+  .option(
+    '--rebind',
+    'for your own modules: if a git tag has moved, serve its new commit from now on; removes no provider',
+  )
   .option('--dry-run', 'show what would be removed, and remove nothing');
 
-/** Asks before a purge removes pinned releases. @throws INVALID_REQUEST unless the user agrees */
-async function confirmPinned(server: Server, request: object): Promise<void> {
-  const { despitePins } = await server.json<Purged>('/admin/purge', 'POST', { ...request, dryRun: true });
-  if (despitePins.length === 0) return;
-  printError(despitePins.map((name) => `${name} is pinned`));
-  if (await confirm(`remove ${despitePins.length === 1 ? 'it' : 'them'} anyway?`)) return;
-  throw new LarderError('INVALID_REQUEST', 'nothing was removed', {
-    hint: 'add --no-pinned to remove only the releases that are not pinned',
-  });
+/** Asks before a purge removes own providers or pinned releases. @throws INVALID_REQUEST unless the user agrees */
+async function confirmPurge(server: Server, request: { pinned: boolean | undefined }): Promise<void> {
+  const { despitePins, files } = await server.json<Purged>('/admin/purge', 'POST', { ...request, dryRun: true });
+  const pinned = request.pinned === undefined ? despitePins : [];
+  const own = files
+    .filter((path) => isInLayout(ownProviderLayout, path))
+    .flatMap((path) => ownProviderLayout.parse(path) ?? [])
+    .map(({ address, version }) => `${address} ${version}`);
+  const count = new Set([...pinned, ...own]).size;
+  if (count === 0) return;
+  printError([
+    ...pinned.map((name) => `${name} is pinned`),
+    ...Array.from(new Set(own), (name) => `${name} is an own provider, and this may be the only copy`),
+  ]);
+  if (await confirm(`remove ${count === 1 ? 'it' : 'them'} anyway?`)) return;
+  const hint =
+    own.length > 0
+      ? 'larder export makes a copy, and larder block withdraws a version without removing it'
+      : 'add --no-pinned to remove only the releases that are not pinned';
+  throw new LarderError('INVALID_REQUEST', 'nothing was removed', { hint });
 }
 
 export const verifyCommand = serverCommand<{ heal: boolean }>(
@@ -117,7 +134,7 @@ export const verifyCommand = serverCommand<{ heal: boolean }>(
   {
     summary: 'Check every cached file, and download damaged files again.',
     examples: ['larder verify'],
-    exitsWith1: 'a file is still damaged, or the job was cancelled',
+    exitsWith1: 'a file is still damaged, an own provider has lost an archive, or the job was cancelled',
   },
   (server, _args, options) => runJob(server, '/admin/verify', { heal: options.heal }, options),
 ).option('--no-heal', 'only report damaged files');
