@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { parsePatterns } from '../address/pattern.ts';
 import { type Route, route } from '../http/route.ts';
 import { inventoryEntrySchema, listInventory } from '../inventory/inventory.ts';
+import { listInventoryWithLost } from '../inventory/lost.ts';
 import { purge, purgedSchema, purgeRequestSchema } from '../inventory/purge.ts';
 import { damagedFileSchema, listDamaged } from '../inventory/verify.ts';
 import { startedJobSchema } from './jobs.ts';
@@ -17,11 +18,13 @@ export function storeRoutes({ files, inventory, pins, jobs, policy: { blocks } }
       query: z.object({
         pattern: z.union([z.string(), z.array(z.string())]).optional(),
         unused: purgeRequestSchema.shape.unused,
+        lost: z.literal('true').optional().describe('Also list the archives of own providers that the store has lost'),
       }),
       answer: z.array(inventoryEntrySchema),
-      handle: async ({ query: { pattern = '*', unused } }) => {
+      handle: async ({ query: { pattern = '*', unused, lost } }) => {
         const isWanted = parsePatterns([pattern].flat());
-        const entries = (await listInventory(inventory, pins.value)).filter(isWanted);
+        const list = lost ? listInventoryWithLost : listInventory;
+        const entries = (await list(inventory, pins.value)).filter(isWanted);
         return entries
           .filter(({ usedAt }) => unused === undefined || Date.parse(usedAt) <= Date.now() - unused)
           .map(({ cachedAt: _cachedAt, ...entry }) =>

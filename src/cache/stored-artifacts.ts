@@ -87,6 +87,13 @@ export class StoredArtifacts {
     return verdict?.isIntact ? stored : undefined;
   }
 
+  /** Compares an artifact with its record again, even if it is trusted. `find` then follows the result. @throws as `find` */
+  async recheck(place: Place): Promise<void> {
+    await this.catalog.confirm(place.path);
+    const stored = await this.find(place);
+    if (stored) await this.compare(stored);
+  }
+
   /** Returns undefined if the file has vanished or changed its size since `find`. @throws STORAGE */
   async open(stored: Stored): Promise<OpenFile | undefined> {
     const file = await this.files.open(stored.path, stored.sha256);

@@ -12,11 +12,15 @@ interface VerifyOptions extends Pick<SharedParts, 'files' | 'catalog'> {
   readonly signal: AbortSignal;
 }
 
-/** Reads every stored artifact again. Keeps what is damaged in `damaged/` and replaces it. */
+/** Reads every stored artifact again. Keeps what is damaged in `damaged/` and replaces it. Names what is lost. */
 export async function verify(job: Job, options: VerifyOptions): Promise<void> {
   options.catalog.expireAll();
-  const stored = await listStoredFiles(Object.values(options.kinds).flatMap(listStores));
+  const stores = Object.values(options.kinds).flatMap(listStores);
+  const lost = (await Promise.all(stores.map((store) => store.listLost()))).flat();
+  const lostPaths = new Set(lost.map(({ path }) => path));
+  const stored = (await listStoredFiles(stores)).filter(({ path }) => !lostPaths.has(path));
   const items: ItemProgress[] = stored.map(({ path }) => ({ item: path, state: 'waiting' }));
+  for (const { path, hint } of lost) items.push({ item: path, state: 'failed', reason: `it is lost; ${hint}` });
   job.items = items;
   for (const [index, file] of stored.entries()) {
     if (options.signal.aborted) return;

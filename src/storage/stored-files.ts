@@ -23,6 +23,14 @@ export interface StoredFile {
   readonly contents: readonly Content[];
 }
 
+/** An artifact that the store had and no upstream has. */
+export interface LostFile extends Content {
+  readonly path: string;
+  readonly platform: Platform;
+  /** How to get it back. */
+  readonly hint: string;
+}
+
 /**
  * Lists the stored files of one kind, using its layout. A kind needs a subclass only if a file's path does not show
  * which versions the file belongs to. Every asynchronous method throws STORAGE.
@@ -71,6 +79,11 @@ export class StoredFiles {
       }
     }
     return records;
+  }
+
+  /** Lists the artifacts that are missing or empty and cannot be fetched again. */
+  async listLost(): Promise<LostFile[]> {
+    return [];
   }
 
   /**

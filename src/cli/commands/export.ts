@@ -29,7 +29,8 @@ export const exportCommand = serverCommand<NeedOptions & { dryRun?: true; since?
     const present = await readManifest(directory);
     const carried: Carried = since === undefined ? { earlier: {}, refs: {} } : await readCarried(since);
     const blocks = await server.json<BlockList>('/admin/files/blocks.json').catch(ignoreNotFound);
-    const inventory = await server.json<InventoryEntry[]>('/admin/inventory');
+    // With what is lost, so that the export fails for it and does not pass for a whole backup.
+    const inventory = await server.json<InventoryEntry[]>('/admin/inventory?lost=true');
     const { entries, missing, problems } = await select(server, inventory, args, options);
     const items = missing.map(({ item, reason }): ItemProgress => ({ item, state: 'failed', reason }));
 

@@ -4,6 +4,7 @@ import type { Environment } from '../../common/environment.ts';
 import { explain, hasCode, ProblemList } from '../../common/errors.ts';
 import { createLogger } from '../../common/logger.ts';
 import { readCertificate } from '../../http/certificates.ts';
+import { listWarningsOfSettings } from '../../kinds/providers/own/warnings.ts';
 import { loadSettings, type Unseen } from '../../settings/load.ts';
 import { summarize } from '../../settings/summary.ts';
 import { hclToJson } from '../../terraform/syntax/to-json.ts';
@@ -35,6 +36,7 @@ export async function checkConfig(file: string | undefined, { variables: env, lo
     const { cliConfig } = config.upstreams;
     if (cliConfig && !settings.includes('upstreams.cliConfig'))
       await new CliCredentials(cliConfig, hclToJson, env, createLogger(config.log, log)).read();
+    warnings.push(...(await listWarningsOfSettings(config)));
     print([...summarize(config, env, settings), '']);
     printNotes();
     const subject = file ? `${file} is valid` : 'No file is named in --config or LARDER_CONFIG. The defaults are valid';

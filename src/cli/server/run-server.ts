@@ -11,6 +11,7 @@ import { sampleEventLoop } from '../../common/responsive-time.ts';
 import { setupLine } from '../../connect/lines.ts';
 import { type Connection, hasPort } from '../../connect/snippets.ts';
 import { connectionTo } from '../../http/application.ts';
+import { archivesInFiles, listProviderWarnings } from '../../kinds/providers/own/warnings.ts';
 import { ADMIN_TOKEN_FILE } from '../../policy/identity/clients.ts';
 import type { Config } from '../../settings/schema.ts';
 import { summarize } from '../../settings/summary.ts';
@@ -49,6 +50,8 @@ export async function prepareServer(
   for (const message of warnings) logger.warn(message);
   const app = await createApp(config, logger, environment);
   await app.store.allowWitness();
+  const ofProviders = await listProviderWarnings(config, app.rules.ownNamespaces.providers, archivesInFiles(app.files));
+  for (const message of ofProviders) logger.warn(message);
   if (app.redis) void app.store.compareWith(app.redis);
   const listen = async (isTerminal: boolean): Promise<string> => {
     const { port, host } = config.listen;

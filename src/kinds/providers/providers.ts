@@ -37,6 +37,7 @@ import { ProviderAtRegistry } from './origin.ts';
 import { publishRoutes } from './own/publish-routes.ts';
 import { createPublishedOrigin, PublishedProvider, RESTORE_HINT } from './own/published-provider.ts';
 import { OwnProviderFiles } from './own/stored.ts';
+import { archivesInCatalog, listProviderWarnings } from './own/warnings.ts';
 import type { OpenProvider } from './params.ts';
 import { providerRegistry } from './registry-protocol.ts';
 import { setupProviders } from './setup-protocol.ts';
@@ -87,7 +88,7 @@ export class Providers implements Kind {
   constructor(parts: SharedParts) {
     this.parts = { ...parts, nextReleases: new HeadStarts(NEXT_RELEASES) };
     this.stored = new StoredFiles(providerLayout, parts.catalog);
-    this.ownStored = new OwnProviderFiles(ownProviderLayout, parts.catalog);
+    this.ownStored = new OwnProviderFiles(parts.catalog, parts.ownNamespaces.providers);
     this.clis = [...new Set([...Object.values(CLIS), ...listClis(parts.config.clis)])];
     this.doors = [
       { label: 'clis', urls: new RegExp(`^/(?:opentofu|${this.clis.map(({ name }) => name).join('|')})/`) },
@@ -161,6 +162,12 @@ export class Providers implements Kind {
       throw new LarderError('INTEGRITY', 'no registry has it, so it stays as it is', { hint: RESTORE_HINT });
     await prepareRepair(this.parts, file, damage);
     await (await mirrored.findArchive(version, build)).store();
+  }
+
+  async listWarnings(): Promise<string[]> {
+    const { config, ownNamespaces, catalog, stateStore } = this.parts;
+    if (stateStore.failure) return []; // `status` reports that, and must not wait for the store
+    return listProviderWarnings(config, ownNamespaces.providers, await archivesInCatalog(catalog));
   }
 
   private openStored({ path }: StoredFile): Archive & { mirrored: MirroredProvider } {

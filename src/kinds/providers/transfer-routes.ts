@@ -9,7 +9,7 @@ import { fileRoutes, ifStored, recordRoutes, sendStored, type TransferParts } fr
 import type { ProviderNamespaces } from '../../policy/rules/provider-namespaces.ts';
 import { archivePath } from './layout.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
-import { PublishedProvider } from './own/published-provider.ts';
+import { PublishedProvider, RESTORE_HINT } from './own/published-provider.ts';
 import { archiveIn, programIn } from './params.ts';
 import { type ExportedRelease, exportedReleaseSchema, unwrapRelease } from './release.ts';
 
@@ -65,9 +65,11 @@ export function providerTransferRoutes(parts: ProviderTransferParts, namespaces:
       noun: 'the archive of a provider',
       mediaType: 'application/zip',
       send: (params, res) => sendArchive(parts, res, archiveIn(params)),
-      receive: (params, upload) => {
+      receive: async (params, upload) => {
         const { program, version, build } = archiveIn(params);
-        return open(program).findArchive(version, build, upload);
+        const mirrored = open(program);
+        if (mirrored instanceof PublishedProvider) await mirrored.recheck(version, build);
+        return mirrored.findArchive(version, build, upload);
       },
     }),
   ];
@@ -81,6 +83,12 @@ export async function sendArchive(
 ): Promise<void> {
   const { program, version, build } = archive;
   const mirrored = openSealed(program);
+  const path = archivePath(archive, mirrored.layout);
+  const isPublished = mirrored instanceof PublishedProvider;
+  // `import` asks in this way whether it can skip the archive. `verify` moves other damaged files aside, but not these.
+  if (isPublished && res.req.get('if-none-match') === '*') await mirrored.recheck(version, build);
   const found = await ifStored(mirrored.findArchive(version, build));
-  await sendStored(files, res, archivePath(archive, mirrored.layout), found, formatOf(build).mediaType);
+  if (isPublished && found.size === undefined)
+    throw new LarderError('NOT_FOUND', `${path} is missing or damaged`, { hint: RESTORE_HINT });
+  await sendStored(files, res, path, found, formatOf(build).mediaType);
 }

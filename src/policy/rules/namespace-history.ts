@@ -16,7 +16,7 @@ const historySchema = z.strictObject({
   /** The private namespaces, as `HOSTNAME/NAMESPACE` in lower case. From the settings, and from upstream Larders. */
   private: z.array(z.string()),
 });
-/** The names and privacy of own namespaces. It only grows, so that no new setting lifts a block or exposes a module. */
+/** The names and privacy of own namespaces. Those of modules stay for good, so that no new setting lifts a block or exposes one. */
 export type NamespaceHistory = z.infer<typeof historySchema>;
 
 export const NAMESPACE_HISTORY_FILE: StateFile<NamespaceHistory> = {

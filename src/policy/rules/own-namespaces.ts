@@ -7,7 +7,7 @@ import type { State } from '../../storage/state.ts';
 import { isPublicRegistry } from '../../terraform/sources.ts';
 import { overlap } from './block-list.ts';
 import { NAMESPACE_HISTORY_FILE, type NamespaceHistory, type NamespaceName, noteHistory } from './namespace-history.ts';
-import { historyEntryOf, ProviderNamespaces } from './provider-namespaces.ts';
+import { ProviderNamespaces } from './provider-namespaces.ts';
 
 type Settings = Pick<Config, 'modules' | 'providers' | 'upstreams' | 'publicUrl' | 'warm'>;
 
@@ -184,9 +184,8 @@ export class OwnNamespaces {
     const earlier = strays
       .map(({ parts: [hostname = '', namespace = ''] }) => ({ hostname, namespace }))
       .filter(({ namespace }) => this.history.names.length === 0 && this.namespaces.has(namespace));
-    const ofProviders = this.providers.all.flatMap(({ name, isPrivate }) => (isPrivate ? historyEntryOf(name) : []));
     const names = [...earlier, ...this.listNames()];
-    return noteHistory(this.state, { names, private: [...this.listPrivate(), ...ofProviders] });
+    return noteHistory(this.state, { names, private: this.listPrivate() });
   }
 
   /** Records that the upstream Larder of a module has marked it as private. @throws STORAGE */

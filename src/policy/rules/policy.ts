@@ -21,7 +21,7 @@ export class Policy {
   /** Notes the names of own namespaces in the store, so that their blocks and their privacy outlast a change of the settings. */
   async start(background: Background): Promise<void> {
     const { ownNamespaces } = this.rules;
-    if (!ownNamespaces.hostname && ownNamespaces.providers.all.length === 0) return;
+    if (!ownNamespaces.hostname) return;
     const note = (): Promise<void> => ownNamespaces.noteSettings(this.blocks.listStrays());
     await note().catch(() => {}); // a full store can still serve; the task below tries again, and reports a failure
     background.every('noting the names of own namespaces', NOTE_AGAIN_MS, note, 0);

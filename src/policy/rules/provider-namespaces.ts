@@ -46,16 +46,21 @@ export class ProviderNamespaces {
     return this.find(address)?.isPublishedHere ?? false;
   }
 
-  /** A namespace that the settings leave out is private if it ever was, here or at the Larder that it comes from. */
+  /** A namespace that the settings leave out is private as long as the history has it. */
   isPrivate(address: string): boolean {
     return this.find(address)?.isPrivate ?? this.state?.value.private.includes(historyEntryOf(address)) ?? false;
   }
 
   /** Lists the private namespaces of a hostname, as `HOSTNAME/NAMESPACE`. */
   listPrivate(hostname: string): string[] {
-    const noted = this.state?.value.private.filter((entry) => entry.startsWith(IN_HISTORY)) ?? [];
-    const names = [...this.all.map(({ name }) => name), ...noted.map((entry) => entry.slice(IN_HISTORY.length))];
+    const names = [...this.all.map(({ name }) => name), ...this.listRemembered()];
     return names.filter((name) => name.startsWith(`${hostname}/`) && this.isPrivate(name));
+  }
+
+  /** Lists the namespaces that the history has as private, as `HOSTNAME/NAMESPACE`. */
+  listRemembered(): string[] {
+    const noted = this.state?.value.private.filter((entry) => entry.startsWith(IN_HISTORY)) ?? [];
+    return noted.map((entry) => entry.slice(IN_HISTORY.length));
   }
 
   /** Returns the own namespace that an address at a public registry probably means, because its `source` lacks a hostname. */
@@ -83,16 +88,22 @@ export class ProviderNamespaces {
     const meant = published.find((each) => [each.namespace, each.name].includes(name.replace(/\/[^/]*$/, '')));
     const hint = meant
       ? `write only ${meant.name}, because the zips name the provider`
-      : 'an operator can add it to providers.namespaces, without registry';
+      : 'use a namespace of your company, also for a fork; see "Your own providers" in the manual';
     throw new LarderError('INVALID_ADDRESS', `${name} is no namespace that this mirror publishes`, { hint });
   }
 
-  /** Records that the upstream Larder of a provider has marked its namespace as private. @throws STORAGE */
+  /** Records that the namespace of a provider is private, here or at its upstream Larder. @throws STORAGE */
   async notePrivate(address: string): Promise<void> {
     await noteHistory(this.state, { names: [], private: [historyEntryOf(address)] });
   }
+
+  /** Removes a namespace from the history. @throws STORAGE */
+  async forget(name: string): Promise<void> {
+    const isOther = (entry: string): boolean => entry !== historyEntryOf(name);
+    await this.state?.update((history) => ({ ...history, private: history.private.filter(isOther) }));
+  }
 }
 
-export function historyEntryOf(address: string): string {
+function historyEntryOf(address: string): string {
   return IN_HISTORY + address.toLowerCase().split('/', 2).join('/');
 }

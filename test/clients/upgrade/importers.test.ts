@@ -1,29 +1,10 @@
 /** Gives an export of today to the real commands and servers of 0.3 to 0.5, which are built from the git history. */
-import { execFileSync, spawnSync } from 'node:child_process';
-import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, inject, test, vi } from 'vitest';
 import { type Entry, GIT_HOST, OWN_HOST, REGISTRY, startBorders, TOKEN } from '../../support/borders.ts';
+import { buildRelease, hasHistory } from '../../support/earlier-releases.ts';
 import { LARDER_ADMIN_TOKEN, type Larder, MAIN, startLarder } from '../../support/larder.ts';
 import { start as startProgram, temporaryDirectory } from '../../support/resources.ts';
-
-const ROOT = join(import.meta.dirname, '../../..');
-const COMMITS = { '0.3': 'aad8d83', '0.4': '2f9c735', '0.5': 'c0664b5' };
-const hasHistory = Object.values(COMMITS).every(
-  (commit) => spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0,
-);
-if (!hasHistory && process.env['CI'])
-  throw new Error('CI is set, so no test may be skipped; run git fetch --unshallow');
-
-/** Returns the path of the program. Today's packages include all that the earlier releases need. */
-function build(commit: string): string {
-  const directory = temporaryDirectory();
-  const input = execFileSync('git', ['archive', commit, '--', '.', ':!test'], { cwd: ROOT, maxBuffer: 2 ** 28 });
-  execFileSync('tar', ['-x'], { cwd: directory, input });
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
-  execFileSync(process.execPath, ['build.js'], { cwd: directory });
-  return join(directory, 'dist/main.js');
-}
 
 describe.runIf(hasHistory)('an export with private content', () => {
   const programs = { today: MAIN };
@@ -33,7 +14,7 @@ describe.runIf(hasHistory)('an export with private content', () => {
   let [own, tool, provider]: Entry[] = [];
 
   beforeAll(async () => {
-    for (const [release, commit] of Object.entries(COMMITS)) programs[release] = build(commit);
+    for (const release of ['0.3', '0.4', '0.5'] as const) programs[release] = buildRelease(release);
     world = await startBorders();
     [own, tool, provider] = world.entries.filter(({ addresses }) => addresses.secret);
     first = await world.start(world.settingsOfFirst());

@@ -2,9 +2,11 @@ import type { Provider } from '../../../address/address.ts';
 import { parseArchiveName } from '../../../address/archive.ts';
 import type { Build } from '../../../address/format.ts';
 import type { Version } from '../../../address/version.ts';
+import type { Incoming } from '../../../cache/artifact.ts';
 import type { Fetched } from '../../../cache/metadata-cache.ts';
 import { LarderError } from '../../../common/errors.ts';
 import { parseDisposable } from '../../../common/json.ts';
+import type { Download } from '../../../mirror/download.ts';
 import { refuseIfSealed } from '../../../mirror/view.ts';
 import { withLock } from '../../../storage/file-lock.ts';
 import { computeSha256 } from '../../../storage/files.ts';
@@ -14,6 +16,7 @@ import { MirroredProvider } from '../mirrored-provider.ts';
 import type { ProviderOrigin } from '../origin.ts';
 import { verifyRelease } from '../registry.ts';
 import { type Release, releaseSchema } from '../release.ts';
+import { listStoredPlatforms, ownRecordSchema } from './stored-platforms.ts';
 
 export const RESTORE_HINT = 'publish or import the same files again, or restore own-providers/ from a backup';
 /** How long a publication waits for another one of the same version, which may be copying its archives into a bucket. */
@@ -52,7 +55,7 @@ export function createPublishedOrigin(provider: Provider): ProviderOrigin {
 
 /**
  * A provider that is published at this mirror. The store is its only source, so nothing about it is cached. A version exists
- * once its record does, and that record never changes.
+ * once its record does, and the release in that record never changes.
  */
 export class PublishedProvider extends MirroredProvider {
   /**
@@ -86,7 +89,10 @@ export class PublishedProvider extends MirroredProvider {
     const record = this.recordOf(version);
     const work = async (confirmLock: () => void): Promise<boolean> => {
       const isNew = await this.isNew(version, release);
+      const storedPlatforms = archives.map(({ build }) => build);
+      if (this.isPrivate) await this.parts.ownNamespaces.providers.notePrivate(`${this.address}`);
       if (isNew) await this.removeLeftovers(version, release.packages, confirmLock);
+      else await this.noteStored(version, storedPlatforms, confirmLock);
       try {
         for (const { build, file, size, h1 } of archives) {
           const { path, hashPath } = this.records.placeOfArchive(version, build);
@@ -100,7 +106,7 @@ export class PublishedProvider extends MirroredProvider {
         throw error;
       }
       confirmLock();
-      if (isNew) await this.parts.catalog.writeText(record, JSON.stringify(release));
+      if (isNew) await this.parts.catalog.writeText(record, JSON.stringify({ ...release, storedPlatforms }));
       return isNew;
     };
     return withLock(this.parts.files, record, work, OTHER_PUBLICATION_MS);
@@ -109,6 +115,23 @@ export class PublishedProvider extends MirroredProvider {
   /** An export may have only some platforms, so its archives follow one by one, each checked against the record. */
   override async importRelease(version: Version, release: Release): Promise<void> {
     await this.publish(version, release, []);
+  }
+
+  /** Notes an imported archive in the record, so that its loss can be told from a platform that was never imported. */
+  override async findArchive(version: Version, build: Build, upload?: Incoming): Promise<Download> {
+    const download = await super.findArchive(version, build, upload);
+    if (!upload) return download;
+    const store: Download['store'] = async (onBytes) => {
+      await download.store(onBytes);
+      const note = (confirmLock: () => void): Promise<void> => this.noteStored(version, [build], confirmLock);
+      await withLock(this.parts.files, this.recordOf(version), note, OTHER_PUBLICATION_MS);
+    };
+    return { ...download, store };
+  }
+
+  /** Reads a stored archive again. If it is damaged, it then counts as missing, so that an import replaces it. */
+  recheck(version: Version, build: Build): Promise<void> {
+    return this.parts.artifacts.stored.recheck(this.records.placeOfArchive(version, build));
   }
 
   /** There is no list to refresh. */
@@ -140,6 +163,19 @@ export class PublishedProvider extends MirroredProvider {
     if (release || text === undefined) return release;
     const hint = `restore it from a backup, or run larder purge '${this.address} ${version}' and publish the same files again`;
     throw new LarderError('INTEGRITY', `${this.recordOf(version)} is damaged`, { hint });
+  }
+
+  /** Adds platforms to those that the record of a version lists as stored. The caller holds the record's lock. */
+  private async noteStored(version: Version, builds: readonly Build[], confirmLock: () => void): Promise<void> {
+    const { files, catalog } = this.parts;
+    const path = this.recordOf(version);
+    const record = parseDisposable(ownRecordSchema, await files.readText(path));
+    if (!record) return; // it has just been purged
+    const known = listStoredPlatforms(this.address, version, record, await catalog.list(this.directory));
+    const storedPlatforms = [...new Set([...known, ...builds])];
+    if (storedPlatforms.length === record.storedPlatforms?.length) return;
+    confirmLock();
+    await catalog.writeText(path, JSON.stringify({ ...record, storedPlatforms }));
   }
 
   /**
