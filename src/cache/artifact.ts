@@ -31,6 +31,8 @@ export interface Incoming {
   readonly size: number | undefined;
   /** Whether the upstream supports range requests. */
   readonly canResume?: boolean;
+  /** Closes the connection, so that reading the body fails with UPSTREAM_UNREACHABLE. */
+  readonly disconnect?: () => void;
   /** Which host sends the file, and when it was requested, by `performance.now()`. An upload has no source. */
   readonly source?: { readonly host: string; readonly requestedAt: number };
 }

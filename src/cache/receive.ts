@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { unlessLate } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
@@ -25,6 +26,8 @@ interface ReceiveOptions {
   readonly signal: AbortSignal;
   /** The base of the exponential backoff between attempts. */
   readonly retryMs: number;
+  /** After this long without a byte, a second connection tests whether the first one is lost. */
+  readonly idleMs: number;
   readonly onBytes: (count: number) => void;
 }
 
@@ -36,7 +39,7 @@ export async function receive(
   file: GrowingFile,
   artifact: Artifact,
   first: Incoming,
-  { mayDivide, signal, retryMs, onBytes }: ReceiveOptions,
+  { mayDivide, signal, retryMs, idleMs, onBytes }: ReceiveOptions,
 ): Promise<void> {
   const { size, canResume } = first;
   const isSplit = mayDivide && canResume && size !== undefined && size >= MIN_SPLIT_BYTES;
@@ -79,14 +82,20 @@ export async function receive(
     const start = file.length;
     let failure: unknown;
     try {
-      await write(attempt === 1 ? first : await artifact.fetch(start, signal), start);
+      const writing = write(attempt === 1 ? first : await artifact.fetch(start, signal), start);
+      if (attempt === 1 && canResume)
+        void isLost(writing, file, artifact, idleMs).then((lost) => lost && first.disconnect?.());
+      await writing;
       if (size === undefined) return file.complete();
     } catch (error) {
       failure = error;
     }
     if (file.length !== size) await others;
     if (file.length === size) return file.complete();
-    failure ??= new LarderError('UPSTREAM_UNREACHABLE', `the connection ended after ${file.length} of ${size} bytes`);
+    failure ??= new LarderError(
+      'UPSTREAM_UNREACHABLE',
+      `the connection to ${first.source?.host ?? 'the sender'} ended after ${file.length} of ${size} bytes`,
+    );
     if (attempt === MAX_ATTEMPTS || signal.aborted || !hasCode(failure, 'UPSTREAM_UNREACHABLE')) throw failure;
     if (failure.connection?.isTimeout) {
       if (hasStalled || file.length - start < MIN_BYTES_FOR_RETRY) throw failure;
@@ -94,5 +103,32 @@ export async function receive(
     }
     unclaimed.add(file.length); // the connection for this part may have failed before its first byte
     await delay(retryMs * 2 ** attempt, undefined, { signal });
+  }
+}
+
+/**
+ * Whether a connection has stalled in the middle of a file while a new one gets the next bytes. Without that proof, the
+ * connection is kept, because a proxy may be scanning the file. Never rejects.
+ * @param writing settles when the connection has ended
+ */
+async function isLost(writing: Promise<void>, file: GrowingFile, artifact: Artifact, idleMs: number): Promise<boolean> {
+  const stop = new AbortController();
+  const ended = Promise.allSettled([writing]);
+  let position: number;
+  do {
+    position = file.length;
+    if (await unlessLate(idleMs, ended)) return false;
+  } while (file.length > position || position < MIN_BYTES_FOR_RETRY);
+  void ended.then(() => stop.abort());
+  try {
+    const { body, offset } = await artifact.fetch(position, stop.signal);
+    let received = 0;
+    for await (const chunk of body) {
+      received += chunk.length;
+      if (offset !== position || received >= MIN_BYTES_FOR_RETRY) break;
+    }
+    return offset === position && file.length === position;
+  } catch {
+    return false;
   }
 }

@@ -203,8 +203,8 @@ export class Browse {
     return !this.policy.forwardsToken(subject);
   }
 
-  private async open(client: Client, subject: Subject): Promise<AnyMirrored> {
-    const mirrored = this.mirrors.for(client).open(subject);
+  private async open(client: Client, subject: Subject, mirror = this.mirrors.for(client)): Promise<AnyMirrored> {
+    const mirrored = mirror.open(subject);
     await mirrored.confirmAccess();
     return mirrored;
   }
@@ -218,10 +218,10 @@ export class Browse {
   }
 
   /** Lists the versions of one address. @throws NOT_FOUND, a refusal of the policy */
-  private async listAt(client: Client, subject: Subject): Promise<VersionList> {
+  private async listAt(client: Client, subject: Subject, mirror = this.mirrors.for(client)): Promise<VersionList> {
     const stored = await this.listStored(subject);
     try {
-      const { value, stale } = await (await this.open(client, subject)).versions();
+      const { value, stale } = await (await this.open(client, subject, mirror)).versions();
       const shownByRows = describeWithheld(value.withheld);
       const warnings = value.warnings.filter((warning) => !shownByRows.includes(warning));
       if (stale && stale.code !== 'SEALED') warnings.push(`This list may be out of date: ${stale.message}`);
@@ -280,7 +280,8 @@ export class Browse {
     const [hostname] = subject.address.split('/');
     const tooLate = () => new LarderError('UPSTREAM_UNREACHABLE', 'it takes too long to respond');
     try {
-      return await within(OTHER_REGISTRY_WAIT_MS, this.listAt(client, subject), tooLate);
+      const listing = this.listAt(client, subject, this.mirrors.optionalFor(client)); // a firewall may allow only one registry
+      return await within(OTHER_REGISTRY_WAIT_MS, listing, tooLate);
     } catch (error) {
       if (!(error instanceof LarderError)) throw error;
       if (NOT_THERE.includes(error.code)) return undefined;

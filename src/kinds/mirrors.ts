@@ -42,6 +42,11 @@ export class Mirrors {
     return this.create(this.views.forJob(client));
   }
 
+  /** Returns an access whose failed requests to registries raise no alarm. */
+  optionalFor(client: Client): Mirror {
+    return this.create(this.views.optionalFor(client));
+  }
+
   /** Returns the access that the client would have if the mirror were sealed. */
   sealedFor(client: Client): Mirror {
     return this.create(this.views.sealedFor(client));

@@ -9,6 +9,8 @@ export interface View {
   readonly isSealed: () => boolean;
   /** The cache for the origins' responses. */
   readonly metadata: MetadataCache;
+  /** Whether its requests to registries are optional, as `Upstream.isOptional` explains. */
+  readonly isOptional?: boolean;
 }
 
 /** How long a job waits for one metadata value. Each upstream request has a shorter deadline of its own. */
@@ -21,6 +23,7 @@ const JOB_DEADLINE_MS = 300_000;
  */
 export class Views {
   private readonly operatorMetadata: MetadataCache;
+  private readonly optionalMetadata: MetadataCache;
   private readonly jobMetadata: MetadataCache;
 
   constructor(
@@ -29,6 +32,7 @@ export class Views {
     private readonly sealedMetadata: MetadataCache,
   ) {
     this.operatorMetadata = metadata.fork();
+    this.optionalMetadata = metadata.fork();
     this.jobMetadata = metadata.fork({ deadlineMs: JOB_DEADLINE_MS, isForJobs: true });
   }
 
@@ -39,6 +43,11 @@ export class Views {
   /** Returns a view that waits for slow upstreams instead of using stale values, because no client waits for a job. */
   forJob(client: Client): View {
     return { client, isSealed: this.isSealed, metadata: this.jobMetadata };
+  }
+
+  /** Returns a view for something that the client has not asked for, and can do without. */
+  optionalFor(client: Client): View {
+    return { client, isSealed: this.isSealed, metadata: this.optionalMetadata, isOptional: true };
   }
 
   /** Returns a view of what the client would get if the mirror were sealed. */

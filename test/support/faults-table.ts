@@ -166,7 +166,7 @@ const isFile = ({ path }: Door) => /(?:zip|gz|pack)$/.test(path);
 function patienceMs(door: Door, promised: string, { deadlineMs = 8_000, isPatient }: Waits): number {
   if (promised === 'wait') return deadlineMs * 1.75;
   if (isPatient || door.path.startsWith('/git/')) return 60_000;
-  return isFile(door) ? 14_000 : 10_000;
+  return isFile(door) ? 18_000 : 10_000;
 }
 
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */

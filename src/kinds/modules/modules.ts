@@ -84,7 +84,7 @@ export class Modules implements Kind {
    */
   open(asked: Module, view: View, token: string | undefined = view.client?.token): MirroredModule {
     const module = this.parts.ownNamespaces.resolve(asked);
-    return new MirroredModule(this.parts, view, moduleLayout, this.originOf(module, token), module);
+    return new MirroredModule(this.parts, view, moduleLayout, this.originOf(module, view, token), module);
   }
 
   protocols(access: Access): Record<string, Router> {
@@ -141,10 +141,10 @@ export class Modules implements Kind {
     return this.open(module, view);
   }
 
-  private originOf(module: Module, token: string | undefined): ModuleOrigin {
+  private originOf(module: Module, { isOptional }: View, token: string | undefined): ModuleOrigin {
     const { parts, own } = this;
     if (module.hostname === own?.hostname) return own.originOf(module);
-    const upstream = parts.upstreams.get(module.hostname, token);
+    const upstream = { ...parts.upstreams.get(module.hostname, token), isOptional };
     if (parts.ownNamespaces.includes(module)) return new ModuleAtLarder(parts, upstream, module);
     return new ModuleAtRegistry(parts, upstream, module);
   }

@@ -27,6 +27,8 @@ export type ArchiveFile = Readonly<{ build: Build; sha256: string; size: number 
 
 /** How long a request waits while archives that an operator has copied into the store are compared with their records. */
 const COMPARE_MS = 3_000;
+/** A client has no deadline for an archive, so the registry gets the 10 s that the CLIs would give it to name the URL. */
+const ARCHIVE_DEADLINE_FACTOR = 1.5;
 
 export interface ProviderParts extends VersionParts, RecordParts {
   /** The prefetched releases that clients will probably request next. */
@@ -202,7 +204,7 @@ export class MirroredProvider extends Mirrored<Program, ProviderOrigin, Provider
         if (upload) return upload;
         refuseIfSealed(this.view, `${this.address} ${version} for ${build}`);
         const listed = await this.find(version);
-        const waitMs = this.view.metadata.options.deadlineMs;
+        const waitMs = this.view.metadata.options.deadlineMs * ARCHIVE_DEADLINE_FACTOR;
         return this.ask((origin) => origin.openArchive(listed, build, { offset, signal, waitMs }));
       },
       hash: (sha256) => (formatOf(build) === ZIP ? (file) => this.hashZip(file, place.path) : `zh:${sha256}`),

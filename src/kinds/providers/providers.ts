@@ -107,7 +107,7 @@ export class Providers implements Kind {
     const name = `${program}`;
     if (program instanceof Provider && providers.isPublishedHere(name)) return this.openPublished(program, view);
     const layout = providers.find(name) || providers.isPrivate(name) ? ownProviderLayout : providerLayout;
-    const upstream = parts.upstreams.get(program.hostname, view.client?.token);
+    const upstream = { ...parts.upstreams.get(program.hostname, view.client?.token), isOptional: view.isOptional };
     const origin =
       program instanceof Cli
         ? new CliPublisher(parts.upstreamClient, upstream, program)

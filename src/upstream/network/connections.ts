@@ -11,7 +11,7 @@ import { remember } from '../../common/remember.ts';
 import { unreachable } from '../failures.ts';
 import type { Certificates } from '../upstream.ts';
 import { requirePublic } from './address-guard.ts';
-import { dial } from './dial.ts';
+import { dial, KEEP_ALIVE_MS } from './dial.ts';
 import type { Network } from './network.ts';
 import { hostOf, portOf } from './proxy.ts';
 import { openTunnel } from './tunnel.ts';
@@ -77,7 +77,11 @@ export class Connections {
   secure(url: URL, socket: Socket): Promise<TLSSocket> {
     const target = { protocol: 'https:', host: url.host, hostname: hostOf(url), port: url.port, httpSocket: socket };
     return new Promise((resolve, reject) => {
-      this.handshake ??= buildConnector({ ...this.trust(), timeout: this.options.timeoutMs });
+      this.handshake ??= buildConnector({
+        ...this.trust(),
+        keepAliveInitialDelay: KEEP_ALIVE_MS,
+        timeout: this.options.timeoutMs,
+      });
       this.handshake(target, (error, secured) =>
         error ? reject(atStep('handshake', error)) : resolve(secured as TLSSocket),
       );

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 
 const NEXT_ATTEMPT_MS = 250;
 /** TCP keep-alive stops a firewall from forgetting a connection during a scan, and ends one that it has forgotten. */
-const KEEP_ALIVE_MS = 15_000;
+export const KEEP_ALIVE_MS = 15_000;
 
 /**
  * Connects to the address that accepts first (RFC 8305). Node.js aborts each attempt when it begins the next one, so

@@ -31,7 +31,7 @@ const dripAfter =
 async function download(url: URL, maxBytes?: number): Promise<number> {
   const fetch = (offset: number) => client.open(upstream, url, offset, signal);
   const file = await GrowingFile.create(temporaryDirectory());
-  const options = { mayDivide: false, signal, retryMs: 1, onBytes: () => {} };
+  const options = { mayDivide: false, signal, retryMs: 1, idleMs: 60_000, onBytes: () => {} };
   await receive(file, { path: 'a.zip', fetch, maxBytes }, await fetch(0), options).finally(() => file.close());
   return file.length;
 }

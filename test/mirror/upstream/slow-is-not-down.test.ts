@@ -8,13 +8,14 @@ import { type Handler, startRegistry, status } from '../../support/registry.ts';
 
 const HIDING = /are hidden during an outage/g;
 const silent: Handler = () => {};
-const afterFourKilobytes =
-  (wait: () => Promise<unknown>): Handler =>
+/** Sends the first bytes at once, and the rest after the wait. */
+const holdRest =
+  (wait: () => Promise<unknown>, bytes = 4_000): Handler =>
   (_req, _res, next) =>
     next(async function* (body) {
-      yield body.subarray(0, 4_000);
+      yield body.subarray(0, bytes);
       await wait();
-      yield body.subarray(4_000);
+      yield body.subarray(bytes);
     });
 
 /** Each test has hosts of its own, because Larder remembers how a host has responded. */
@@ -79,7 +80,7 @@ test.for(['headers', 'body'])(
     const other = publish(['1.0.0'], 'acme/other');
     const scan = async () => expect((await download(other)).status).toBe(200);
     const { name, bytes } = provider.archive();
-    registry.on(name, held === 'body' ? afterFourKilobytes(scan) : (_req, _res, next) => scan().then(() => next()));
+    registry.on(name, held === 'body' ? holdRest(scan) : (_req, _res, next) => scan().then(() => next()));
     expect((await download()).body.equals(bytes)).toBe(true);
     expect(registry.count(name)).toBe(1);
   },
@@ -87,7 +88,7 @@ test.for(['headers', 'body'])(
 
 test.for<[string, Handler, RegExp]>([
   ['never begins', silent, /cdn\.example\.test cannot be reached: timeout.*limits\.downloadStall/],
-  ['stalls', afterFourKilobytes(() => new Promise(() => {})), /cdn\.example\.test sends less.*limits\.downloadStall/],
+  ['stalls', holdRest(() => new Promise(() => {})), /cdn\.example\.test sends less.*limits\.downloadStall/],
   ['is reset', (req) => req.socket.destroy(), /cdn\.example\.test cannot be reached: the connection was/],
 ])('a download that %s ends, and the job names the host behind the redirect', async ([, fault, message]) => {
   const { registry, larder, provider } = await start({ limits: { downloadStall: '1s' }, timing: { warmPausesMs: [] } });
@@ -96,6 +97,36 @@ test.for<[string, Handler, RegExp]>([
   registry.on('cdn.example.test', fault);
   const { job } = await larder.admin('POST', '/warm', { providers: [`${provider}`], platforms: ['linux_amd64'] });
   await expect.poll(async () => (await larder.admin('GET', `/jobs/${job}`)).items[0]?.reason).toMatch(message);
+});
+
+test('a connection that is lost in the middle of a file is replaced long before limits.downloadStall', async () => {
+  const { registry, provider, download } = await start({ timing: { idleDownloadMs: 100 } });
+  const { name, bytes } = provider.archive();
+  registry.on(
+    name,
+    holdRest(() => new Promise(() => {}), 40_000),
+    1,
+  );
+  expect((await download()).body.equals(bytes)).toBe(true);
+});
+
+test('a stalled connection is kept if a second one fails', async () => {
+  const { registry, provider, download } = await start({ timing: { idleDownloadMs: 100 } });
+  const { name, bytes } = provider.archive();
+  registry.on(name, status(416));
+  const scan = async () => {
+    while (registry.count(name) < 2) await delay(50);
+    await delay(100);
+  };
+  registry.on(
+    name,
+    (_req, res) => {
+      res.writeHead(200, { 'content-length': bytes.length, 'accept-ranges': 'bytes' }).write(bytes.subarray(0, 40_000));
+      return scan().then(() => res.end(bytes.subarray(40_000)));
+    },
+    1,
+  );
+  expect((await download()).body.equals(bytes)).toBe(true);
 });
 
 test('a timeout names the host behind a redirect', async () => {
@@ -122,6 +153,8 @@ test('the optional requests of a page raise no alarm', async () => {
   const provider = publish(['1.0.0'], 'registry.opentofu.org/acme/page');
   registry.on(/ (?:api\.opentofu\.org|registry\.terraform\.io)/, (req) => req.socket.destroy());
   expect((await larder.admin('GET', `/dates?address=${provider}`)).problem).toContain('api.opentofu.org');
+  const { warnings } = await larder.admin('GET', `/versions?address=${provider}&catalog=true`);
+  expect(warnings.join()).toContain('The versions at registry.terraform.io could not be listed');
   expect(await listWarnings()).toBe('');
   expect((await larder.admin('GET', '/status')).registries.filter(({ lastTrouble }) => lastTrouble)).toEqual([]);
   expect(`${(await larder.get('/metrics')).body}`).not.toContain('UPSTREAM_UNREACHABLE"} 1');
