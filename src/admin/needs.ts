@@ -58,12 +58,13 @@ export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminPa
         catalog.expire(); // so that files which an operator or another replica has just changed count
         const client = clientOf(res);
         const mirror = mirrors.sealedFor(client);
+        const checksOutage = !operatorMirror.isSealed();
         let progress = 'waiting for other checks';
         const onProgress = (text: string): void => {
           progress = text;
         };
         const checking = untilDeadline(res, (signal) =>
-          queue.execute(() => findGaps(body, { workers, config, client, mirror, signal, onProgress })),
+          queue.execute(() => findGaps(body, { workers, config, client, mirror, checksOutage, signal, onProgress })),
         );
         const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
         return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);

@@ -72,6 +72,8 @@ export abstract class Mirrored<
   protected readonly store: RequestStore;
   /** Whether blocked versions stay in the list, because clients show a reason only when a download fails. */
   protected readonly listsBlocked: boolean = false;
+  /** Set by `versionsSince` until the list has been read. */
+  private listNewerThan: number | undefined;
 
   /**
    * @param store that of another object for the same request, so that the request waits for a silent store only once
@@ -155,6 +157,36 @@ export abstract class Mirrored<
     const { deadlineMs } = this.view.metadata.options;
     const request = { address, hostname, listHost, fileHost, startedAt, deadlineMs, validity };
     return this.parts.outages.hide(result, displacing, request);
+  }
+
+  /**
+   * Like `versions`, but fetches the list even if the cached one is fresh. If that fails, the result is stale.
+   * @param time what was released before it must be listed; in milliseconds since the epoch
+   */
+  versionsSince(time: number, isSufficient?: (versions: Version[]) => boolean): Promise<Fetched<Offer>> {
+    // Without a client's token, a registry that needs one may respond with "not found", which would be cached for all.
+    if (!this.view.isSealed() && !this.upstream.forwardsToken) this.listNewerThan = time;
+    return this.versions(isSufficient);
+  }
+
+  /**
+   * Lists the versions that `offer` would keep during an outage although they are not stored, so that a client which
+   * chooses one fails. In a sealed view, it sends no request.
+   */
+  async listUnstoredInOutage(): Promise<Pick<Offer, 'versions' | 'withheld'>> {
+    const list = await this.findCachedList();
+    if (!list) return { versions: [], withheld: [] };
+    const stored = await this.listStored();
+    const dates = this.dateSource;
+    const source: DateSource | undefined = dates && {
+      ...dates,
+      fetch: (options) => this.ask(() => dates.fetch(options)),
+    };
+    const ages = await this.readAges(list.versions, async () => stored, { ...this.datedAddress, source });
+    const sources = { list, stored, ages, isSealed: false, listsBlocked: this.listsBlocked };
+    const offer = makeOffer(sources, this.rules, this.validity);
+    const others = new Set([...stored.map(({ version }) => version), ...selectDisplacing(offer)]);
+    return { versions: offer.versions.filter(({ version }) => !others.has(version)), withheld: offer.withheld };
   }
 
   /** Returns the publication dates that the origin provides. */
@@ -345,7 +377,8 @@ export abstract class Mirrored<
    * @param isBackground true for a background refresh, in which an unchanged list should cost no request to the store
    */
   private async fetchList(earlier: VersionList | undefined, isBackground = false): Promise<VersionList> {
-    const list = await this.ask((origin) => origin.versions(earlier)).catch(async (error) => {
+    const newerThan = this.listNewerThan;
+    const list = await this.ask((origin) => origin.versions(earlier, undefined, newerThan)).catch(async (error) => {
       // With a forwarded token, "not found" may only mean that this client cannot see the address.
       if (hasCode(error, 'NOT_FOUND') && !error.answer?.meaning && !this.upstream.forwardsToken)
         await this.updateWithdrawn(undefined, earlier);
@@ -396,7 +429,8 @@ export abstract class Mirrored<
     isSufficient?: (versions: Version[]) => boolean,
     fetchList = (earlier: VersionList | undefined) => this.fetchList(earlier),
   ): Promise<Fetched<VersionList>> {
-    const reading = this.view.metadata.read(this.listKey, this.parts.freshness.versions, fetchList, {
+    const freshMs = this.listNewerThan === undefined ? this.parts.freshness.versions : 0;
+    const reading = this.view.metadata.read(this.listKey, freshMs, fetchList, {
       startedAt: this.startedAt,
       validity: this.validity,
       isComplete: ({ versions }) => isSufficient?.(versions.map(({ version }) => version)) ?? true,
@@ -408,18 +442,28 @@ export abstract class Mirrored<
       hosts: this.listHost,
     });
     const list = await reading.catch((error) => this.store.rethrow(error));
+    this.listNewerThan = undefined;
     if (list.value.isPrivate) await this.notePrivate?.();
     return list;
+  }
+
+  /** Returns the cached list, however old it is. */
+  protected findCachedList(): Promise<VersionList | undefined> {
+    return this.view.metadata.findCached(this.listKey);
   }
 
   protected get listKey(): string {
     return `versions ${this.directory}`;
   }
 
-  private async readAges(listed: readonly ListedVersion[], listStored: () => Promise<ListedVersion[]>): Promise<Ages> {
+  private async readAges(
+    listed: readonly ListedVersion[],
+    listStored: () => Promise<ListedVersion[]>,
+    dated?: DatedAddress,
+  ): Promise<Ages> {
     const { parts, rules, directory, startedAt } = this;
     if (!rules.hasCooldown) return { since: {} };
-    return readAges(parts, this.datedAddress, { rules, directory, listed, listStored, startedAt });
+    return readAges(parts, dated ?? this.datedAddress, { rules, directory, listed, listStored, startedAt });
   }
 
   private get datedAddress(): DatedAddress {

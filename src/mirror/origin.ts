@@ -20,9 +20,10 @@ export interface Origin {
   /**
    * @param earlier is returned if the list has not changed
    * @param upstream replaces `this.upstream`, to find out whether another token may see the address
+   * @param newerThan for an origin that shares one fetch among addresses: the time after which that fetch must have begun
    * @throws NOT_FOUND when the origin has no such address
    */
-  versions(earlier: VersionList | undefined, upstream?: Upstream): Promise<VersionList>;
+  versions(earlier: VersionList | undefined, upstream?: Upstream, newerThan?: number): Promise<VersionList>;
   /** Returns false if the list is known to have changed. It is called for each request, so it must do no I/O. */
   isCurrent?(list: VersionList): boolean;
 }

@@ -1,3 +1,4 @@
+import type { Version } from '../address/version.ts';
 import { remember } from '../common/remember.ts';
 import type { Download } from '../mirror/download.ts';
 import type { Problem } from '../terraform/input.ts';
@@ -11,6 +12,8 @@ export interface Item {
   readonly isStored?: boolean;
   /** Whether the item was fetched while planning. */
   readonly isNew?: boolean;
+  /** Set if clients need the item only while the mirror is open: the stored version that a seal makes them choose. */
+  readonly versionIfSealed?: Version;
   /** Rejects with the reason why the mirror cannot serve the item. */
   find(): Promise<Pick<Download, 'size' | 'store'>>;
 }
@@ -62,12 +65,14 @@ export class Findings {
 
   /** @param root the directory or file that needs the item; empty for an entry of a list or an option */
   add(item: Item, root: string): void {
-    const known = this.neededBy.get(item.fields.item);
+    // A root module that needs the item even with a seal must not be merged with one that does not.
+    const key = `${item.fields.item} ${item.versionIfSealed ?? ''}`;
+    const known = this.neededBy.get(key);
     const roots = known ?? new Set();
     if (root && roots.size < LISTED_ROOTS) roots.add(root);
     if (known) return;
     if (this.neededBy.size < MAX_ITEMS) {
-      this.neededBy.set(item.fields.item, roots);
+      this.neededBy.set(key, roots);
       this.onItem(item, roots);
     } else this.report([{ file: '.', message: 'the request is over the limit of 50,000 items; split it' }]);
   }

@@ -6,14 +6,19 @@ import type { Infer } from '../schemas.ts';
 import { coverageSchema, itemSchema, type NamedItem, type Needs } from '../terraform/needs.ts';
 import type { Item } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
-import { NotCachedError } from './resolver.ts';
+import { NotCachedError } from './version-choices.ts';
 
 const gapSchema = itemSchema.extend({
   reason: z.string(),
   code: z.string().describe('SEALED for what is merely not stored; else a refusal such as BLOCKED'),
   neededBy: z.array(z.string()).describe('The first ten directories or files that need the item'),
+  versionIfSealed: z
+    .string()
+    .optional()
+    .describe('Set if a seal would avoid the gap: the stored version that clients would then choose'),
 });
 export type Gap = Infer<typeof gapSchema>;
+type Cause = Pick<Gap, 'reason' | 'code' | 'versionIfSealed'>;
 
 export const gapsSchema = coverageSchema.extend({
   missing: z.array(gapSchema),
@@ -47,7 +52,7 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
     signal.throwIfAborted();
     onProgress?.(`${index} of ${items.length} items checked`);
     const cause = item.isStored ? undefined : await findCause(item);
-    if (cause) missing.push({ ...item.fields, ...cause, neededBy: [...neededBy] });
+    if (cause) missing.push({ ...item.fields, ...withSealAdvice(cause, item), neededBy: [...neededBy] });
     else presentItems.push(item.fields);
   }
   const packages = presentItems.filter(({ subject: { kind } }) => kind === 'module' || kind === 'repository').length;
@@ -56,7 +61,7 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
 }
 
 /** Returns why an item is missing; undefined when a sealed mirror would serve it. */
-async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> | undefined> {
+async function findCause({ find }: Item): Promise<Cause | undefined> {
   const notStored = { reason: 'it is not stored', code: 'SEALED' } as const;
   try {
     return (await find()).size === undefined ? notStored : undefined;
@@ -68,6 +73,12 @@ async function findCause({ find }: Item): Promise<Pick<Gap, 'reason' | 'code'> |
     if (error instanceof LarderError) return { reason: explain(error), code: error.code };
     throw error;
   }
+}
+
+function withSealAdvice(cause: Cause, { versionIfSealed }: Item): Cause {
+  if (!versionIfSealed) return cause;
+  const advice = `clients choose it over the cached ${versionIfSealed} even in an outage; larder seal would avoid that`;
+  return { ...cause, reason: `${cause.reason}, and ${advice}`, versionIfSealed };
 }
 
 /** @throws NOT_ALLOWED if the registry checks each client's token, which it cannot do while it is unreachable */

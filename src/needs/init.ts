@@ -224,10 +224,13 @@ export class Init {
     const { findings, parser, resolver } = this.context;
     await parser.pause();
     const parsed = parseModuleSource(source, this.cli);
-    const { item, subdir, read } = parsed
-      ? await resolver.module(this.atRegistry(parsed.module), constraints)
-      : await resolver.repository(source);
-    findings.add(item, this.root);
+    const {
+      item,
+      outageGaps = [],
+      subdir,
+      read,
+    } = parsed ? await resolver.module(this.atRegistry(parsed.module), constraints) : await resolver.repository(source);
+    for (const each of [item, ...outageGaps]) findings.add(each, this.root);
     const address = parsed ? [parsed.module, parsed.subdir].filter(Boolean).join('//') : withOnlyRef(source);
     this.recorded?.modules.push({ source: address, constraints });
     if (read) {

@@ -21,6 +21,7 @@ import { Programs } from './programs.ts';
 import { ReadPaths } from './read-paths.ts';
 import type { JobNeeds, Recording } from './recorded.ts';
 import { Resolver } from './resolver.ts';
+import { VersionChoices } from './version-choices.ts';
 
 /** The parts of the server that every plan needs. */
 export interface Planning {
@@ -35,6 +36,8 @@ export interface PlanOptions extends Planning {
   readonly signal: AbortSignal;
   /** Whether to compare the hashes of lock files with what is stored. */
   readonly comparesHashes?: boolean;
+  /** For a sealed view of an open mirror: whether to add the unstored versions that clients would choose in an outage. */
+  readonly checksOutage?: boolean;
   /** Receives the progress as text, such as `12 of 200 directories read`. */
   readonly onProgress?: (text: string) => void;
   /** Stores the modules that have to be read, for a job that shows its downloads. */
@@ -103,11 +106,12 @@ class Planner {
     private readonly options: PlanOptions,
     private readonly findings: Findings,
   ) {
-    const { config, mirror, signal, workers, comparesHashes = false } = options;
+    const { config, mirror, signal, workers, comparesHashes = false, checksOutage = false } = options;
     const named = [needs.platforms, config.warm.platforms].find((platforms) => platforms?.length);
     this.platforms = [...new Set(named ?? [needs.ownPlatform ?? 'linux_amd64'])];
     const parser = new Parser(workers, signal);
-    const resolver = new Resolver(mirror, parser, this.platforms, signal, options.store);
+    const choices = new VersionChoices({ mirror, checksOutage, note: (text) => findings.note(text) });
+    const resolver = new Resolver(mirror, choices, parser, this.platforms, signal, options.store);
     const ownNamespaces = new OwnNamespaces(config);
     this.context = {
       parser,

@@ -146,13 +146,14 @@ export class Programs {
     recording?.programs.push({ kind: isCli ? 'clis' : 'tools', name, constraints, only, selection });
     const written = selection ? describeSelection(constraints, selection) : constraints;
     try {
-      const wanted = selection
+      const { version: wanted, outageGaps } = selection
         ? await resolver.chooseRelease(program, written, (versions) => select(versions, constraints, selection))
-        : constraints;
+        : { version: constraints, outageGaps: [] };
       const items = await (isCli
         ? resolver.archives(program, wanted ? [wanted] : [])
         : resolver.releaseFiles(program, wanted));
-      for (const item of items) if (isInstalledOn(item.fields.subject.platform)) findings.add(item, file);
+      for (const item of [...items, ...outageGaps])
+        if (isInstalledOn(item.fields.subject.platform)) findings.add(item, file);
     } catch (error) {
       const kind = isCli ? 'provider' : 'tool'; // the API calls a CLI a provider
       findings.add(unavailable({ kind, address: `${program}`, constraints: written ? [written] : [] }, error), file);

@@ -2,7 +2,6 @@ import type { Module, Platform } from '../address/address.ts';
 import { identifyProgram, newestVersion, type Program } from '../address/archive.ts';
 import { Tool } from '../address/tool.ts';
 import { isVersion, newestOf, type Version } from '../address/version.ts';
-import type { Fetched } from '../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import { remember } from '../common/remember.ts';
 import { shellWord } from '../common/text.ts';
@@ -10,7 +9,6 @@ import type { Mirror } from '../kinds/mirrors.ts';
 import { NO_CHECKSUMS, NO_CHECKSUMS_HINT } from '../kinds/providers/signed-checksums.ts';
 import type { Checkout } from '../kinds/repositories/mirrored-repository.ts';
 import type { Download } from '../mirror/download.ts';
-import { findOmission, type Offer } from '../mirror/offer.ts';
 import { FileTree } from '../terraform/file-tree.ts';
 import type { ConfigFile } from '../terraform/input.ts';
 import type { LockEntry } from '../terraform/lock-file.ts';
@@ -22,10 +20,13 @@ import { parseLocation } from '../upstream/registry/module-source.ts';
 import { type Item, type StoreItem, unavailable } from './findings.ts';
 import { findConflict } from './lock-hashes.ts';
 import { readCheckout, readPackage } from './read-package.ts';
+import type { VersionChoices, VersionQuery } from './version-choices.ts';
 
 /** The package of a module. */
 export interface Package {
   readonly item: Item;
+  /** The version that clients would choose instead during an outage, and fail on. */
+  readonly outageGaps?: readonly Item[];
   /** The directory of the module in the package. */
   readonly subdir: string;
   /** Undefined when the mirror cannot serve the package. */
@@ -39,18 +40,8 @@ interface Hashes {
   readonly published: readonly string[];
 }
 
-/** A sealed mirror has no matching version. Its registry may have one. */
-export class NotCachedError extends LarderError {
-  constructor(wanted: string) {
-    const hint = 'the mirror is sealed, so run larder unseal first, or import it';
-    super('NOT_FOUND', `there is no cached ${wanted}`, { hint });
-  }
-}
-
-/** Chooses versions as `init` does, and fetches modules. Caches each lookup, and reads each package once. */
+/** Turns constraints into items, and fetches modules. Caches each lookup, and reads each package once. */
 export class Resolver {
-  private readonly offers = new Map<string, Promise<Fetched<Offer>>>();
-  private readonly choices = new Map<string, Promise<Version>>();
   private readonly withoutChecksums = new Map<string, Promise<Version[]>>();
   private readonly hashes = new Map<string, Promise<Hashes>>();
   private readonly packages = new Map<string, Promise<Package>>();
@@ -61,6 +52,7 @@ export class Resolver {
 
   constructor(
     private readonly mirror: Mirror,
+    private readonly choices: VersionChoices,
     private readonly parser: Parser,
     readonly platforms: readonly Platform[],
     private readonly signal: AbortSignal,
@@ -79,13 +71,18 @@ export class Resolver {
     const pick = (versions: Version[]): Version | undefined =>
       newestVersion(identifyProgram(provider), versions, constraints);
     const address = `${provider}`;
-    const version = await this.choose(address, constraints.join(', '), (suffices) => open().versions(suffices), pick);
-    const items = this.archivesOf(provider, version);
-    const offer = await remember(this.offers, address, () => open().versions());
+    const query = { address, constraints: constraints.join(', '), open, pick };
+    const itemsOf = async (chosen: Version): Promise<Item[]> => [
+      ...this.archivesOf(provider, chosen),
+      ...(await this.findOutageGaps('provider', query, chosen)),
+    ];
+    const version = await this.choices.choose(query);
+    const items = await itemsOf(version);
+    const offer = await this.choices.list(query);
     const lacking = await remember(this.withoutChecksums, address, () => open().selectWithoutChecksums(offer));
     if (!lacking.includes(version)) return items;
     const other = pick(offer.value.versions.map((each) => each.version).filter((each) => !lacking.includes(each)));
-    if (other) return [...items, ...this.archivesOf(provider, other)];
+    if (other) return [...items, ...(await itemsOf(other))];
     const error = new LarderError('INTEGRITY', NO_CHECKSUMS, { hint: NO_CHECKSUMS_HINT });
     return needsChecksums ? [...items, unavailable({ kind: 'provider', address, version }, error)] : items;
   }
@@ -104,34 +101,32 @@ export class Resolver {
   /** Returns an item for each platform, with all files that installing a tool needs. @throws why no version can be chosen */
   async releaseFiles(tool: Tool, constraints: string): Promise<Item[]> {
     const open = () => this.mirror.openTool(tool);
-    const list = async (suffices?: (versions: Version[]) => boolean): Promise<{ value: Offer }> => {
-      const { value } = await open().versions(suffices);
-      const versions = value.versions.filter(({ isPrerelease }) => !isPrerelease);
-      return { value: { ...value, versions } };
-    };
+    const pick = (versions: Version[]): Version | undefined => newestOf(versions, [constraints]);
+    const query = { address: `${tool}`, constraints, open, pick, skipsPrereleases: true };
     // An exact version needs no list, which may cost ten requests of GitHub's rate limit.
     const exact = constraints.replace(/^=\s*/, '');
-    const version = isVersion(exact)
-      ? exact
-      : await this.choose(`${tool}`, constraints, list, (versions) => newestOf(versions, [constraints]));
-    return this.platforms.map((platform) => ({
+    const version = isVersion(exact) ? exact : await this.choices.choose(query);
+    const items = this.platforms.map((platform) => ({
       fields: nameItem({ kind: 'tool', address: `${tool}`, version, platform }),
       find: async () => {
         const names = await open().filesFor(version, platform);
         return joinDownloads(await Promise.all(names.map((name) => open().findFile(version, name))));
       },
     }));
+    return isVersion(exact) ? items : [...items, ...(await this.findOutageGaps('tool', query, version))];
   }
 
   /** Returns the version that `pick` takes from the list of a CLI or a tool. @throws why no version can be chosen */
-  chooseRelease(
+  async chooseRelease(
     program: Program | Tool,
     description: string,
     pick: (versions: Version[]) => Version | undefined,
-  ): Promise<Version> {
+  ): Promise<{ version: Version; outageGaps: Item[] }> {
     const open = () => (program instanceof Tool ? this.mirror.openTool(program) : this.mirror.openProvider(program));
-    // `releaseFiles` keeps a list without prereleases under the plain address.
-    return this.choose(`${program}`, description, (suffices) => open().versions(suffices), pick, `all of ${program}`);
+    const query = { address: `${program}`, constraints: description, open, pick };
+    const version = await this.choices.choose(query);
+    const kind = program instanceof Tool ? 'tool' : 'provider';
+    return { version, outageGaps: await this.findOutageGaps(kind, query, version) };
   }
 
   /** Returns the stored archives that `init` would refuse, because a lock file has none of their hashes. */
@@ -178,15 +173,17 @@ export class Resolver {
     const base = { kind: 'module', address: `${module}` } as const;
     let subject: ItemSubject = { ...base, constraints: constraints.trim() ? [constraints.trim()] : [] };
     try {
-      const version = await this.choose(`${module}`, constraints, (suffices) => open().versions(suffices), pick);
+      const query = { address: base.address, constraints, open, pick };
+      const version = await this.choices.choose(query);
       subject = { ...base, version };
       const { item: name } = nameItem(subject);
-      return await remember(this.packages, `module ${name}`, async () => {
+      const fetched = await remember(this.packages, `module ${name}`, async () => {
         const found = await open().locate(version);
         if ('elsewhere' in found) throw new LarderError('NOT_ALLOWED', `no mirror can hold ${name}; clients fetch it`);
         const find = () => open().findVersion(version);
         return { ...(await this.fetch(subject, find, `${module.hostname}/${found.package}`)), subdir: found.subdir };
       });
+      return { ...fetched, outageGaps: await this.findOutageGaps('module', query, version) };
     } catch (error) {
       return { item: unavailable(subject, error), subdir: '' };
     }
@@ -208,36 +205,13 @@ export class Resolver {
     }
   }
 
-  /** Returns the version that `pick` takes from the list of an address. @throws NOT_FOUND, or why the only versions that fit are withheld */
-  private choose(
-    address: string,
-    constraints: string,
-    list: (suffices?: (versions: Version[]) => boolean) => Promise<{ value: Offer }>,
-    pick: (versions: Version[]) => Version | undefined,
-    listKey = address,
-  ): Promise<Version> {
-    return remember(this.choices, `${address} ${constraints}`, async () => {
-      pick([]); // throws when the constraints cannot be read
-      const suffices = (versions: Version[]): boolean => pick(versions) !== undefined;
-      const known = (await remember(this.offers, listKey, () => list())).value;
-      const hasFit = suffices([...known.versions, ...known.withheld].map(({ version }) => version));
-      // The release may be newer than the cached list.
-      const offer = hasFit ? known : (await list(suffices)).value;
-      const { versions, withheld } = offer;
-      const chosen = pick(versions.map(({ version }) => version));
-      if (chosen !== undefined) return chosen;
-      const refused = pick(withheld.map(({ version }) => version));
-      const wanted = `version of ${address}${constraints && ` that satisfies ${constraints}`}`;
-      throw withheld.find(({ version }) => version === refused)?.refusal ?? this.explainAbsence(wanted, offer);
-    });
-  }
-
-  /** Says that a version does not exist only if the list is complete. */
-  private explainAbsence(wanted: string, offer: Offer): LarderError {
-    if (this.mirror.isSealed()) return new NotCachedError(wanted);
-    const omission = findOmission(offer);
-    if (!omission) return new LarderError('NOT_FOUND', `there is no ${wanted}`);
-    return new LarderError('NOT_FOUND', `no ${wanted} is offered now`, { hint: `the list says: ${omission}` });
+  /** Returns the items that clients would fail on during an outage, because they prefer them to a stored version. */
+  private async findOutageGaps(kind: ItemSubject['kind'], query: VersionQuery, stored: Version): Promise<Item[]> {
+    const choice = await this.choices.findOutageChoice(query, stored);
+    if (!choice) return [];
+    const subject = { kind, address: query.address, version: choice.version };
+    const subjects = kind === 'module' ? [subject] : this.platforms.map((platform) => ({ ...subject, platform }));
+    return subjects.map((each) => ({ ...unavailable(each, choice.error), versionIfSealed: stored }));
   }
 
   /** Stores a package, so that its files can be read. @param id the same for all modules that share the package */

@@ -35,6 +35,7 @@ export function createJobs(parts: IdentityParts): JobParts {
     logger,
     {
       warm: (needs, job, signal) => {
+        parts.shared.views.forMaintenance().metadata.forgetAbsent(); // an address may have been published a moment ago
         const client = clientOf(job.startedBy?.addresses, job.startedBy?.name);
         const planning = { workers, config, client, mirror: mirrors.forJob(client), signal };
         return warm(needs, job, { ...planning, limit, metrics, timing });

@@ -267,6 +267,10 @@ export class MirroredTool extends Mirrored<Tool, ToolAtGitHub, ToolParts> {
     await ((await this.openFirstPage())?.refreshList() ?? super.refreshList());
   }
 
+  protected override async findCachedList(): Promise<VersionList | undefined> {
+    return (await super.findCachedList()) ?? this.view.metadata.findCached<VersionList>(this.firstPageKey);
+  }
+
   protected override get listKey(): string {
     return this.origin.isFirstPageOnly ? this.firstPageKey : super.listKey;
   }

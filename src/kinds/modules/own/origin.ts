@@ -77,8 +77,8 @@ export class ModuleInGit implements ModuleOrigin {
     this.fileHost = this.listHost;
   }
 
-  async versions(earlier: VersionList | undefined): Promise<VersionList> {
-    const { tags, bound, versions } = await this.bindVersions(earlier?.asOf ?? 0);
+  async versions(earlier: VersionList | undefined, _upstream?: Upstream, newerThan = 0): Promise<VersionList> {
+    const { tags, bound, versions } = await this.bindVersions(Math.max(earlier?.asOf ?? 0, newerThan));
     return {
       versions: versions.map((version) => ({ version, published: version, protocols: [], platforms: [] })),
       warnings: Object.entries(bound).flatMap(([version, each]) => describeConflicts(`${this.module}`, version, each)),
