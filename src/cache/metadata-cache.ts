@@ -3,6 +3,7 @@ import { joinWork, unlessLate, within } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { upTo } from '../common/remember.ts';
+import { lostMs, withinResponsive } from '../common/responsive-time.ts';
 import type { Documents } from '../storage/documents.ts';
 import type { Validity } from './validity.ts';
 
@@ -12,6 +13,8 @@ export const CHECK_EVERY_MS = 50;
 const REREAD_MS = 100;
 /** How many other cached values a fetch may need: a release needs the discovery document and the list of versions. */
 const MAX_NESTED_READS = 2;
+/** If Larder itself has lost this share of a request's time, a missed deadline is not the registry's fault. */
+const OVERLOADED_SHARE = 0.5;
 
 /** A value from an upstream, and when it was fetched. */
 export interface Fetched<T> {
@@ -113,13 +116,19 @@ export class LateError extends LarderError {
 /** The caller's deadline has passed. The fetch goes on. */
 export class DeadlineError extends LateError {
   constructor(
-    key: string,
-    trouble: Trouble | undefined,
+    message: string,
     readonly fetching: Promise<unknown>,
   ) {
-    const reason = trouble ? ` (${trouble.error.message})` : '';
-    super(`the registry takes too long to answer for ${key.split(' ')[1]}${reason}`);
+    super(message);
   }
+}
+
+function describeLateness(key: string, trouble: Trouble | undefined, isOverloaded: boolean): string {
+  const [, address] = key.split(' ');
+  const reason = trouble ? ` (${trouble.error.message})` : '';
+  return isOverloaded
+    ? `the mirror is overloaded, and has not fetched ${address} in time${reason}; try again`
+    : `the registry takes too long to answer for ${address}${reason}`;
 }
 
 /**
@@ -212,6 +221,7 @@ export class MetadataCache {
     options: ReadOptions<T>,
   ): Promise<Fetched<T>> {
     const { startedAt = performance.now(), hosts } = options;
+    const lostBefore = lostMs();
 
     // 1. A fresh value is served from the cache.
     const cached = await this.readCached(key, freshMs, options);
@@ -233,7 +243,10 @@ export class MetadataCache {
 
     // 3. Otherwise the value is fetched, and served if it arrives promptly.
     const fetch = startFetch();
-    const deadlineError = (): LarderError => new DeadlineError(key, hosts?.findTrouble(), fetch.result);
+    const deadlineError = (): LarderError => {
+      const isOverloaded = lostMs() - lostBefore > (performance.now() - startedAt) * OVERLOADED_SHARE;
+      return new DeadlineError(describeLateness(key, hosts?.findTrouble(), isOverloaded), fetch.result);
+    };
     const until = isPatient ? startedAt + this.options.deadlineMs : fetch.startedAt + this.options.patienceMs;
     try {
       return await this.waitBeforeFallback(fetch, { until, hosts, endsWait }, deadlineError);
@@ -294,7 +307,7 @@ export class MetadataCache {
     { until, hosts, endsWait }: Patience,
     deadlineError: () => LarderError,
   ): Promise<Fetched<T>> {
-    if (this.options.isForJobs) return within(this.options.deadlineMs, result, deadlineError);
+    if (this.options.isForJobs) return withinResponsive(this.options.deadlineMs, result, deadlineError);
     for (;;) {
       const leftMs = until - performance.now();
       const arrived = await unlessLate(Math.min(leftMs, CHECK_EVERY_MS), result);

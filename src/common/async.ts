@@ -1,4 +1,5 @@
 import { LarderError } from './errors.ts';
+import { setResponsiveTimeout } from './responsive-time.ts';
 
 /** Shared by all calls of `unlessLate`, because capturing a stack trace is the slowest part of a call. */
 const LATE = new Error('too late');
@@ -12,18 +13,15 @@ export function within<T>(ms: number, promise: Promise<T>, tooLate: () => Error)
   });
 }
 
-/** Like `within`, but resolves to undefined when the time is over. */
-export function unlessLate<T>(ms: number, promise: Promise<T>): Promise<T | undefined> {
-  return within(ms, promise, () => LATE).catch((error) => (error === LATE ? undefined : Promise.reject(error)));
+/** Like `within`, but resolves to undefined when the time is over. @param wait may be `withinResponsive` */
+export function unlessLate<T>(ms: number, promise: Promise<T>, wait: typeof within = within): Promise<T | undefined> {
+  return wait(ms, promise, () => LATE).catch((error) => (error === LATE ? undefined : Promise.reject(error)));
 }
 
-/**
- * Returns a signal that aborts with the given one, or after a time. `AbortSignal.timeout` cannot do that: in Node.js 20
- * it is garbage-collected, and never aborts, when only `AbortSignal.any` refers to it.
- */
+/** Returns a signal that aborts with the given one, or after so many milliseconds of responsive time. */
 export function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
   const timeout = new AbortController();
-  setTimeout(() => timeout.abort(new DOMException('it takes too long', 'TimeoutError')), ms).unref();
+  setResponsiveTimeout(() => timeout.abort(new DOMException('it takes too long', 'TimeoutError')), ms).unref();
   return AbortSignal.any([signal, timeout.signal]);
 }
 

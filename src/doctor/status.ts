@@ -1,8 +1,8 @@
 import * as z from 'zod';
 import { minuteSchema, type Traffic } from '../activity/traffic.ts';
 import { TOOL_HOST } from '../address/tool.ts';
-import { within } from '../common/async.ts';
 import { explain, hasCode, LarderError } from '../common/errors.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 import {
   countStored,
   describeWithdrawn,
@@ -133,7 +133,7 @@ function describeHosts(config: Config, health: HostHealth): Pick<Status, 'regist
 
 function findAuditLogFailures(file: string): Promise<string[]> {
   const tooLate = () => new LarderError('STORAGE', `the disk of ${file} does not answer`);
-  return within(AUDIT_LOG_MS, checkAuditLog(file), tooLate).then(
+  return withinResponsive(AUDIT_LOG_MS, checkAuditLog(file), tooLate).then(
     () => [],
     (error) => [`the audit log fails: ${explain(error)}`],
   );

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import type * as z from 'zod';
 import type { ArtifactCache } from '../cache/artifact-cache.ts';
 import type { Validity } from '../cache/validity.ts';
-import { within } from '../common/async.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import { parseDisposable } from '../common/json.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
+import { responsiveNow, withinResponsive } from '../common/responsive-time.ts';
 import type { Timing } from '../common/timing.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
 import type { Catalog } from '../storage/catalog.ts';
@@ -48,15 +48,19 @@ export class RequestStore {
   async withoutOutage<T>(reading: Promise<T>): Promise<T | undefined> {
     const { client, isSealed } = this.view;
     if (isSealed() || !client || client === OPERATOR) return reading;
-    const deadline = performance.now() + this.remainingMs;
+    const deadline = responsiveNow() + this.remainingMs;
     try {
-      return await within(this.remainingMs, reading, () => new LarderError('STORAGE', 'the store takes too long'));
+      return await withinResponsive(
+        this.remainingMs,
+        reading,
+        () => new LarderError('STORAGE', 'the store takes too long'),
+      );
     } catch (error) {
       if (!hasCode(error, 'STORAGE')) throw error;
       this.outage = error;
       this.validity.until(0);
     } finally {
-      this.remainingMs = Math.max(0, deadline - performance.now());
+      this.remainingMs = Math.max(0, deadline - responsiveNow());
     }
   }
 

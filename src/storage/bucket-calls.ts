@@ -1,4 +1,5 @@
 import { unlessLate } from '../common/async.ts';
+import { responsiveNow, withinResponsive } from '../common/responsive-time.ts';
 import { statusOf } from './bucket-client.ts';
 
 /** How long the bucket may send nothing, either before a response or in the middle of it. */
@@ -23,14 +24,14 @@ type Outcome<T> = { readonly stop: AbortController } & ({ readonly answer: T } |
  * when the bucket throttles it
  */
 export async function callWithRetries<T>(call: Call<T>, ms: number, isTransfer = false): Promise<T> {
-  const deadline = performance.now() + ms;
+  const deadline = responsiveNow() + ms;
   const underWay = new Map<AbortController, Promise<Outcome<T>>>();
   let attempts = 0;
   let nextAt = 0;
   let failure: unknown;
   try {
-    while (performance.now() < deadline) {
-      if (performance.now() >= nextAt) {
+    while (responsiveNow() < deadline) {
+      if (responsiveNow() >= nextAt) {
         const stop = new AbortController();
         const outcome = call({ abortSignal: stop.signal }).then(
           (answer) => ({ stop, answer }),
@@ -38,15 +39,16 @@ export async function callWithRetries<T>(call: Call<T>, ms: number, isTransfer =
         );
         underWay.set(stop, outcome);
         attempts += 1;
-        nextAt = isTransfer || attempts >= MAX_ATTEMPTS ? deadline : performance.now() + SILENCE_MS;
+        nextAt = isTransfer || attempts >= MAX_ATTEMPTS ? deadline : responsiveNow() + SILENCE_MS;
       }
-      const outcome = await unlessLate(Math.min(nextAt, deadline) - performance.now(), Promise.race(underWay.values()));
+      const waitMs = Math.min(nextAt, deadline) - responsiveNow();
+      const outcome = await unlessLate(waitMs, Promise.race(underWay.values()), withinResponsive);
       if (!outcome) continue;
       underWay.delete(outcome.stop);
       if ('answer' in outcome) return outcome.answer;
       failure = outcome.error;
       outcome.stop.abort();
-      nextAt = performance.now() + pauseAfter(failure, attempts, isTransfer);
+      nextAt = responsiveNow() + pauseAfter(failure, attempts, isTransfer);
       if (nextAt >= deadline && underWay.size === 0) break;
     }
     throw failure ?? new Error(`no answer within ${ms / 1_000} s`);

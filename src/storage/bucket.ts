@@ -7,10 +7,11 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { GetObjectCommand, type GetObjectCommandInput, type S3 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
-import { unlessLate, within } from '../common/async.ts';
+import { unlessLate } from '../common/async.ts';
 import type { LarderError } from '../common/errors.ts';
 import { getAddresses, hasKnownAddress } from '../common/lookup.ts';
 import type { Metrics } from '../common/metrics.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 import { type Call, callWithRetries, isUnavailable, SILENCE_MS } from './bucket-calls.ts';
 import { type BucketSettings, bucketError, createBucketClient, statusOf } from './bucket-client.ts';
 import { updateText } from './file-lock.ts';
@@ -278,7 +279,7 @@ async function* readBody(body: Readable): Chunks {
   const stalled = (): Error => new Error(`its answer stalled for ${SILENCE_MS / 1_000} s`);
   try {
     for (;;) {
-      const { done, value } = await within(SILENCE_MS, chunks.next(), stalled);
+      const { done, value } = await withinResponsive(SILENCE_MS, chunks.next(), stalled);
       if (done) return;
       yield value;
     }

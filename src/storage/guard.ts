@@ -1,7 +1,7 @@
-import { within } from '../common/async.ts';
 import { explain } from '../common/errors.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 
 /** Errors are logged at most this often, because a store that is down fails on every request. */
 const LOG_EVERY_MS = 5_000;
@@ -34,7 +34,7 @@ export class Guard {
     if (performance.now() < this.pausedUntil) return undefined;
     const endTimer = this.metrics.metadataSeconds.startTimer({ operation });
     try {
-      const answer = await within(this.options.timeoutMs, call(), () => this.late);
+      const answer = await withinResponsive(this.options.timeoutMs, call(), () => this.late);
       this.reportSuccess();
       return answer;
     } catch (error) {

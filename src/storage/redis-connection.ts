@@ -3,9 +3,9 @@ import { isIP } from 'node:net';
 import { type ConnectionOptions, checkServerIdentity, type SecureContextOptions } from 'node:tls';
 import { createClient, createCluster, type RedisClientOptions, type RedisClientType } from '@keyv/redis';
 import { parseRedisUrl, type RedisNode, type RedisUrl } from '../address/redis-url.ts';
-import { within } from '../common/async.ts';
 import { atStep, describeConnectionError } from '../common/connection-errors.ts';
 import { getAddresses, hasKnownAddress, socketLookup } from '../common/lookup.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 import { decodeText } from '../common/text.ts';
 import { toPem } from '../settings/pem.ts';
 import type { Config } from '../settings/schema.ts';
@@ -16,7 +16,8 @@ export type RedisSettings = Config['redis'] & {
 };
 type Login = Config['redis']['sentinel'];
 /** The socket options that differ between servers. */
-type Target = RedisNode & Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> & { connectTimeout?: number };
+type Target = RedisNode &
+  Pick<ConnectionOptions, 'servername' | 'checkServerIdentity'> & { connectTimeout?: number; socketTimeout?: number };
 
 /** Larder polls the Sentinels, because a master that is cut off from them does not know that it was replaced. */
 const ASK_SENTINELS_EVERY_MS = 5_000;
@@ -24,6 +25,8 @@ const ASK_SENTINELS_EVERY_MS = 5_000;
 export const CONNECT_MS = 10_000;
 const PING_EVERY_MS = 1_000;
 const SILENCE_MS = 3_000;
+/** Closes the sockets of a failed attempt. It is long, because a socket's timeout also runs while Larder is too busy to ping. */
+const ABANDONED_MS = 60_000;
 
 /** Waits until one of the URL's servers has an address, so that slow DNS does not use up the timeouts of `connect`. */
 export async function lookUpServers(settings: RedisSettings): Promise<void> {
@@ -61,13 +64,16 @@ function requireResponses(
   listClients: () => { readonly isReady: boolean; ping(): Promise<unknown> }[],
   life: AbortController,
 ): void {
-  const silent = (): Error => new Error(`no answer within ${SILENCE_MS / 1_000} s`);
   const timer = setInterval(() => {
     for (const client of listClients()) {
-      if (client.isReady) within(SILENCE_MS, client.ping(), silent).catch((error) => life.abort(error));
+      if (client.isReady) withinResponsive(SILENCE_MS, client.ping(), silent).catch((error) => life.abort(error));
     }
   }, PING_EVERY_MS);
   atEnd(life, () => clearInterval(timer));
+}
+
+function silent(): Error {
+  return new Error(`no answer within ${SILENCE_MS / 1_000} s`);
 }
 
 async function connectToNode(
@@ -78,9 +84,11 @@ async function connectToNode(
   const client = createClient({ ...options, socket: { ...options.socket, ...target } });
   let isConnected = false;
   client.on('error', (error) => life.abort(isConnected ? error : atStep('connect', error)));
-  await client.connect();
-  isConnected = true;
-  atEnd(life, () => client.isOpen && client.destroy());
+  const connecting = client.connect().then(() => {
+    isConnected = true;
+    atEnd(life, () => client.isOpen && client.destroy());
+  });
+  await withinResponsive(SILENCE_MS + (target.connectTimeout ?? 0), connecting, silent);
   return client as RedisClientType;
 }
 
@@ -90,7 +98,7 @@ async function connectToCluster(
   life: AbortController,
 ): Promise<RedisClientType> {
   const cluster = createCluster({
-    rootNodes: url.nodes.map((node) => ({ socket: withServerName(node) })),
+    rootNodes: url.nodes.map((node) => ({ socket: forOneQuery(node) })),
     defaults: options,
     nodeAddressMap: (address) => {
       const colon = address.lastIndexOf(':');
@@ -137,7 +145,7 @@ async function getMaster(url: RedisUrl, settings: RedisSettings): Promise<RedisN
   const ask = async (node: RedisNode): Promise<void> => {
     const life = new AbortController();
     try {
-      const sentinel = await connectToNode(withServerName(node), options, life);
+      const sentinel = await connectToNode(forOneQuery(node), options, life);
       const address = await sentinel.sendCommand<[string, string] | null>([
         'SENTINEL',
         'GET-MASTER-ADDR-BY-NAME',
@@ -169,7 +177,7 @@ async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSe
   const password = login.passwordFile ? decodeText(await readFile(login.passwordFile)).trim() : login.password;
   const socket = {
     connectTimeout: 1_000,
-    socketTimeout: SILENCE_MS,
+    socketTimeout: ABANDONED_MS,
     reconnectStrategy: false,
     lookup: socketLookup,
   } as const;
@@ -180,6 +188,11 @@ async function readOptions({ hasTls }: RedisUrl, login: Login, settings: RedisSe
     disableOfflineQueue: true,
     socket: hasTls ? { ...socket, tls: true, ...settings.tlsOptions?.(), ...(ca && { ca }) } : socket,
   };
+}
+
+/** Returns how to connect to a server that is only asked for the other servers. If it is silent, another one may respond. */
+function forOneQuery(node: RedisNode): Target {
+  return { ...withServerName(node), socketTimeout: SILENCE_MS };
 }
 
 /** Adds the TLS server name (SNI). Node.js does not send it by default, and hosted Redis services route by it. */

@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import KeyvRedis, { type RedisClientType } from '@keyv/redis';
-import { within } from '../common/async.ts';
 import { LarderError } from '../common/errors.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { remember } from '../common/remember.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 import { Guard } from './guard.ts';
 import { CONNECT_MS, connect, lookUpServers, type RedisSettings, reasonOf } from './redis-connection.ts';
 
@@ -112,7 +112,7 @@ export class Redis {
         await lookUpServers(settings);
         this.life.signal.throwIfAborted();
         const connecting = connect(settings, this.life).then(requirePrimary);
-        this.connection = await within(CONNECT_MS, connecting, () => new Error('no answer'));
+        this.connection = await withinResponsive(CONNECT_MS, connecting, () => new Error('no answer'));
         this.guard.reportSuccess();
         onAttempt();
       } catch (error) {

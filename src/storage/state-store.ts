@@ -6,6 +6,7 @@ import { explain, LarderError } from '../common/errors.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { remember } from '../common/remember.ts';
+import { withinResponsive } from '../common/responsive-time.ts';
 import { type FileInfo, type Files, readChanged, type TaggedText } from './files.ts';
 import type { Redis } from './redis.ts';
 import { State, type StateFile } from './state.ts';
@@ -299,7 +300,7 @@ export class StateStore {
   /** Reports a poll that hangs, but keeps waiting for it, because each new poll would block another thread. */
   private async pollInTime(): Promise<void> {
     const polling = this.poll().then(() => true);
-    if (await unlessLate(LONGEST_POLL_MS, polling)) return;
+    if (await unlessLate(LONGEST_POLL_MS, polling, withinResponsive)) return;
     this.setFailure(new LarderError('STORAGE', 'the store does not answer'));
     await polling;
   }

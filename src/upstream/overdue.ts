@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import { within } from '../common/async.ts';
 import { atStep } from '../common/connection-errors.ts';
 import { hasCode } from '../common/errors.ts';
+import { setResponsiveTimeout, withinResponsive } from '../common/responsive-time.ts';
 
 /** How often an overdue request is sent again at most. */
 const MAX_REPEATS = 5;
@@ -28,7 +28,7 @@ export async function waitPastTimeouts<T>(
   const createTimeout = (): Error => new DOMException('The operation was aborted due to timeout', 'TimeoutError');
   const stop = new AbortController();
   setMaxListeners(0, stop.signal); // each repeat listens
-  const timer = setTimeout(() => stop.abort(createTimeout()), deadlineMs);
+  const timer = setResponsiveTimeout(() => stop.abort(createTimeout()), deadlineMs);
   const sent: Promise<T>[] = [];
   let overdue: Error | undefined;
   const wait = (): Promise<T> => {
@@ -36,10 +36,14 @@ export async function waitPastTimeouts<T>(
     const next = send(stop.signal);
     // If the host cannot take a second request, it may still respond to the first.
     sent.push(first ? next.catch((error) => (hasCode(error, 'UPSTREAM_UNREACHABLE') ? first : next)) : next);
-    return within(first ? Math.max(timeoutMs, deadlineMs / MAX_REPEATS) : timeoutMs, Promise.race(sent), () => {
-      overdue = describe(createTimeout());
-      return overdue;
-    });
+    return withinResponsive(
+      first ? Math.max(timeoutMs, deadlineMs / MAX_REPEATS) : timeoutMs,
+      Promise.race(sent),
+      () => {
+        overdue = describe(createTimeout());
+        return overdue;
+      },
+    );
   };
   try {
     for (;;) {
@@ -50,7 +54,7 @@ export async function waitPastTimeouts<T>(
       }
     }
   } finally {
-    clearTimeout(timer);
+    timer.clear();
     if (overdue) stop.abort();
   }
 }

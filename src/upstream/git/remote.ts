@@ -4,6 +4,7 @@ import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { withTimeout } from '../../common/async.ts';
 import { explain, LarderError, unlessThrown } from '../../common/errors.ts';
+import { responsiveTimeoutSignal } from '../../common/responsive-time.ts';
 import { canonicalHostname } from '../../settings/hosts.ts';
 import { storing } from '../../storage/files.ts';
 import { GITHUB_HOST } from '../credentials/github-credential.ts';
@@ -163,7 +164,7 @@ export class Remote {
   /** Requests the repository's HEAD to test the host. This may run long after the failed fetch has ended. */
   private async probe(destination: Destination, isPatient: boolean): Promise<void> {
     const { client, scratch } = this.options;
-    const signal = AbortSignal.timeout(isPatient ? client.timing.documentMs : client.timing.silentGitMs);
+    const signal = responsiveTimeoutSignal(isPatient ? client.timing.documentMs : client.timing.silentGitMs);
     const wasRemoved = await mkdir(scratch).then(
       () => true,
       () => false,

@@ -5,6 +5,7 @@ import { explain, hasCode, type LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import type { Metrics } from '../../common/metrics.ts';
 import { remember, upTo } from '../../common/remember.ts';
+import { responsiveNow } from '../../common/responsive-time.ts';
 import type { Timing } from '../../common/timing.ts';
 import type { Upstream } from '../upstream.ts';
 import { type AskedFor, Host, type HostRequest, type LastTrouble, type Protocol, protocolOf } from './host.ts';
@@ -178,7 +179,7 @@ export class HostHealth {
     if (isReadDue && this.pauses.list().length > 0) void this.readPauses();
     const counts = new Map<string, number>();
     for (const host of [...this.hosts.values()]) {
-      if (performance.now() - host.neededAt > FORGET_AFTER_MS) host.forget();
+      if (responsiveNow() - host.neededAt > FORGET_AFTER_MS) host.forget();
       host.reportChange(logger);
       host.probeIfDue();
       if (!host.upstream) continue;

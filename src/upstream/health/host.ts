@@ -1,6 +1,7 @@
 import { LateError, type Trouble } from '../../cache/metadata-cache.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
+import { responsiveNow } from '../../common/responsive-time.ts';
 import type { Timing } from '../../common/timing.ts';
 import type { Upstream } from '../upstream.ts';
 import { ANONYMOUS, type Identity, isClient } from './identity.ts';
@@ -77,13 +78,13 @@ interface Waiting {
 /** The mirror may have different credentials for git and for other requests to the same host. */
 export type Protocol = 'git' | 'http';
 
-/** Tracks the state of one host from the outcomes of its requests. Times are from `performance.now()`. */
+/** Tracks the state of one host from the outcomes of its requests. Times are from `responsiveNow()`. */
 export class Host {
   /** The upstream of the last request to this host. */
   upstream: AskedFor | undefined;
   /** By the name of the upstream. A file host may serve several. */
   readonly lastTroubles = new Map<string, LastTrouble>();
-  neededAt = performance.now();
+  neededAt = responsiveNow();
   /** Whether its current trouble has been logged. */
   private isReported = false;
   /** The state according to the finished requests. The getter `state` also considers those that still wait. */
@@ -142,7 +143,7 @@ export class Host {
   }
 
   noteProgress(): void {
-    this.progressAt = performance.now();
+    this.progressAt = responsiveNow();
   }
 
   /** Resets the state without logging a recovery, which stops the probes. Keeps `lastTroubles`. */
@@ -164,29 +165,29 @@ export class Host {
   /** Allows one background refresh every few seconds, so that paths that still work are kept up to date. */
   mayRefresh(): boolean {
     if (this.lastState === 'slow') return true;
-    if (performance.now() < this.nextRefreshAt) return false;
-    this.nextRefreshAt = performance.now() + this.gapAfter(this.failure);
+    if (responsiveNow() < this.nextRefreshAt) return false;
+    this.nextRefreshAt = responsiveNow() + this.gapAfter(this.failure);
     return true;
   }
 
   /** Records a request that is about to be sent. @throws UPSTREAM_UNREACHABLE while the host is down */
   admit(request: HostRequest): void {
     this.upstream = request.upstream;
-    this.neededAt = performance.now();
+    this.neededAt = responsiveNow();
     this.lastSent = request;
     if (request.isDownload || request.isOverdue || this.lastState !== 'down') return;
-    if (!this.failure || performance.now() < this.mayBeSlowUntil) return;
+    if (!this.failure || responsiveNow() < this.mayBeSlowUntil) return;
     const error = this.withoutAddress(this.failure);
     throw new LarderError('UPSTREAM_UNREACHABLE', `${error.message}; it is asked again in a few seconds`, error);
   }
 
   /** Sends a request, and changes the state according to its outcome. */
   async observe<T>(request: HostRequest, send: () => Promise<T>, isPatient = request.isOverdue === true): Promise<T> {
-    const entry = { request, isPatient, startedAt: performance.now(), sentAt: performance.now() };
+    const entry = { request, isPatient, startedAt: responsiveNow(), sentAt: responsiveNow() };
     this.waiting.add(entry);
     const end = (error?: unknown): void => {
       const isOutdated = !this.waiting.delete(entry); // the host has responded to another request in time since
-      const tookMs = performance.now() - entry.startedAt;
+      const tookMs = responsiveNow() - entry.startedAt;
       const isLate = !request.isDownload && (request.isOverdue || tookMs >= this.timing.slowMs);
       if (hasCode(error, 'SEALED')) this.forget(); // a sealed mirror sends no probes, so it would see no recovery
       if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
@@ -202,7 +203,7 @@ export class Host {
     };
     try {
       const result = await send();
-      if (request.isOverdue) this.mayBeSlowUntil = performance.now() + this.timing.documentMs;
+      if (request.isOverdue) this.mayBeSlowUntil = responsiveNow() + this.timing.documentMs;
       end();
       return result;
     } catch (error) {
@@ -238,7 +239,7 @@ export class Host {
     this.lastProbed = request;
     this.runningProbes.add(kind);
     this.slowProbes = isSlow ? this.slowProbes + 1 : 0;
-    this.probedAt = performance.now();
+    this.probedAt = responsiveNow();
     this.nextProbeAt = this.probedAt + this.timing.probeMs;
     const probe = { ...request, isDownload: false, isOverdue: false, cancelled: undefined, restart: undefined };
     this.observe(probe, () => request.probe(isPatient), isPatient)
@@ -247,7 +248,7 @@ export class Host {
   }
 
   private isProbeDue(): boolean {
-    const now = performance.now();
+    const now = responsiveNow();
     const { suspectMs, probeMs } = this.timing;
     if (now < this.nextProbeAt) return false;
     const suspects = [...this.waiting].filter(({ startedAt }) => now - startedAt >= suspectMs);
@@ -260,8 +261,8 @@ export class Host {
     if (this.lastState !== 'healthy') return this.lastState;
     const { slowMs, silentMs } = this.timing;
     const oldest = this.findOldestDocument();
-    if (!oldest || performance.now() - oldest.startedAt < slowMs) return 'healthy';
-    const quietMs = performance.now() - Math.max(oldest.startedAt, this.progressAt);
+    if (!oldest || responsiveNow() - oldest.startedAt < slowMs) return 'healthy';
+    const quietMs = responsiveNow() - Math.max(oldest.startedAt, this.progressAt);
     if (quietMs < slowMs) return 'slow';
     return quietMs < silentMs ? 'quiet' : 'silent';
   }
@@ -272,7 +273,7 @@ export class Host {
     if (!isTimeout || this.failure) return false;
     if (this.lateResponseAt > startedAt) return true;
     if (isPatient) return false; // a host that sends bytes and never completes a response is of no use
-    return this.isVerySlow || this.progressAt > Math.max(startedAt, performance.now() - this.timing.silentMs);
+    return this.isVerySlow || this.progressAt > Math.max(startedAt, responsiveNow() - this.timing.silentMs);
   }
 
   /**
@@ -294,14 +295,14 @@ export class Host {
   private noteTimeout(): void {
     this.hasTimedOut = true;
     for (const entry of this.waiting) {
-      if (performance.now() - entry.sentAt < this.timing.suspectMs) continue;
-      entry.sentAt = performance.now();
+      if (responsiveNow() - entry.sentAt < this.timing.suspectMs) continue;
+      entry.sentAt = responsiveNow();
       entry.request.restart?.(false);
     }
   }
 
   private noteLateResponse(request: HostRequest, tookMs: number): void {
-    this.lateResponseAt = performance.now();
+    this.lateResponseAt = responsiveNow();
     this.isVerySlow = request.isOverdue || tookMs >= this.timing.silentMs;
     this.becomeSlow(request);
   }
@@ -323,7 +324,7 @@ export class Host {
     this.lastState = unanswered.length < DOWN_AFTER_PATHS ? 'failing' : 'down';
     this.failure = error;
     if (error.retryAfter === undefined) return;
-    this.nextProbeAt = performance.now() + this.gapAfter(error);
+    this.nextProbeAt = responsiveNow() + this.gapAfter(error);
     this.nextRefreshAt = this.nextProbeAt;
   }
 

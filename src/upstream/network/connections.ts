@@ -8,6 +8,7 @@ import { Agent, buildConnector, type Dispatcher, Pool, ProxyAgent } from 'undici
 import { atStep, type ConnectionStep } from '../../common/connection-errors.ts';
 import { connectByName, socketLookup } from '../../common/lookup.ts';
 import { remember } from '../../common/remember.ts';
+import { responsiveTimeoutSignal } from '../../common/responsive-time.ts';
 import { unreachable } from '../failures.ts';
 import type { Certificates } from '../upstream.ts';
 import { requirePublic } from './address-guard.ts';
@@ -108,7 +109,7 @@ export class Connections {
   private connect(url: URL, mayBePrivate: boolean): Promise<Socket> {
     return connectByName(hostOf(url), async (addresses) => {
       if (!mayBePrivate) await requirePublic(url, addresses);
-      return dial(addresses, portOf(url), AbortSignal.timeout(this.options.timeoutMs));
+      return dial(addresses, portOf(url), responsiveTimeoutSignal(this.options.timeoutMs));
     });
   }
 

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
+import { responsiveTimeoutSignal } from '../../common/responsive-time.ts';
 import { hostOf, portOf } from './proxy.ts';
 
 /**
@@ -26,7 +27,7 @@ export async function openTunnel(socket: Socket, proxy: URL, url: URL, timeoutMs
   const headers = { host, connection: 'keep-alive', ...(login && { 'proxy-authorization': login }) };
   const sent = request({ method: 'CONNECT', path: host, headers, createConnection: () => socket }).end();
   sent.on('error', () => {}); // ignores errors that come after the deadline
-  const [{ statusCode }] = await once(sent, 'connect', { signal: AbortSignal.timeout(timeoutMs) });
+  const [{ statusCode }] = await once(sent, 'connect', { signal: responsiveTimeoutSignal(timeoutMs) });
   if (statusCode !== 200) throw new Error(`it answered ${statusCode}`);
 }
 
