@@ -20,7 +20,10 @@ import type { AdminParts } from './parts.ts';
 const EVENTS_EVERY_MS = 500;
 
 /** The answer of a route that starts a job. */
-export const startedJobSchema = z.object({ job: z.string().describe('The ID of the job') });
+export const startedJobSchema = z.object({
+  job: z.string().describe('The ID of the job'),
+  warnings: z.array(z.string()).optional().describe('What is already known to make items fail'),
+});
 export type StartedJob = Infer<typeof startedJobSchema>;
 
 export function jobRoutes({ jobs }: AdminParts): Route[] {

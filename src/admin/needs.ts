@@ -22,7 +22,7 @@ const lockRequest = lockOptionsSchema.extend({
   files: z.tuple([z.strictObject({ path: z.string(), text: z.string() })]),
 });
 
-export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminParts): Route[] {
+export function needsRoutes({ jobs, mirrors, catalog, workers, config, isSealed }: AdminParts): Route[] {
   const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
   const operatorMirror = mirrors.for(OPERATOR);
   return [
@@ -42,7 +42,9 @@ export function needsRoutes({ jobs, mirrors, catalog, workers, config }: AdminPa
         if (!body.ownPlatform) await requireNeeds(body, { workers, config, client });
         const { name, isAdmin, addresses } = client;
         const startedBy = isAdmin ? undefined : { name, addresses: addresses.map(({ text }) => text) };
-        return { job: await jobs.start('warm', body, { startedBy }) };
+        const job = await jobs.start('warm', body, { startedBy });
+        if (!isSealed()) return { job };
+        return { job, warnings: ['the mirror is sealed, so the job fails for everything that is not cached'] };
       },
     }),
     route({

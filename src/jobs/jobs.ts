@@ -10,7 +10,6 @@ import type { Files } from '../storage/files.ts';
 import { parseStored } from '../storage/state.ts';
 import { coverageSchema, itemSchema, type Needs } from '../terraform/needs.ts';
 import { withoutToolSecrets } from '../terraform/request.ts';
-import { logJobEnd } from './job-log.ts';
 import { isRequest, KeptNeeds, needsPath, type RecordNeeds } from './kept-needs.ts';
 import { OUTCOMES } from './outcome.ts';
 
@@ -118,7 +117,7 @@ export class Jobs {
     private readonly logger: Logger,
     private readonly operations: Readonly<Record<Job['operation'], Operation>>,
     recordNeeds: RecordNeeds,
-    /** Is called when a job has run to its end in this process. */
+    /** Is called when a job has run to its end in this process, or was cancelled through it. */
     private readonly onEnd: (job: Job) => void = () => {},
   ) {
     this.needs = new KeptNeeds(files, recordNeeds);
@@ -189,7 +188,7 @@ export class Jobs {
     const job = await this.get(id);
     const wasRunning = await this.isWanted(id);
     await this.files.remove(`${RUNNING}/${id}`);
-    if (wasRunning) logJobEnd(this.logger, { ...job, state: 'cancelled' });
+    if (wasRunning) this.onEnd({ ...job, state: 'cancelled' });
   }
 
   /** Stops working on jobs. Another replica, or the next start of this one, continues them. */
@@ -264,9 +263,7 @@ export class Jobs {
     } finally {
       cancelling.abort();
     }
-    const ended: Job = { ...job, state: 'done', name: nameOf({ ...job, state: 'done' }) };
-    logJobEnd(this.logger, ended);
-    this.onEnd(ended);
+    this.onEnd({ ...job, state: 'done', name: nameOf({ ...job, state: 'done' }) });
     const isComplete = job.items.every(({ state }) => state === 'present' || state === 'stored');
     if (isComplete && job.problems.length === 0) await this.needs.remove(id);
     await this.files.remove(`${RUNNING}/${id}`);

@@ -1,6 +1,7 @@
 import { bulkhead } from 'cockatiel';
 import { unlessLate } from '../common/async.ts';
 import { verify } from '../inventory/verify.ts';
+import { logJobEnd } from '../jobs/job-log.ts';
 import { Jobs } from '../jobs/jobs.ts';
 import { ScheduleRuns } from '../jobs/schedule-runs.ts';
 import { Schedules } from '../jobs/schedules.ts';
@@ -44,6 +45,8 @@ export function createJobs(parts: IdentityParts): JobParts {
     },
     (request, signal, addresses) => recordNeeds(request, { workers, config, client: clientOf(addresses), signal }),
     (job) => {
+      logJobEnd(logger, job);
+      if (job.state === 'cancelled') return;
       parts.audit.recordJob(job);
       if (!job.startedBy) void scheduleRuns.update(job);
     },

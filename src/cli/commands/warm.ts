@@ -29,6 +29,7 @@ export const warmCommand = withNeeds(
       const { needs, notes } = await fitToServer(server, request);
       if (!options.detach) return { ...(await runJob(server, '/admin/warm', needs, options)), notes };
       const value = await server.json<StartedJob>('/admin/warm', 'POST', needs);
+      notes.push(...(value.warnings ?? []));
       if (process.stdout.isTTY) notes.push(`to follow the job, run larder jobs ${value.job} --wait`);
       return { value, rows: [[value.job]], notes, isChanged: true };
     },

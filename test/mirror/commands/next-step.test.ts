@@ -74,6 +74,12 @@ test('seal names the warm job that it cuts short', async () => {
   expect(await succeed('seal')).not.toContain('still running');
 });
 
+test('warm --detach says that a sealed mirror will fetch nothing', async () => {
+  atEnd(() => larder.admin('PUT', '/seal', { sealed: false }));
+  await succeed('seal');
+  expect(await succeed('warm', '--provider', 'acme/new', '--detach')).toMatch(/^\d+-\w+\nlarder: the mirror is sealed/);
+});
+
 test('allow does not call a version offered that a sealed mirror lacks', async () => {
   atEnd(() => larder.admin('PUT', '/seal', { sealed: false }));
   const provider = registry.provider('acme/pair', { versions: ['1.0.0', '1.1.0'] });
