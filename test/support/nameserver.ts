@@ -1,13 +1,13 @@
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 
 const HEADER_BYTES = 12;
 
 /**
- * Starts a DNS server on port 53, for a program that has a network namespace of its own.
+ * Starts a DNS server on port 53, which needs root or a network namespace.
  * @param resolve returns the IPv4 address of a name, `unknown` or `silent`
  */
-export async function startNameserver(host: string, resolve: (name: string) => string): Promise<void> {
+export async function startNameserver(host: string, resolve: (name: string) => string): Promise<Socket> {
   const dns = createSocket('udp4').on('message', (query, { port, address }) => {
     const labels: string[] = [];
     let end = HEADER_BYTES;
@@ -23,4 +23,5 @@ export async function startNameserver(host: string, resolve: (name: string) => s
     dns.send(Buffer.from([...header, ...query.subarray(HEADER_BYTES, end + 5), ...record]), port, address);
   });
   await once(dns.bind(53, host), 'listening');
+  return dns;
 }
