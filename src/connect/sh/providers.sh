@@ -40,6 +40,19 @@ remove_old_links() {
   done
 }
 
+# Prints the name of the CLI that will read $lock_file.
+print_cli_name() { if is_for_tofu; then echo tofu; else echo terraform; fi; }
+
+# Whether the CLI of $root is known to record only its own platform's h1: hash in a lock file. From 1.12, OpenTofu also
+# records those that its registry publishes. A version manager chooses the CLI by the directory, so the CLI is asked there.
+records_one_h1() {
+  if [ -n "$wrapped_cli" ]; then program=$real_cli; else program=$(print_cli_name); fi
+  case $(cd "$root" && TF_CLI_ARGS='' CHECKPOINT_DISABLE=1 "$program" version 2>/dev/null </dev/null) in
+    *'Terraform v'[01].* | *'OpenTofu v1.'[6-9].* | *'OpenTofu v1.1'[01].*) ;;
+    *) return 1 ;;
+  esac
+}
+
 # Sets $answer to the mirror's lines for $lock_file; empty when it has none. The mirror may have to download first.
 request_locked_providers() {
   answer=
@@ -49,13 +62,16 @@ request_locked_providers() {
     say "warning: $lock_file is left to init, because it is a link to a file that locks no provider"
     return
   fi
-  ask "/setup/providers?platform=$platform" --max-time 900 -H 'Content-Type: application/octet-stream' --data-binary "@$lock_file"
+  query=platform=$platform
+  if grep -qF registry.opentofu.org/ "$lock_file" && records_one_h1; then query="$query&h1=one"; fi
+  ask "/setup/providers?$query" --max-time 900 -H 'Content-Type: application/octet-stream' --data-binary "@$lock_file"
   [ "$status" = 200 ] || { say "warning: $lock_file is left to init: $(reason)"; answer=; }
 }
 
 # Adds the providers of $root to $archives (H1 SHA256 URL_PATH) and to $links (H1 URL_PATH PATH).
 plan_links() {
   lock_file=$root/.terraform.lock.hcl answer='' kept=''
+  committed=${root%%/.terragrunt-cache/*}/.terraform.lock.hcl # Terragrunt runs init in a copy of the unit
   if ! choose_data_directory; then
     [ ! -f "$lock_file" ] || sharing_roots=$sharing_roots$root$NEWLINE
     return 0
@@ -67,12 +83,12 @@ $line
 LINE
     case $kind in
       link) plan_link ;;
-      unhashed) is_listed "$unhashed" "$lock_file" || unhashed=$unhashed$lock_file$NEWLINE ;;
+      unhashed) is_listed "$unhashed" "$committed" || unhashed=$unhashed$committed$NEWLINE ;;
+      incomplete) is_listed "$incomplete" "$committed" || incomplete=$incomplete$committed$NEWLINE ;;
       *) say "warning: $lock_file: ${line#* }" ;;
     esac
   done
   remove_old_links "$kept"
-  if [ -n "$answer" ] && [ -d "$wrappers" ]; then describe_root >>"$wrappers/.linked"; fi
 }
 
 # Whether OpenTofu will read $lock_file. A wrapper knows. Otherwise the comment at the file's top tells, or else the registry.
@@ -158,11 +174,15 @@ create_links() {
 
 name_slow_roots() {
   if [ -n "$unhashed" ]; then
-    files=$(for file in $unhashed; do printf ' %s' "$(quote_for_sh "${file#"$PWD"/}")"; done)
+    files=$(for file in $unhashed; do printf ' %s' "$(quote_for_sh "${file#"$start_directory"/}")"; done)
     say "note: some providers have no h1: hash for $platform in their lock file, so they cannot be linked. To make init fast, run this with an admin token and commit the result:
     larder lock --server $(quote_for_sh "$URL") --fetch --platform $platform$files"
   fi
-  [ -z "$sharing_roots" ] || [ -n "$has_wrappers" ] ||
+  for lock_file in $incomplete; do
+    say "note: init will add hashes to ${lock_file#"$start_directory"/}, so some providers cannot be linked. To make init fast, run this in its root module and commit the result:
+    $(print_cli_name) providers lock -platform=$platform"
+  done
+  [ -z "$sharing_roots" ] ||
     say "note: these directories are not sped up, because TF_DATA_DIR is an absolute path, which serves one root module. Give --providers that module, or make the path relative.$NEWLINE$(indent "$sharing_roots")"
 }
 
@@ -180,7 +200,7 @@ validate_provider_options() {
 
 # Links the providers of the directories in $roots.
 link_roots() {
-  archives='' links='' unhashed='' sharing_roots='' installed_count=0 store=''
+  archives='' links='' unhashed='' incomplete='' sharing_roots='' installed_count=0 store=''
   for root in $roots; do
     if [ -f "$root/.terraform.lock.hcl" ]; then open_provider_cache; break; fi
   done
@@ -210,20 +230,24 @@ link_providers() {
   for program in find stat readlink; do has $program || fail "--providers needs $program"; done
   find_roots
   if [ -n "$is_dry" ]; then
-    for root in $locked_roots; do say "would link the providers of $root from $provider_cache"; done
+    for root in $locked_roots; do say "would link the providers of $root from $provider_cache${is_job:+, if init runs there}"; done
     return 0
   fi
   require_init_of_units
   [ -z "$is_job" ] || install_wrappers
-  if [ -n "$has_wrappers" ]; then :
-  elif [ -n "$units" ]; then say "note: these Terragrunt units are not sped up, which needs --job, bash and an installed CLI:$NEWLINE$(indent "$units")"
+  if [ -n "$wrapped_names" ]; then
+    open_provider_cache # for the note of a passed check
+    [ -z "$store" ] || say "each init of $wrapped_names will link its providers from $provider_cache"
+    return 0
+  fi
+  if [ -n "$units" ]; then say "note: these Terragrunt units are not sped up, which needs --job, bash and an installed CLI:$NEWLINE$(indent "$units")"
   elif [ -z "$locked_roots" ]; then say 'warning: --providers has found no .terraform.lock.hcl, so init downloads the providers as usual'; fi
   link_roots
 }
 
 # Runs --providers, or its part for a wrapper, whose arguments it gets. A failure is only a warning.
 speed_up_init() {
-  platform=$(print_platform) has_wrappers=''
+  platform=$(print_platform) wrapped_names='' start_directory=$PWD
   set +e
   (
     set -e

@@ -25,7 +25,7 @@ WRAPPER
   mv -f "$wrappers/$cli.new" "$wrappers/$cli"
 }
 
-# Sets $has_wrappers, unless the job cannot have any. The wrappers use bash, because dash and BusyBox drop variables such
+# Sets $wrapped_names to the CLIs that get a wrapper. The wrappers use bash, because dash and BusyBox drop variables such
 # as TF_VAR_my-name. With -p, bash reads no BASH_ENV.
 install_wrappers() {
   bash=$(command -v bash || :)
@@ -33,7 +33,7 @@ install_wrappers() {
   printf '#!%s -p\nexec env\n' "${bash:-/bin/bash}" >"$wrappers/.test"
   chmod 700 "$wrappers/.test"
   if [ -z "$bash" ] || ! env larder-test=1 "$wrappers/.test" 2>/dev/null | grep -q '^larder-test='; then
-    say "note: only root modules with a lock file are sped up, because bash is missing or programs in $directory cannot run"
+    say "note: only root modules with a lock file are sped up, and they get their .terraform before init, because bash is missing or programs in $directory cannot run"
     return 0
   fi
   ask /setup.sh
@@ -42,7 +42,7 @@ install_wrappers() {
   # Terragrunt uses tofu if PATH has it, so a CLI that is not installed gets no wrapper.
   for cli in tofu terraform; do
     real_cli=$directory/bin/$cli
-    if [ -x "$real_cli" ] || real_cli=$(command -v $cli); then write_wrapper; has_wrappers=yes; fi
+    if [ -x "$real_cli" ] || real_cli=$(command -v $cli); then write_wrapper; wrapped_names=${wrapped_names:+$wrapped_names and }$cli; fi
   done
   # A step in another container may read the variables, too.
   # shellcheck disable=SC2016 # for the shell that reads the file
@@ -99,9 +99,6 @@ write_lock_file() {
 # Terragrunt logs each line of a wrapper as an error, so a wrapper in its copy of a unit prints only notes and warnings.
 say_progress() { case $wrapped_cli:$PWD/ in ?*:*/.terragrunt-cache/*) ;; *) say "$@" ;; esac; }
 
-# Prints what the links of $root depend on. If .linked has this line, the job has linked $root already.
-describe_root() { printf '%s %s %s\n' "$(print_sha256 "$root/.terraform.lock.hcl")" "$(is_for_tofu && echo tofu)" "$data"; }
-
 # Runs for a wrapper. Arguments: those of the CLI.
 prepare_init() {
   # Terragrunt's provider cache has a configuration of its own, and unpacks each provider once itself.
@@ -112,14 +109,10 @@ prepare_init() {
   for option; do case $option in -h | -help | --help) return 0 ;; esac; done
   root=$PWD roots=$PWD main_root=$PWD lock_file=$PWD/.terraform.lock.hcl
   if contains "$root${TF_DATA_DIR:-}" "$NEWLINE"; then return 0; fi
-  choose_data_directory
-  # Only the last record counts, because linking for another CLI or lock file removes the earlier links.
-  last_linked=$(grep -sF -e " $data" "$wrappers/.linked" | tail -n 1)
-  if [ -r "$lock_file" ] && [ -d "$data/providers" ] && [ "$last_linked" = "$(describe_root)" ]; then return 0; fi
   [ ! -f "$directory/token" ] || token=$(cat "$directory/token")
   read_cache_limit
   use_single_ca
   umask "$user_umask" # the modes of a module's files can change a plan
-  if [ ! -e "$lock_file" ] && [ ! -L "$lock_file" ] && has_usual_options "$@"; then write_lock_file; fi
+  if [ ! -e "$lock_file" ] && [ ! -L "$lock_file" ] && has_usual_options "$@" && records_one_h1; then write_lock_file; fi
   link_roots
 }

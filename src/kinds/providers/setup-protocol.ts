@@ -9,7 +9,7 @@ import { clientOf } from '../../http/access.ts';
 import { admitToSetup, sendLines } from '../../http/setup.ts';
 import type { Client } from '../../policy/identity/client.ts';
 import { type LockEntry, readLockFile } from '../../terraform/lock-file.ts';
-import { parseProviderAddress } from '../../terraform/sources.ts';
+import { DEFAULT_HOSTS, parseProviderAddress } from '../../terraform/sources.ts';
 import type { SharedParts } from '../kind.ts';
 import type { MirroredProvider } from './mirrored-provider.ts';
 import type { Release } from './release.ts';
@@ -22,6 +22,7 @@ const FINDING = /^- Finding (?:latest version of (\S+)|(\S+) versions matching "
 const DOWNLOAD = /\/registry\/([^\s/]+)\/v1\/providers\/([^\s/]+\/[^\s/]+)\/([^\s/]+)\/terraform-provider-/g;
 
 type Choice = Pick<LockEntry, 'provider' | 'version' | 'constraints'>;
+type Cli = Readonly<{ platform: Platform; recordsOneH1: boolean }>;
 
 /**
  * `POST /setup/providers?platform=OS_ARCH` reads one lock file for `--providers` of setup.sh. The response has a line for
@@ -29,7 +30,10 @@ type Choice = Pick<LockEntry, 'provider' | 'version' | 'constraints'>;
  *
  *     link H1 SHA256 URL_PATH PATH   H1 is in hexadecimal, and PATH is below .terraform/providers
  *     unhashed NAME                  the lock file lacks the platform's h1:, so init would refuse a link
+ *     incomplete TEXT                init would add other hashes to the lock file, which it does not do for a link
  *     skip TEXT                      the provider is refused or unavailable, or a part of the file cannot be read
+ *
+ * With `&h1=one`, the script says that its CLI records the `h1:` of no other platform.
  *
  * `POST /setup/providers/lock?platform=OS_ARCH` reads the output of an `init` whose downloads have failed, and responds with
  * the blocks of the lock file that this `init` would have written. `init` checks no signature of a provider that is locked
@@ -72,7 +76,8 @@ export function setupProviders(
     .post('/', admitToSetup(policy), readBody, async (req, res) => {
       const platform = parsePlatform(`${req.query['platform']}`);
       const { entries, problems } = readLockFile(decodeText(req.body ?? Buffer.alloc(0)));
-      const describe = (entry: LockEntry, mirrored: MirroredProvider) => describeEntry(entry, platform, mirrored);
+      const cli = { platform, recordsOneH1: req.query['h1'] === 'one' };
+      const describe = (entry: LockEntry, mirrored: MirroredProvider) => describeEntry(entry, cli, mirrored);
       const skip = ({ provider, version }: Choice, why: string) =>
         `skip ${provider} ${version} is left to init: ${why}`;
       sendLines(res, [
@@ -103,17 +108,38 @@ function readChoices(output: string): Choice[] {
     if (constraints !== undefined)
       choices.set(`${provider}`, { provider, version: parseVersion(version), constraints });
   }
-  return [...choices.values()].sort((a, b) => (`${a.provider}` < `${b.provider}` ? -1 : 1));
+  // The CLIs compare addresses part by part, so `acme/b` comes before `acme-labs/a`.
+  const keyOf = ({ provider }: Choice): string => `${provider}`.replaceAll('/', ' ');
+  return [...choices.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+}
+
+/** Returns the sorted `zh:` hashes that `init` records: one for each file in SHA256SUMS, also if it is no archive. */
+function listChecksums(release: Release, platform: Platform): string[] {
+  const { shasums } = release.packages[platform]?.checksums ?? release;
+  const digests = new Set(shasums.toLowerCase().match(/^[0-9a-f]{64}(?=\s)/gm));
+  return Array.from(digests, (digest) => `zh:${digest}`).sort();
+}
+
+/**
+ * Whether a download could add hashes to an entry, besides the platform's own `h1:`. A job with a link would then have
+ * another lock file than a job without, and `apply` would refuse the other job's plan.
+ */
+function isIncomplete({ provider, hashes }: LockEntry, release: Release, { platform, recordsOneH1 }: Cli): boolean {
+  const recorded = listChecksums(release, platform);
+  // OpenTofu trusts unsigned hashes only from its own registry.
+  if (!recordsOneH1 && provider.hostname === DEFAULT_HOSTS.opentofu) {
+    for (const [other, { h1 }] of Object.entries(release.packages)) if (h1 && other !== platform) recorded.push(h1);
+  }
+  return recorded.some((hash) => !hashes.includes(hash));
 }
 
 /** Returns the lines of a provider's block, with the hashes that `init` records: one `h1:`, and all of SHA256SUMS. */
 async function lockChoice(choice: Choice, platform: Platform, mirrored: MirroredProvider): Promise<string[]> {
   const { provider, version, constraints } = choice;
   const { value: release } = await mirrored.release(version, platform);
-  const { shasums, signingKeys } = release.packages[platform]?.checksums ?? release;
+  const { signingKeys } = release.packages[platform]?.checksums ?? release;
   if (mirrored.upstream.signatures === 'ignore' || signingKeys.gpg_public_keys.length === 0) return [];
   const { h1 } = await storeArchive(mirrored, release, version, platform);
-  const checksums = new Set(shasums.match(/^[0-9a-f]{64}(?=\s)/gm)?.sort());
   return [
     '',
     `provider "${nameOf(provider)}" {`,
@@ -122,7 +148,7 @@ async function lockChoice(choice: Choice, platform: Platform, mirrored: Mirrored
       : [`  version = "${version}"`]),
     '  hashes = [',
     `    "${h1}",`,
-    ...Array.from(checksums, (checksum) => `    "zh:${checksum}",`),
+    ...listChecksums(release, platform).map((hash) => `    "${hash}",`),
     '  ]',
     '}',
   ];
@@ -148,24 +174,25 @@ async function storeArchive(
   return { h1, sha256: archive.sha256 };
 }
 
-async function describeEntry(
-  entry: LockEntry,
-  platform: Platform,
-  mirrored: MirroredProvider,
-): Promise<string | string[]> {
+async function describeEntry(entry: LockEntry, cli: Cli, mirrored: MirroredProvider): Promise<string | string[]> {
   const { provider, version, hashes } = entry;
+  const { platform } = cli;
   const release = await mirrored.release(version, platform); // applies the rules, blocks and the cooldown
-  const unhashed = `unhashed ${provider} ${version}`;
-  if (!hashes.some((hash) => hash.startsWith('h1:'))) return unhashed;
+  const lacksOthers = isIncomplete(entry, release.value, cli);
+  const unlinked = lacksOthers
+    ? `incomplete ${provider} ${version} is left to init, which adds hashes to the lock file`
+    : `unhashed ${provider} ${version}`;
+  if (!hashes.some((hash) => hash.startsWith('h1:'))) return unlinked;
 
   const { h1, sha256 } = await storeArchive(mirrored, release.value, version, platform);
   if (!hashes.includes(h1)) {
-    if (hashes.includes(`zh:${sha256}`)) return unhashed;
+    if (hashes.includes(`zh:${sha256}`)) return unlinked;
     return [
       `skip ${provider} ${version} will fail in init: none of its hashes in the lock file is for ${platform}`,
-      unhashed,
+      unlinked,
     ];
   }
+  if (lacksOthers) return unlinked;
 
   const digest = Buffer.from(h1.slice('h1:'.length), 'base64').toString('hex');
   const url = encodeURI(`/providers/${provider}/${archiveName({ program: provider, version, build: platform })}`);

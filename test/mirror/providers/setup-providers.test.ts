@@ -23,9 +23,17 @@ const post = (body: string | Buffer, platform = 'linux_amd64', token = access.to
   });
 const linesFor = async (text: string | Buffer, platform?: string) => `${(await post(text, platform)).body}`;
 
+/** What SHA256SUMS has for the files that are no archives. `init` records it, too. */
+const OF_MANIFEST = `zh:${'ab'.repeat(32)}`;
+const incomplete = (address: unknown, version = '1.0.0') =>
+  `incomplete ${address} ${version} is left to init, which adds hashes to the lock file\n`;
+
 async function lockFor(address: unknown, platforms: string[], version = '1.0.0'): Promise<string> {
   const files = [{ path: '.terraform.lock.hcl', text: entry(address, version, []) }];
-  return (await larder.admin('POST', '/lock', { files, platforms, fetch: true, allChecksums: true })).text;
+  return (await larder.admin('POST', '/lock', { files, platforms, fetch: true, allChecksums: true })).text.replace(
+    '[',
+    `["${OF_MANIFEST}",`,
+  );
 }
 const locked = await lockFor(provider, ['linux_amd64']);
 const fromMac = await lockFor(provider, ['darwin_arm64']);
@@ -46,13 +54,41 @@ test.for([
 
 test("names a provider without the platform's h1:, and downloads nothing for a lock file without any h1:", async () => {
   expect(await linesFor(fromMac)).toBe(`unhashed ${provider} 1.0.0\n`);
-  expect(await linesFor(entry(provider, '2.0.0', []))).toBe(`unhashed ${provider} 2.0.0\n`);
+  expect(await linesFor(entry(provider, '2.0.0', []))).toBe(incomplete(provider, '2.0.0'));
   expect(registry.count(provider.archive('2.0.0').name)).toBe(0);
+});
+
+test.for([
+  ['any zh:', /"zh:\w+",/g],
+  ["another platform's zh:", `"zh:${provider.archive('1.0.0', 'darwin_arm64').sha256}",`],
+  ["the manifest's zh:", `"${OF_MANIFEST}",`],
+] as const)('leaves a provider to init if its lock file lacks %s', async ([, hashes]) => {
+  expect(await linesFor(locked.replace(hashes, ''))).toBe(incomplete(provider));
+});
+
+function publishPackages(match: RegExp, packages: object): void {
+  registry.on(match, (_req, _res, next) =>
+    next((body, res) => {
+      const changed = Buffer.from(JSON.stringify({ ...JSON.parse(`${body}`), packages }));
+      res.setHeader('content-length', changed.length);
+      return [changed];
+    }),
+  );
+}
+
+test("needs each h1: that OpenTofu's registry publishes, unless the CLI records only one", async () => {
+  const hashed = registry.provider('registry.opentofu.org/acme/hashed');
+  const hashes = [`zh:${hashed.archive('1.0.0', 'darwin_arm64').sha256}`, 'h1:mac'];
+  publishPackages(/hashed\/.*\/download\//, { darwin_arm64: { hashes } });
+  const text = await lockFor(hashed, ['linux_amd64']);
+  expect(await linesFor(text)).toBe(incomplete(hashed));
+  expect(await linesFor(text, 'linux_amd64&h1=one')).toMatch(/^link /);
+  expect(await linesFor(text.replace('[', '["h1:mac",'))).toMatch(/^link /);
 });
 
 test('warns that init will refuse a provider whose lock file has no hash for the platform', async () => {
   expect(await linesFor(entry(provider))).toBe(
-    `skip ${provider} 1.0.0 will fail in init: none of its hashes in the lock file is for linux_amd64\nunhashed ${provider} 1.0.0\n`,
+    `skip ${provider} 1.0.0 will fail in init: none of its hashes in the lock file is for linux_amd64\n${incomplete(provider)}`,
   );
 });
 
@@ -83,13 +119,7 @@ test("skips a provider for which the registry publishes another provider's h1:",
   const h1 = `${/h1:[^"]*/.exec(locked)}`;
   const impostor = registry.provider('acme/impostor');
   const packages = { linux_amd64: { hashes: [`zh:${impostor.archive().sha256}`, h1] } };
-  registry.on(/impostor\/.*\/download\//, (_req, _res, next) =>
-    next((body, res) => {
-      const changed = Buffer.from(JSON.stringify({ ...JSON.parse(`${body}`), packages }));
-      res.setHeader('content-length', changed.length);
-      return [changed];
-    }),
-  );
+  publishPackages(/impostor\/.*\/download\//, packages);
   expect(await linesFor(entry(impostor, '1.0.0', [h1]))).toMatch(/^skip .*its registry publishes the hash .*\n$/);
 });
 

@@ -232,18 +232,19 @@ async function includeTemplate(more: Record<string, string>) {
   return { template, pipeline, variables: { ...variables, LARDER_ID_TOKEN } };
 }
 
-test('the Action and the template link the providers of the directories in their input', async () => {
+test('the Action and the template link the providers at init', async () => {
   const provider = publish('registry.opentofu.org/acme/linked');
   const machine = createMachine({}, { LARDER_PROVIDER_CACHE: '../kept' });
-  for (const at of ['a', 'b', 'c', 'd', 'unnamed']) writeFiles(machine.project, await rootOf(provider, { at }));
+  for (const at of ['a', 'b', 'c', 'd']) writeFiles(machine.project, await rootOf(provider, { at }));
 
-  const { output, later } = await runAction(machine, { ...INPUTS, providers: 'a b' }, OIDC);
-  expect(output).toMatch(/unpacked terraform-provider-linked.*providers linked from .*kept: 2\n/s);
-  expect(await machine.run('cd b; tofu init', later)).toEqual(succeeds(REUSED));
+  const { output, later, paths } = await runAction(machine, { ...INPUTS, providers: 'a b' }, OIDC);
+  expect(output).toMatch(/each init of tofu.* will link its providers from .*kept\n/);
+  const PATH = [...paths, process.env['PATH']].join(':');
+  expect(await machine.run('cd b; tofu init', { ...later, PATH })).toEqual(succeeds(REUSED));
 
   const { template, variables } = await includeTemplate({ install: '', providers: 'c d' });
   const job = await machine.run(`${template.before_script}\ncd d; tofu init`, variables, ['busybox', 'sh', '-e']);
-  expect(job).toEqual(succeeds(/providers linked from .*kept: 2\n.*previously-installed/s));
+  expect(job).toEqual(succeeds(/providers linked from .*kept: 1\n.*previously-installed/s));
   expect(job.output).not.toContain('unpacked');
   expect(takeLeaks()).toEqual([]);
 });

@@ -20,10 +20,11 @@ const larder = await startMirror();
 const WAIT = { timeout: 60_000 };
 
 test("the manual's lines for a job link the providers", async () => {
-  const lines = readBlocks('docs/integrations.md', 'A faster `init`').find(({ language }) => language === 'sh');
+  const lines = readBlocks('docs/integrations.md', 'Other systems').find(({ language }) => language === 'sh');
   const trusted = { CURL_CA_BUNDLE: join(larder.data, 'tls/ca.pem') };
   const runner = await createRunner(larder, await rootOf(publish('registry.opentofu.org/acme/manual')), trusted);
-  expect(await runner.run(lines.text.replace('https://larder.corp.example', larder.url))).toEqual(succeeds(REUSED));
+  const setUp = lines.text.replace('https://larder.corp.example', larder.url).replace(/--install \S+/, '--providers .');
+  expect(await runner.run(`${setUp}\ntofu init`)).toEqual(succeeds(REUSED));
 });
 
 test.for(CLIS)('%s plans while other jobs start, and four new jobs unpack once', async (cli) => {
@@ -43,7 +44,9 @@ test.for(CLIS)('%s plans while other jobs start, and four new jobs unpack once',
   const before = snapshot(files);
 
   const options = '--provider-cache-size 1MB --providers';
-  const results = await Promise.all(jobs.map((job) => runner.job(`${options} ${job}`, `cd ${job}/b; ${cli} init`)));
+  const results = await Promise.all(
+    jobs.map((job) => runner.jobWithoutWrappers(`${options} ${job}`, `cd ${job}/b; ${cli} init`)),
+  );
   expect(results).toEqual(jobs.map(() => succeeds(/linked from .*: 2\n.*over its limit.*previously-installed/s)));
   expect(results.filter(({ output }) => output.includes('unpacked'))).toHaveLength(1);
   expect(snapshot(files)).toEqual(before);
@@ -57,7 +60,10 @@ test.for(CLIS)(
   async (cli) => {
     const runner = await createRunner(larder, await rootOf(publish(`${REGISTRY_OF[cli]}/acme/killed`)));
     const mark = join(runner.root, 'unpacking');
-    const stuck = createPath([], { unzip: `echo half >terraform-provider-killed_v1.0.0; : >${mark}; exec sleep 100` });
+    const stuck = createPath([], {
+      bash: 'exit 1',
+      unzip: `echo half >terraform-provider-killed_v1.0.0; : >${mark}; exec sleep 100`,
+    });
     const env = { HOME: runner.home, TMPDIR: runner.temporary, PATH: `${stuck}:${process.env['PATH']}` };
     const options = ['--no-check', '--job', '../killed', '--providers', '.'];
     const { child, exited } = start('sh', [runner.script, ...options], { cwd: runner.project, env, detached: true });
@@ -76,7 +82,7 @@ test('the size limit removes the provider that was not used for longest', async 
   const names = ['oldest', 'older', 'new'];
   const roots = names.map((at) => rootOf(publish(`registry.opentofu.org/acme/${at}`, { size: 800_000 }), { at }));
   const runner = await createRunner(larder, Object.assign({}, ...(await Promise.all(roots))));
-  await runner.job('--providers oldest --providers older');
+  await runner.jobWithoutWrappers('--providers oldest --providers older');
   const [older, oldest] = runner
     .links()
     .sort()
@@ -88,7 +94,7 @@ test('the size limit removes the provider that was not used for longest', async 
   mkdirSync(leftover);
   utimesSync(leftover, daysAgo(1), daysAgo(1));
 
-  await runner.job('--providers new', '', { LARDER_PROVIDER_CACHE_SIZE: '2MB' });
+  await runner.jobWithoutWrappers('--providers new', '', { LARDER_PROVIDER_CACHE_SIZE: '2MB' });
   expect(existsSync(oldest)).toBe(false);
   expect(existsSync(older)).toBe(true);
   expect(runner.cached()).toHaveLength(2);
@@ -105,7 +111,7 @@ test.for(['dash', 'bash', 'busybox'])(
         ? createBusyBoxPath(programs)
         : `${createPath(programs, { sh: `exec ${locate(shell)} "$@"`, awk: 'exec original-awk "$@"' })}:/usr/bin:/bin`;
     const runner = await createRunner(larder, await rootOf(publish(`registry.opentofu.org/acme/${shell}`)), { PATH });
-    expect(await runner.job('--providers . --provider-cache ../first')).toEqual(succeeds(/unpacked/));
+    expect(await runner.jobWithoutWrappers('--providers . --provider-cache ../first')).toEqual(succeeds(/unpacked/));
     await runner.run(
       'cp -r ../first ../restored; rm -rf ../first; chmod -R a+rwX ../restored; find ../restored -type f -exec chmod 644 {} +',
     );
@@ -129,21 +135,22 @@ test('a dry run, a wrong option and a link out of the project change nothing', a
   expect(await runner.run('sh "$SETUP" --dry-run --providers .')).toEqual(succeeds(/would link the providers of/));
   expect(await failureOf('--providers nowhere')).toContain('--providers nowhere: there is no such directory');
   expect(await failureOf('--providers . --provider-cache-size 5')).toContain('must be written like 500MB or 10GB');
-  expect(await runner.job('--providers . --provider-cache main.tf')).toEqual(
+  expect(await runner.jobWithoutWrappers('--providers . --provider-cache main.tf')).toEqual(
     succeeds(/left to init: .*Name another directory with --provider-cache/),
   );
   // Without a working chmod, no file can run, as with noexec, which only root can mount.
   const PATH = `${createPath([], { chmod: '' })}:${process.env['PATH']}`;
-  expect(await runner.job('--providers . --provider-cache ../noexec', '', { PATH })).toEqual(
+  expect(await runner.jobWithoutWrappers('--providers . --provider-cache ../noexec', '', { PATH })).toEqual(
     succeeds(/left to init: .*mounted with noexec/),
   );
   expect(snapshot(runner.project)).toEqual(before);
-  expect(snapshot(runner.home)).toEqual({});
+  // OpenTofu creates this directory itself when it is asked for its version.
+  expect(Object.keys(snapshot(runner.home)).filter((path) => path !== '.terraform.d/')).toEqual([]);
 
   const outside = join(runner.root, 'outside');
   mkdirSync(outside);
   symlinkSync(outside, join(runner.project, '.terraform'));
-  expect(await runner.job('--providers .')).toEqual(succeeds(/is left to init, because a link leads/));
+  expect(await runner.jobWithoutWrappers('--providers .')).toEqual(succeeds(/is left to init, because a link leads/));
   expect(snapshot(outside)).toEqual({});
 });
 
@@ -153,22 +160,24 @@ test('a lock file that is a link is read only if it locks a provider', async () 
   writeFiles(runner.home, { token: 'SECRET\n' });
   symlinkSync('shared.hcl', join(runner.project, '.terraform.lock.hcl'));
   symlinkSync(join(runner.home, 'token'), join(runner.project, 'leak/.terraform.lock.hcl'));
-  const job = await runner.job('--providers .');
+  const job = await runner.jobWithoutWrappers('--providers .');
   expect(job).toEqual(succeeds(/leak.*locks no provider.*linked from .*: 1\n/s));
   expect(job.output).not.toContain('SECRET');
 });
 
 test('a copy of .terraform in which the links have become directories stays usable', async () => {
   const runner = await createRunner(larder, await rootOf(publish('registry.terraform.io/acme/artifact')));
-  await runner.job('--providers .', 'cp -rL .terraform copy; rm -r .terraform; mv copy .terraform');
-  expect(await runner.job('--providers .', 'terraform plan')).toEqual(succeeds(/installed already: 1.*No changes/s));
+  await runner.jobWithoutWrappers('--providers .', 'cp -rL .terraform copy; rm -r .terraform; mv copy .terraform');
+  expect(await runner.jobWithoutWrappers('--providers .', 'terraform plan')).toEqual(
+    succeeds(/installed already: 1.*No changes/s),
+  );
 });
 
 test('a lock file without its comment gets the link that Terraform does not write through', async () => {
   const roots = await Promise.all(CLIS.map((at) => rootOf(publish(`${REGISTRY_OF[at]}/acme/bare`), { at })));
   const files = roots.flatMap(Object.entries).map(([path, text]) => [path, text.replace(/^#.*/, '')]);
   const runner = await createRunner(larder, Object.fromEntries(files));
-  await runner.job('--providers .');
+  await runner.jobWithoutWrappers('--providers .');
   expect(runner.links().sort()).toEqual([
     expect.stringContaining('/registry\uFF0Eterraform.io/acme/bare/'),
     expect.stringContaining('/registry.opentofu.org/acme/bare/'),

@@ -127,7 +127,7 @@ describe.for(CLIS)('%s', (cli) => {
       ...(await rootOf(provider, { at: 'out/linux' })),
       ...(await fromMac('out/mac')),
     });
-    await runner.job('--providers in');
+    await runner.jobWithoutWrappers('--providers in');
     const file = join(runner.store, runner.cached()[0], 'files/terraform-provider-sides_v1.0.0');
     const { ctimeMs } = statSync(file);
     const roots = ['in/linux', 'in/mac', 'in/none', 'in/switched', 'out/linux', 'out/mac'];

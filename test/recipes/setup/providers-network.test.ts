@@ -46,7 +46,7 @@ test('--providers works at a path and through a chain, and the token does not fo
   expect(first.output).not.toMatch(new RegExp(`${TOKEN}|X-Amz`));
   // Larder links to the bucket only once the archive is stored, which is a moment after the first job has it.
   await expect.poll(() => s3.open().list(`providers/${provider}`)).toContainEqual(expect.stringMatching(/\.h1$/));
-  expect(await runner.job('--providers .')).toEqual(succeeds(/linked from .*: 1\n/));
+  expect(await runner.jobWithoutWrappers('--providers .')).toEqual(succeeds(/linked from .*: 1\n/));
   expect(tokensAtBucket).toEqual([undefined]);
 });
 
@@ -54,6 +54,6 @@ test("--providers works when the mirror's CA is not the first of the system's", 
   const larder = await startLarder({ registry: upstream });
   const runner = await createRunner(larder, await rootOf(publish('registry.opentofu.org/acme/second')));
   writeFiles(runner.root, { 'bundle.pem': `${rootCertificates[0]}\n${readFileSync(ca, 'utf8')}` });
-  const job = await runner.job('--providers .', '', { SSL_CERT_FILE: join(runner.root, 'bundle.pem') });
+  const job = await runner.jobWithoutWrappers('--providers .', '', { SSL_CERT_FILE: join(runner.root, 'bundle.pem') });
   expect(job).toEqual(succeeds(/linked from .*: 1\n/));
 });

@@ -42,12 +42,12 @@ describe.for(CLIS)('%s', (cli) => {
   test.for(['full', 'read-only'])('a %s volume serves what it has, and a block holds', async (fault, { skip }) => {
     const volume = mountVolume('size=10m', skip);
     const runner = await createJobs(fault, volume.path);
-    await runner.job('--providers a', 'rm -r a/.terraform');
+    await runner.jobWithoutWrappers('--providers a', 'rm -r a/.terraform');
     if (fault === 'full') volume.fill();
     else volume.remount('ro');
     expect(await runner.job('--providers .', plan('a') + plan('b'))).toEqual(
       succeeds(
-        /-b_1.* is left to init: .*full or read-only.*previously-installed.*No changes.*Installing.*No changes/s,
+        /previously-installed.*No changes.*-b_1.* is left to init: .*full or read-only.*Installing.*No changes/s,
       ),
     );
     await larder.admin('PUT', '/blocks', { patterns: [`${REGISTRY_OF[cli]}/acme/${fault}-a`], reason: 'it leaks' });
@@ -60,7 +60,7 @@ describe.for(CLIS)('%s', (cli) => {
   test('a volume that fills before the size limit loses the provider that is not in use', async ({ skip }) => {
     const volume = mountVolume('size=5m', skip);
     const runner = await createJobs('evicted', volume.path);
-    await runner.job('--providers a');
+    await runner.jobWithoutWrappers('--providers a');
     const [old] = readdirSync(volume.store);
     utimesSync(join(volume.store, old, 'used'), 0, 0);
     const job = await runner.job('--providers b', plan('b'));
@@ -81,11 +81,11 @@ test('a second user gets a part of a cache that the first has created', async ({
   if (process.getuid?.() !== 0) skip('only root can be another user');
   const runner = await createRunner(larder, await rootOf(publish('registry.opentofu.org/acme/users')));
   const variables = { LARDER_TOKEN: TOKEN, LARDER_PROVIDER_CACHE: join(runner.root, 'new/cache') };
-  await runner.job('--providers .', 'rm -r .terraform', variables);
+  await runner.jobWithoutWrappers('--providers .', 'rm -r .terraform', variables);
   mkdirSync(join(runner.root, 'other'));
   for (const path of [runner.root, runner.project, join(runner.root, 'other')]) chmodSync(path, 0o777);
   const script = `cp "$SETUP" ../other/setup.sh; export HOME=$PWD/../other TMPDIR=$PWD/../other; unset SSL_CERT_FILE
-    setpriv --reuid 65534 --regid 65534 --clear-groups sh ../other/setup.sh --job ../other/job --no-check --providers . >/dev/null`;
+    setpriv --reuid 65534 --regid 65534 --clear-groups sh ../other/setup.sh --no-check --providers . >/dev/null`;
   expect(await runner.run(script, variables)).toEqual(succeeds(/unpacked.*linked from .*: 1\n/s));
   expect(statSync(join(variables.LARDER_PROVIDER_CACHE, 'larder-user-65534')).mode & 0o777).toBe(0o700);
 });

@@ -27,14 +27,13 @@ describe.for(CLIS)('%s', (cli) => {
     const files = { ...(await rootOf(provider, { at: 'a' })), ...(await rootOf(provider, { at: "b/it's $x *" })) };
     const runner = await createJobs(files);
     const first = await runner.job('--providers .', `cd b/it*; ${cli} init; ${cli} plan`);
-    expect(first).toEqual(succeeds(/unpacked terraform-provider-shared.*: 2\n.*previously-installed.*No changes/s));
+    expect(first).toEqual(succeeds(/unpacked terraform-provider-shared.*: 1\n.*previously-installed.*No changes/s));
     expect(readFileSync(join(runner.project, "b/it's $x */.terraform.lock.hcl"), 'utf8')).toBe(
       files['a/.terraform.lock.hcl'],
     );
     expect(statSync(runner.store).mode & 0o777).toBe(0o700);
 
-    rmSync(join(runner.project, 'a/.terraform'), { recursive: true });
-    const later = await runner.job('--providers a');
+    const later = await runner.job('--providers a', `${cli} -chdir=a init`);
     expect(later).toEqual(succeeds(/providers linked from .*: 1\n/));
     expect(later.output).not.toContain('unpacked');
     expect(runner.links()).toHaveLength(2);
@@ -46,7 +45,7 @@ describe.for(CLIS)('%s', (cli) => {
   test('the CLI refuses a changed file, and the next run heals it', async () => {
     const provider = publishFor('changed', { size: 10 });
     const runner = await createJobs({ ...(await rootOf(provider)), ...(await rootOf(provider, { at: 'next' })) });
-    await runner.job('--providers .');
+    await runner.jobWithoutWrappers('--providers .');
     const file = join(runner.store, runner.cached()[0], 'files/padding');
     const [original, { atime, mtime }] = [readFileSync(file), statSync(file)];
     const change = () => {
@@ -67,7 +66,7 @@ describe.for(CLIS)('%s', (cli) => {
 
   test('with a read-only lock file, a file that was added to the cache never runs, and is removed', async () => {
     const runner = await createJobs(await rootOf(publishFor('added')));
-    await runner.job('--providers .');
+    await runner.jobWithoutWrappers('--providers .');
     const added = join(runner.store, runner.cached()[0], 'files/terraform-provider-added');
     writeFileSync(added, '#!/bin/sh\n: >"$HOME/ran"\n', { mode: 0o700 });
     const { output } = await runner.job('', `${cli} init -lockfile=readonly; ${cli} plan`);
@@ -82,7 +81,7 @@ describe.for(CLIS)('%s', (cli) => {
   test('a block removes the link of an earlier run, and init fails', async () => {
     const provider = publishFor('blocked');
     const runner = await createJobs(await rootOf(provider));
-    await runner.job('--providers .');
+    await runner.jobWithoutWrappers('--providers .');
     expect(runner.links()).toHaveLength(1);
     await larder.admin('PUT', '/blocks', { patterns: [`${provider} 1.0.0`], reason: 'it leaks' });
     expect(await runner.job('--providers .', `${cli} init`)).toEqual({
@@ -96,14 +95,14 @@ describe.for(CLIS)('%s', (cli) => {
     const provider = publishFor('mac');
     const fromMac = await rootOf(provider, { platform: OTHER_PLATFORM });
     const runner = await createJobs(await rootOf(provider));
-    await runner.job('--providers .'); // leaves a link that the next lock file does not allow
+    await runner.jobWithoutWrappers('--providers .'); // leaves a link that the next lock file does not allow
     writeFiles(runner.project, fromMac);
     const slow = await runner.job('--providers .', `${cli} init`);
     expect(slow).toEqual(succeeds(/Installing acme\/mac/));
     expect(slow.output).toContain(
       `larder lock --server '${larder.url}' --fetch --platform ${PLATFORM} '.terraform.lock.hcl'`,
     );
-    expect(await runner.job('--providers .')).toEqual(succeeds(/installed already: 1/));
+    expect(await runner.jobWithoutWrappers('--providers .')).toEqual(succeeds(/installed already: 1/));
     expect(runner.links()).toEqual([]);
 
     rmSync(join(runner.project, '.terraform'), { recursive: true });
@@ -115,7 +114,7 @@ describe.for(CLIS)('%s', (cli) => {
 
   test('init does not write through a link, with -upgrade or without a lock file', async () => {
     const runner = await createJobs(await rootOf(publishFor('upgraded')));
-    await runner.job('--providers .');
+    await runner.jobWithoutWrappers('--providers .');
     const file = join(runner.store, runner.cached()[0], 'files/terraform-provider-upgraded_v1.0.0');
     const { ctimeMs } = statSync(file);
     const inits = `${cli} init -upgrade; rm .terraform.lock.hcl; ${cli} init; rm .terraform.lock.hcl`;
@@ -139,7 +138,7 @@ describe.for(CLIS)('%s', (cli) => {
     const provider = publish(`${upstream.host}/acme/ported-${cli}`);
     const other = 'provider "other.test:8443/acme/other" {\n  version = "1.0.0"\n}\n';
     const runner = await createJobs({ ...(await rootOf(provider, { cli })), 'other/.terraform.lock.hcl': other });
-    const job = await runner.job('--providers .', `${cli} init`);
+    const job = await runner.jobWithoutWrappers('--providers .', `${cli} init`);
     expect(job.output).toContain('other.test:8443/acme/other 1.0.0 is left to init');
     expect(job).toEqual(succeeds(cli === 'tofu' ? REUSED : /has no dot.*linked from .*: 0\n.*Installing/s));
     expect(takeLeaks()).toEqual([]);
@@ -162,11 +161,11 @@ describe.for(CLIS)('%s', (cli) => {
   test('a sealed mirror serves what it has cached, and the script names the rest', async () => {
     const [cached, missing] = ['cached', 'missing'].map((name) => publishFor(name));
     const files = await rootOf(cached);
-    await (await createJobs(files)).job('--providers .');
+    await (await createJobs(files)).jobWithoutWrappers('--providers .');
     await larder.admin('PUT', '/seal', { sealed: true });
     const runner = await createJobs({ ...files, ...(await rootOf(missing, { at: 'missing' })) });
     upstream.requests.splice(0);
-    expect(await runner.job('--providers .', `${cli} init`)).toEqual(
+    expect(await runner.job('--providers .', `! ${cli} -chdir=missing init && ${cli} init`)).toEqual(
       succeeds(/acme\/missing 1\.0\.0 is left to init: .*sealed.*unpacked.*previously-installed/s),
     );
     expect(upstream.requests).toEqual([]);
