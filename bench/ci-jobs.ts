@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, inject, vi } from 'vitest';
-import { startLarder } from '../test/support/larder.ts';
+import { type Larder, startLarder } from '../test/support/larder.ts';
 import { startDeadEnd } from '../test/support/proxy.ts';
 import { startRegistry } from '../test/support/registry.ts';
 import { start, temporaryDirectory } from '../test/support/resources.ts';
@@ -33,7 +33,10 @@ const provider = registry.provider('hashicorp/aws', {
 export const archive = provider.archive();
 // Only the two default registries, because the check of setup.sh runs each CLI for each registry.
 const hosts = { 'registry.example.test': undefined, [registry.host]: undefined };
-export const larder = await startLarder({ registry, config: { upstreams: { hosts } } });
+/** @param main another build of Larder */
+export const startMirror = (main?: string): Promise<Larder> =>
+  startLarder({ registry, config: { upstreams: { hosts } }, ...(main && { main }) });
+export const larder = await startMirror();
 const ca = join(inject('identity'), 'ca.pem');
 const commonVariables = {
   PATH: process.env['PATH'],
@@ -56,6 +59,7 @@ export class Job {
     roots: string[],
     lock: string | undefined,
     private readonly variables: Record<string, string> = {},
+    private readonly mirror: Larder = larder,
   ) {
     for (const root of roots) {
       mkdirSync(this.path(root), { recursive: true });
@@ -72,7 +76,7 @@ export class Job {
   async setUp(...options: string[]): Promise<void> {
     this.hasLinks = options.includes('--providers');
     const script = 'url=$1; shift; curl -fsS "$url/setup.sh" | sh -s -- --job "$HOME/job" "$@"';
-    await shell(script, [larder.url, ...options], { cwd: this.path(), env: this.env });
+    await shell(script, [this.mirror.url, ...options], { cwd: this.path(), env: this.env });
   }
 
   /** Makes a root module a Terragrunt unit, whose source is another directory. */
@@ -87,7 +91,10 @@ export class Job {
   useNetworkMirror(): void {
     const file = join(this.home, 'job/mirror.tfrc');
     mkdirSync(join(file, '..'));
-    writeFileSync(file, `provider_installation {\n  network_mirror {\n    url = "${larder.url}/providers/"\n  }\n}\n`);
+    writeFileSync(
+      file,
+      `provider_installation {\n  network_mirror {\n    url = "${this.mirror.url}/providers/"\n  }\n}\n`,
+    );
     writeFileSync(join(file, '../env'), `export TF_CLI_CONFIG_FILE='${file}'\n`);
   }
 
@@ -136,7 +143,7 @@ export async function countDownloads(): Promise<number> {
 }
 
 /** Lets Larder fetch the archive, and waits until it is stored. */
-export async function fillMirror(): Promise<void> {
-  expect((await larder.get(`/providers/${provider}/${archive.name}`)).status).toBe(200);
-  await vi.waitFor(() => larder.stored(1), 120_000);
+export async function fillMirror(mirror: Larder): Promise<void> {
+  expect((await mirror.get(`/providers/${provider}/${archive.name}`)).status).toBe(200);
+  await vi.waitFor(() => mirror.stored(1), 120_000);
 }

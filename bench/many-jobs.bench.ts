@@ -1,11 +1,11 @@
 import { beforeAll, expect, test } from 'vitest';
 import { temporaryDirectory } from '../test/support/resources.ts';
-import { CLIS, countDownloads, fillMirror, Job, lockOf } from './ci-jobs.ts';
+import { CLIS, countDownloads, fillMirror, Job, larder, lockOf } from './ci-jobs.ts';
 import { cpuSecondsOfPrograms, recordUnder, report, seconds } from './figures.ts';
 import { shell } from './shell.ts';
 
 recordUnder('Many jobs on a new machine');
-beforeAll(fillMirror);
+beforeAll(() => fillMirror(larder));
 
 const [JOBS, JOBS_AT_ONCE, ROOTS] = [8, 4, ['network', 'database', 'service']];
 
