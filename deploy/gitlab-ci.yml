@@ -10,7 +10,7 @@ spec:
       description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
       default: ""
     providers:
-      description: Directories, separated by spaces. For each lock file in and below them, the providers are unpacked once for the runner and linked into .terraform, which makes init fast. "." stands for the whole repository. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
+      description: Directories, separated by spaces. Providers are then unpacked once for the runner and linked into .terraform at each init, which makes init fast. "." stands for the whole repository. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
       default: ""
     ca-sha256:
       description: With the mirror's own CA, the SHA-256 of its file ca.pem. The page "Connect" has it.

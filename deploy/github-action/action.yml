@@ -9,7 +9,7 @@ inputs:
     description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
     default: ""
   providers:
-    description: Directories, separated by spaces. For each lock file in and below them, the providers are unpacked once for the runner and linked into .terraform, which makes init fast. "." stands for the whole repository. Check the repository out first. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
+    description: Directories, separated by spaces. Providers are then unpacked once for the runner and linked into .terraform at each init, which makes init fast. "." stands for the whole repository. Check the repository out first. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.
     default: ""
   token:
     description: 'A token for the mirror. By default the job sends its OIDC token, for which it needs "permissions: id-token: write".'

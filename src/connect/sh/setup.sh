@@ -18,7 +18,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --install .       install what the version files of this directory name, and the plugins in its .tflint.hcl
   --providers DIRECTORY
                     make init fast: for each lock file in and below this directory, unpack the providers once for this
-                    machine, and link them into .terraform; may be repeated. In a job, every other init gets them, too
+                    machine, and link them into .terraform; may be repeated. A job with bash links at each init instead
   --provider-cache DIRECTORY
                     where they are unpacked; default: LARDER_PROVIDER_CACHE, or larder/providers in XDG_CACHE_HOME or ~/.cache
   --provider-cache-size SIZE

@@ -26,6 +26,7 @@ vi.setConfig({ testTimeout: 400_000 }); // more than 500 MB pass through two mir
 const PLATFORM = `linux_${process.arch === 'x64' ? 'amd64' : process.arch}`;
 
 const [toolVersions, tflintConfig, job, outside, inside] = readBlocks('docs/tools.md', 'A whole job');
+const setUp = readBlocks('docs/integrations.md', 'Other systems')[0].text.replace(/--install \S+/, '--install .');
 const REPOSITORY = {
   '.git/HEAD': '',
   '.tool-versions': toolVersions.text,
@@ -99,7 +100,8 @@ test('warm, export and import fill a sealed mirror, from which a job with an emp
   expect(imported.exitCode, imported.output).toBe(0);
 
   const runner = createRunner([]);
-  const { exitCode, output } = await runner.run(job.text.replaceAll('https://larder.corp.example', closed.url));
+  const lines = `${setUp}\n${job.text}`.replaceAll('https://larder.corp.example', closed.url);
+  const { exitCode, output } = await runner.run(lines);
   expect(output.match(/^installed .*/gm), output).toEqual([
     'installed tofu 1.11.5',
     'installed terragrunt 1.0.6',
