@@ -11,9 +11,9 @@ import { type ResponseDetails, unreachable } from './failures.ts';
 const MAX_DOCUMENT_BYTES = 128 * 1024 * 1024;
 /** The size limit for SHA256SUMS or a signature, which can come from any host that a publisher names. */
 export const MAX_FILE_BYTES = 16 * 1024 * 1024;
-export /** A gzipped body that inflates to more than this is held compressed until it is known to be within its limit. */
+/** A gzipped body that inflates to more than this is held compressed until it is known to be within its limit. */
 const MAX_UNCHECKED_BYTES = 4 * 1024 * 1024;
-const MIN_BYTES_PER_SECOND = 1_000;
+export const MIN_BYTES_PER_SECOND = 1_000;
 /** How long a document may arrive below the minimum rate. Downloads have `limits.downloadStall`. */
 export const STALL_MS = 30_000;
 export const STALL_HINT = 'if a proxy scans downloads for longer, raise limits.downloadStall';
