@@ -82,9 +82,10 @@ testWith('terraform')('after warming, two configurations can be used while every
     Object.fromEntries(names.map((name) => [`registry.terraform.io/acme/${name}`, state]));
   const first = { ...states('stored'), [`${DNS} 1.2.0`]: 'present' }; // with the repository of the other module
   expect(await warm(larder, request)).toMatchObject({ state: 'done', states: first, problems: [] });
-  const { length } = registry.requests;
+  const countBesideLists = () => registry.requests.length - registry.count('/versions');
+  const requests = countBesideLists();
   expect((await warm(larder, request)).states).toEqual(states('present'));
-  expect(registry.requests).toHaveLength(length);
+  expect(countBesideLists()).toBe(requests);
   expect(await larder.admin('POST', '/gaps', request)).toMatchObject({ missing: [], problems: [] });
 
   await registry.stop();

@@ -111,7 +111,10 @@ describe('larder jobs', () => {
 
   test.for([
     ['an item has failed', { providers: ['registry.terraform.io/acme/absent'] }],
-    ['a file could not be read', { files: [{ path: 'main.tf', text: 'module {' }] }],
+    [
+      'a file could not be read',
+      { files: [{ path: 'main.tf', text: 'module {' }], providers: [`${registry.provider('acme/beside')}`] },
+    ],
   ] as const)('tells by the outcome that %s, while the state is done as ever', async ([, needs]) => {
     const { job: id } = await larder.admin('POST', '/warm', needs);
     const { exitCode, output } = await larder.command(['jobs', id, '--wait', '--json']);

@@ -63,7 +63,7 @@ test('the own modules of one repository share one new fetch of its tags', async 
   await warmOwn('net');
   release('dns', '1.1.0');
   expect((await warmOwn('dns')).items).toMatchObject([{ subject: { version: '1.1.0' }, state: 'stored' }]);
-  const before = company.registry.count('info/refs');
+  const before = company.registry.count(MONOREPO);
   await warmOwn('net', 'dns');
-  expect(company.registry.count('info/refs')).toBe(before + 1);
+  expect(company.registry.count(MONOREPO)).toBe(before + 1); // unchanged refs take one request
 });
