@@ -1,3 +1,4 @@
+import { performance as nodePerformance } from 'node:perf_hooks';
 import type { Background } from '../common/background.ts';
 import type { Logger } from '../common/logger.ts';
 import type { Metrics } from '../common/metrics.ts';
@@ -57,5 +58,5 @@ export class Overload {
 type Totals = Record<'elapsed' | 'active' | 'lost', number>;
 
 function readTotals(): Totals {
-  return { elapsed: performance.now(), active: performance.eventLoopUtilization().active, lost: lostMs() };
+  return { elapsed: performance.now(), active: nodePerformance.eventLoopUtilization().active, lost: lostMs() };
 }

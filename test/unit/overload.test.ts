@@ -1,3 +1,4 @@
+import { performance as nodePerformance } from 'node:perf_hooks';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Overload } from '../../src/activity/overload.ts';
 import { Background } from '../../src/common/background.ts';
@@ -12,7 +13,8 @@ function watch() {
   const loop = { activeMs: 0, delayedMs: 0 };
   const startedAt = Date.now();
   vi.spyOn(performance, 'now').mockImplementation(() => Date.now() - startedAt + loop.delayedMs);
-  performance.eventLoopUtilization = () => ({ active: loop.activeMs });
+  vi.spyOn(nodePerformance, 'eventLoopUtilization').mockImplementation(() => ({ active: loop.activeMs }));
+  onTestFinished(() => void vi.restoreAllMocks());
   onTestFinished(sampleEventLoop());
   const logger = { info: vi.fn(), warn: vi.fn() };
   const metrics = new Metrics();
