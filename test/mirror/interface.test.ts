@@ -48,6 +48,7 @@ function listLost(before: Names, today: Names): string[] {
 function declareMetrics(): Metrics['registry'] {
   const metrics = new Metrics();
   metrics.addExpiringTokens(async () => 0);
+  metrics.addFailedSchedules(async () => 0);
   return metrics.registry;
 }
 
