@@ -253,7 +253,9 @@ describe('a wrapper', async () => {
   });
 
   test('does not start init after an interrupt', async () => {
-    const interrupting = createPath([], { tofu: 'if [ "$1" = get ]; then kill -INT "$WRAPPER"; exit 1; fi; echo ran' });
+    const tofu =
+      'case $1 in version) echo OpenTofu v1.11.5 ;; get) kill -INT "$WRAPPER"; exit 1 ;; *) echo ran ;; esac';
+    const interrupting = createPath([], { tofu });
     const commands = `PATH=\${PATH%%:*}:${interrupting}:$PATH sh -c 'export WRAPPER=$$; exec tofu init'`;
     const job = await (await createJobs()).job('--providers .', commands);
     expect(job).toEqual({ exitCode: 130, output: expect.not.stringMatching(/^ran$/m) });
