@@ -129,17 +129,13 @@ test('a stalled connection is kept if a second one fails', async () => {
   expect((await download()).body.equals(bytes)).toBe(true);
 });
 
-test('a timeout names the host behind a redirect', async () => {
-  const { registry, larder, provider, listWarnings } = await start({
-    timing: { slowMs: 100, documentMs: 3_000 },
-    limits: { metadataDeadline: '500ms' },
-  });
+test('the trouble of a host names the host behind its redirect', async () => {
+  const { registry, list, listWarnings } = await start({ timing: { slowMs: 100 } });
+  await list();
   registry.on('/versions', status(302, { location: 'https://cdn.example.test/list' }));
   registry.on('cdn.example.test', silent);
-  await expect
-    .poll(async () => `${(await larder.get(`/providers/${provider}/index.json`)).body}`)
-    .toContain('cdn.example.test');
-  await expect.poll(listWarnings).toContain('cdn.example.test cannot be reached: timeout');
+  await list();
+  await expect.poll(listWarnings).toContain('cdn.example.test takes more than');
 });
 
 test('a proxy that takes longer to connect than a client waits is usable at a later try', async () => {
