@@ -5,8 +5,9 @@ const CHUNKS_PER_TURN = 8;
 /** How many turns in a row may go to new connections. Without a limit, a stream of them would stop all transfers. */
 const MAX_SKIPPED_TURNS = 16;
 /** A transfer holds each chunk twice, plain and encrypted. So only this many transfers use chunks of the full size. */
-const MAX_WITH_LARGE_CHUNKS = 128;
-const SMALL_CHUNK_BYTES = 64 * 1024;
+const MAX_WITH_LARGE_CHUNKS = 32;
+/** 1,000 transfers then fit into 512 MiB. Still smaller chunks would cost throughput. */
+const SMALL_CHUNK_BYTES = 96 * 1024;
 
 /**
  * Sends large response bodies so that small requests go first.
