@@ -111,35 +111,40 @@ async function markWithdrawn(
 const countNames = [...Object.values(PLURALS), 'clis', 'files', 'bytes'] as const;
 type CountName = (typeof countNames)[number];
 
-/**
- * How many names of each kind are stored, and the number and size of all artifacts. As in the search, a name at both
- * public registries counts once. `providers` includes `clis`.
- */
-export const storedCountsSchema = z.object(
-  Object.fromEntries(countNames.map((name) => [name, z.number()])) as Record<CountName, z.ZodNumber>,
-);
+/** How many addresses of each kind are stored, and the number and size of all artifacts. `providers` includes `clis`. */
+export const storedCountsSchema = z.object({
+  ...(Object.fromEntries(countNames.map((name) => [name, z.number()])) as Record<CountName, z.ZodNumber>),
+  names: z
+    .object({ providers: z.number(), modules: z.number() })
+    .optional()
+    .describe('Counted as in the search: a name at both public registries counts once, and CLIs do not count'),
+});
 export type StoredCounts = Infer<typeof storedCountsSchema>;
 
-export const NOTHING_STORED = Object.fromEntries(countNames.map((name) => [name, 0])) as StoredCounts;
+export const NOTHING_STORED = Object.fromEntries(countNames.map((name) => [name, 0])) as Record<CountName, number>;
 
 /** @throws STORAGE */
 export async function countStored({ catalog, kinds }: Store): Promise<StoredCounts> {
   const counts = { ...NOTHING_STORED, bytes: (await catalog.survey()).bytes };
-  const counted = new Set<string>();
+  const duplicates = { ...NOTHING_STORED };
+  const publicNames = new Set<string>();
   for (const kind of kinds) {
+    const plural = PLURALS[kind.layout.kind];
     const counting = (await kind.listDirectories()).map(async ([directory, summary]) => {
       const addresses = await kind.countIn(directory, summary);
       const address = directory.slice(kind.layout.root.length + 1);
-      const key = isPublicRegistry(address.split('/')[0]) ? nameKey({ kind: kind.layout.kind, address }) : directory;
-      counts.files += summary.artifacts;
-      if (addresses === 0 || counted.has(key)) return;
-      counted.add(key);
-      counts[PLURALS[kind.layout.kind]] += addresses;
+      counts[plural] += addresses;
       if (Cli.at(address)) counts.clis += addresses;
+      counts.files += summary.artifacts;
+      if (addresses === 0 || !isPublicRegistry(address.split('/')[0])) return;
+      const key = nameKey({ kind: kind.layout.kind, address });
+      if (publicNames.has(key)) duplicates[plural] += addresses;
+      publicNames.add(key);
     });
     await Promise.all(counting);
   }
-  return counts;
+  const providers = counts.providers - counts.clis - duplicates.providers;
+  return { ...counts, names: { providers, modules: counts.modules - duplicates.modules } };
 }
 
 /** Adds up the files of each version in one directory. */

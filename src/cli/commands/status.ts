@@ -36,7 +36,7 @@ export const statusCommand = serverCommand<ServerOptions>(
 
 /** An older server leaves out the counts that it does not know. */
 function describeCounts(stored: Status['stored']): string {
-  const counts = { ...stored, providers: stored.providers - (stored.clis ?? 0) };
+  const counts = { ...stored, providers: stored.providers - (stored.clis ?? 0), ...stored.names };
   const describe = (count: number | undefined, one: string, several: string): string[] =>
     count === undefined ? [] : [`${count} ${count === 1 ? one : several}`];
   const ofKinds = KIND_NAMES.flatMap((kind) => describe(counts[PLURALS[kind]], kind, PLURALS[kind]));

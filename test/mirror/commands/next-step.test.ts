@@ -25,6 +25,7 @@ test('status counts a name at both public registries once, as the search does, a
   await warm(larder, { providers: [demo, ...others].map(String) });
   expect(await succeed('status')).toMatch(/^stored +2 providers, .*, [1-9]\d* kB$/m);
   expect((await larder.admin('GET', '/search?kind=provider&catalog=true')).total).toBe(2);
+  expect((await larder.admin('GET', '/status')).stored).toMatchObject({ providers: 3, names: { providers: 2 } });
 });
 
 test('allow leaves out the hosts that do not mirror an address, unless it names only those', async () => {

@@ -101,8 +101,12 @@ export function Overview(): VNode {
           <Figure name="Disk" value={bytes(stored.bytes)}>
             {stored.limit !== null && `${Math.round((100 * stored.bytes) / stored.limit)} % of ${bytes(stored.limit)}`}
           </Figure>
-          <CatalogueCount name="Providers" kind="provider" cached={stored.providers - stored.clis} />
-          <CatalogueCount name="Modules" kind="module" cached={stored.modules} />
+          <CatalogueCount
+            name="Providers"
+            kind="provider"
+            cached={stored.names?.providers ?? stored.providers - stored.clis}
+          />
+          <CatalogueCount name="Modules" kind="module" cached={stored.names?.modules ?? stored.modules} />
         </dl>
       )}
     </>
