@@ -3,7 +3,7 @@ import type { Response } from 'express';
 import * as z from 'zod';
 import { clientOf } from '../http/access.ts';
 import { type Route, route } from '../http/route.ts';
-import { findGaps, type Gaps, gapsSchema } from '../needs/gaps.ts';
+import { findGaps, type Gaps, gapsSchema, withOutageGapsAsNotes } from '../needs/gaps.ts';
 import { completedLockFileSchema, completeLockFile, lockOptionsSchema } from '../needs/lock-hashes.ts';
 import { requireNeeds } from '../needs/require-needs.ts';
 import { OPERATOR } from '../policy/identity/client.ts';
@@ -17,6 +17,15 @@ const CONCURRENT_CHECKS = 4;
 const DEADLINE_MINUTES = 30;
 const PROGRESS_EVERY_MS = 1_000;
 const EVENTS = 'text/event-stream';
+
+const gapsQuery = z.object({
+  outageGaps: z
+    .enum(['missing', 'notes'])
+    .optional()
+    .describe(
+      'Where to report the gaps that a seal would avoid. By default in missing, unless the body has both platforms and ownPlatform',
+    ),
+});
 
 const lockRequest = lockOptionsSchema.extend({
   files: z.tuple([z.strictObject({ path: z.string(), text: z.string() })]),
@@ -52,22 +61,25 @@ export function needsRoutes({ jobs, mirrors, catalog, workers, config, isSealed 
       path: '/gaps',
       summary: 'Find what would fail for this client if every upstream were unreachable',
       role: 'read',
+      query: gapsQuery,
       body: needsSchema,
       bodyHint: NEEDS_EXAMPLE,
       answer: gapsSchema,
-      handle: async ({ body, res }) => {
+      handle: async ({ query, body, res }) => {
         await catalog.requireStore();
         catalog.expire(); // so that files which an operator or another replica has just changed count
         const client = clientOf(res);
         const mirror = mirrors.sealedFor(client);
         const checksOutage = !operatorMirror.isSealed();
+        // `larder export` of 0.6 and earlier sends both fields, and fails for every entry of `missing`.
+        const { outageGaps = body.platforms && body.ownPlatform ? 'notes' : 'missing' } = query;
         let progress = 'waiting for other checks';
         const onProgress = (text: string): void => {
           progress = text;
         };
         const checking = untilDeadline(res, (signal) =>
           queue.execute(() => findGaps(body, { workers, config, client, mirror, checksOutage, signal, onProgress })),
-        );
+        ).then((gaps) => (outageGaps === 'notes' ? withOutageGapsAsNotes(gaps) : gaps));
         const hasEvents = res.req.accepts('application/json', EVENTS) === EVENTS;
         return hasEvents ? sendEvents(res, checking, () => progress) : keepAlive(res, checking);
       },

@@ -60,6 +60,13 @@ export async function findGaps(needs: Needs, options: PlanOptions): Promise<Gaps
   return { missing, there: presentItems.map(({ item }) => item), presentItems, present, ...coverage };
 }
 
+/** Moves the gaps that a seal would avoid from `missing` to `notes`. */
+export function withOutageGapsAsNotes(gaps: Gaps): Gaps {
+  const missing = gaps.missing.filter(({ versionIfSealed }) => !versionIfSealed);
+  const moved = gaps.missing.filter(({ versionIfSealed }) => versionIfSealed);
+  return { ...gaps, missing, notes: [...gaps.notes, ...moved.map(({ item, reason }) => `${item}: ${reason}`)] };
+}
+
 /** Returns why an item is missing; undefined when a sealed mirror would serve it. */
 async function findCause({ find }: Item): Promise<Cause | undefined> {
   const notStored = { reason: 'it is not stored', code: 'SEALED' } as const;

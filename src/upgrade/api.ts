@@ -71,7 +71,7 @@ function cancelRoutes(current: Route, jobs: Jobs): Route[] {
 function withFiles(current: Route): Route {
   return {
     ...current,
-    query: needsQuery,
+    query: needsQuery.extend({ ...current.query?.shape }),
     takesBytes: true,
     run: (input) => current.run({ ...input, body: readNeeds(input.req, parse('query', needsQuery, input.query)) }),
   };

@@ -29,18 +29,27 @@ export const gapsCommand = withNeeds(
     },
     async (server, paths, options) => {
       const needs = await readNeeds(paths, options);
-      const gaps = await askForGaps(server, needs);
+      const gaps = await askForGaps(server, needs, 'missing');
       const { problems, notes } = await findTerragruntBypass(needs.files ?? []);
       return reportGaps({ ...gaps, problems: [...gaps.problems, ...problems], notes: [...gaps.notes, ...notes] });
     },
   ),
 );
 
-/** Shows the progress until the answer comes. @throws UPSTREAM_UNREACHABLE when none does */
-export async function askForGaps(server: Server, request: NeedsRequest): Promise<Gaps> {
+/**
+ * Shows the progress until the response comes.
+ * @param outageGaps where to report the gaps that a seal would avoid
+ * @throws UPSTREAM_UNREACHABLE when no response comes
+ */
+export async function askForGaps(
+  server: Server,
+  request: NeedsRequest,
+  outageGaps: 'missing' | 'notes',
+): Promise<Gaps> {
   const { needs, notes } = await fitToServer(server, request);
   const headers = { 'content-type': 'application/json', accept: 'text/event-stream' };
-  const { body } = await server.send('/admin/gaps', { method: 'POST', headers, body: JSON.stringify(needs) });
+  const path = `/admin/gaps?outageGaps=${outageGaps}`;
+  const { body } = await server.send(path, { method: 'POST', headers, body: JSON.stringify(needs) });
   let loggedAt = performance.now();
   let cause: unknown;
   try {

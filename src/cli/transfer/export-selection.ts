@@ -56,8 +56,8 @@ async function selectNeeded(
 ): Promise<Selection> {
   const platform = options.platform ?? [...new Set(stored.flatMap(({ platforms }) => platforms.map(platformOf)))];
   const needs = await readNeeds(paths, { ...options, platform });
-  const { presentItems, there, missing: gaps, problems } = await askForGaps(server, needs);
-  const missing = gaps.filter(({ versionIfSealed }) => !versionIfSealed); // the importing mirror lists only what it has
+  // Like a sealed mirror, the importing mirror lists only the versions that it has.
+  const { presentItems, there, missing, problems } = await askForGaps(server, needs, 'notes');
   // A server of 0.3 answers with names alone.
   const present = presentItems?.map(({ subject }) => subject) ?? there.map(parseItemName);
   const keyOf = ({ address, version }: ItemVersion): string => `${address} ${version}`.toLowerCase();

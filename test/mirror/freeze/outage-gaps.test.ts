@@ -28,7 +28,8 @@ const configuration = requires('null', '~> 1.0') + call('acme/net/aws', 'version
 test('gaps names the version that clients would fail on, until warm has fetched it', async () => {
   const provider = registry.provider('hashicorp/aws', { versions: ['5.99.0', '5.100.0'] });
   await warm(larder, { providers: [`${provider} 5.99.0`] });
-  const run = (command: string) => larder.command([command, '--provider', 'hashicorp/aws ~> 5.0']);
+  const run = (command: string) =>
+    larder.command([command, '--provider', 'hashicorp/aws ~> 5.0', '--platform', 'linux_amd64']);
   expect(await run('gaps')).toEqual({
     exitCode: 1,
     output: expect.stringMatching(/aws 5\.100\.0 linux_amd64 +it is not stored.* 5\.99\.0 .*larder seal would avoid/),
@@ -66,6 +67,15 @@ test('an export is complete with the cached versions, unless a root module requi
   expect(await run({ 'a/main.tf': configuration })).toMatchObject({ exitCode: 0 });
   const pinned = call('acme/net/aws', 'version = "1.1.0"');
   expect(await run({ 'a/main.tf': configuration, 'b/main.tf': pinned })).toMatchObject({ exitCode: 1 });
+});
+
+test('the export of 0.6, which fails for anything missing, gets these gaps as notes', async () => {
+  const needs = { providers: ['hashicorp/null ~> 1.0'], ownPlatform: 'linux_amd64' };
+  expect((await gaps(larder, needs)).missing).toHaveLength(1);
+  expect(await gaps(larder, { ...needs, platforms: ['linux_amd64'] })).toMatchObject({
+    missing: [],
+    notes: [expect.stringMatching(/null 1\.1\.0 .*larder seal would avoid/)],
+  });
 });
 
 test('gaps agrees with the list in a real outage, which hides only new releases', async () => {
