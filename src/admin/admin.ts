@@ -50,7 +50,7 @@ function requireRole({ role, isForSignIns }: Route): RequestHandler {
     const has = { admin: isAdmin, read: addresses.length > 0, refresh, publish, warm };
     if (isAdmin || has[role] || (isForSignIns && isSession)) return next();
     if (refusal) throw refusal;
-    const hint = `send a token with the role ${role}; commands read it from LARDER_TOKEN`;
+    const hint = `send a token with the role ${role} in the header 'Authorization: Bearer TOKEN'; commands read it from LARDER_TOKEN`;
     if (token) throw new LarderError('UNAUTHENTICATED', 'this mirror does not know the token', { hint });
     const code = isAnonymous ? 'UNAUTHENTICATED' : 'FORBIDDEN';
     throw new LarderError(code, `${name} does not have the role ${role}`, { hint });

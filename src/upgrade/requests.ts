@@ -81,14 +81,15 @@ export function readText({ body }: Request): string {
 
 /** @throws INVALID_REQUEST */
 export function parseJson(req: Request, text: string): unknown {
-  const hint = "send JSON with curl -H 'Content-Type: application/json', or a file with ?file=NAME";
   if (text !== '' && !req.is('json')) {
     const type = req.get('content-type')?.slice(0, 100) ?? 'missing';
+    const hint = "send JSON with curl -H 'Content-Type: application/json', or a file with ?file=NAME";
     throw new LarderError('INVALID_REQUEST', `the Content-Type must be application/json, but is ${type}`, { hint });
   }
   try {
     return JSON.parse(text || '{}');
   } catch (error) {
+    const hint = 'in a shell, put the JSON in single quotes, or send it from a file with curl -d @FILE';
     throw new LarderError('INVALID_REQUEST', `the body is not valid JSON: ${(error as Error).message}`, { hint });
   }
 }

@@ -86,3 +86,21 @@ test('curl -d is told the content type, and GET the method', async () => {
     expect(response.json().errors).toEqual([`${path} takes POST, not GET`]);
   }
 });
+
+test('JSON whose quotes a shell has removed gets a hint about quotes', async () => {
+  expect((await post('{providers: [a/b]}')).json().hint).toContain('single quotes');
+});
+
+test('a request without a token is told the header', async () => {
+  const response = await larder.get('/admin/warm', { method: 'POST' });
+  expect(response.status).toBe(401);
+  expect(response.json().hint).toContain('Authorization: Bearer TOKEN');
+});
+
+test.for([
+  ['registry.opentofu.org:8443', 'if you mean registry.opentofu.org, leave out the port'],
+  ['other.example.test:8443', 'is not mirrored here; an operator can add it'],
+])('a job for %s says how to correct the hostname', async ([host, hint]) => {
+  const { job } = (await post(`{"providers": ["${host}/a/b"]}`)).json();
+  await expect.poll(async () => JSON.stringify(await larder.admin('GET', `/jobs/${job}`))).toContain(hint);
+});
