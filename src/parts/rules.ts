@@ -1,5 +1,6 @@
 import { listReplacementUrls } from '../kinds/index.ts';
 import { rememberNamespaces } from '../kinds/providers/own/remember-namespaces.ts';
+import { upgradeRecords } from '../kinds/providers/own/upgrade-records.ts';
 import { OuterBlocks } from '../mirror/outer-blocks.ts';
 import { ALLOWANCES_FILE, Allowances } from '../policy/rules/allowances.ts';
 import { BLOCKS_FILE, Blocks } from '../policy/rules/blocks.ts';
@@ -32,6 +33,7 @@ export async function createRules(parts: ActivityParts): Promise<RuleParts> {
   const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
   await policy.start(parts.background);
   await rememberNamespaces(rules.ownNamespaces.providers, parts.files, parts.background);
+  upgradeRecords(parts, rules.ownNamespaces.providers, parts.background);
   const outerBlocks = new OuterBlocks({
     ...parts,
     replacementUrls: listReplacementUrls(config, parts.environment.variables),

@@ -149,6 +149,32 @@ export function testOnlyCopy(
     expect(PLATFORMS.filter((each) => output.includes(pathOf(each)))).toEqual(['linux_amd64']);
   });
 
+  test('the start adds the platforms to a record of 0.6, so that a copy with other file times hides no loss', async () => {
+    const { larder, files } = await startWithWidget();
+    const path = `own-providers/${ACME}/widget/1.0.0.release.json`;
+    const read = async () => JSON.parse(`${await files.readText(path)}`);
+    const record = await read();
+    await larder.stop();
+    await files.writeText(path, JSON.stringify({ ...record, storedPlatforms: undefined }));
+    await larder.start();
+    await expect.poll(read).toEqual(record);
+
+    // An archive that is newer than a record of 0.6 looks like the result of a partial import.
+    const copy = join(temporaryDirectory(), 'copy.zip');
+    writeFileSync(copy, release.zips[nameOf('darwin_arm64')]);
+    await files.add(copy, pathOf('darwin_arm64'));
+    const lost = pathOf('linux_amd64');
+    await lose(files, lost);
+    expect(await larder.command(['verify'])).toEqual({ exitCode: 1, output: expect.stringContaining(lost) });
+  });
+
+  test('verify names a damaged record', async () => {
+    const { larder, files } = await startWithWidget();
+    await files.writeText(`own-providers/${ACME}/widget/1.0.0.release.json`, '{');
+    const output = expect.stringContaining('1.0.0.release.json is damaged');
+    expect(await larder.command(['verify'])).toEqual({ exitCode: 1, output });
+  });
+
   test('a release that the CLIs cannot use is refused, and its version stays free', async () => {
     const { larder, files } = await start(withNamespaces(ACME));
     const { directory } = writeRelease('widget', { platforms: ['windows_amd64'] });

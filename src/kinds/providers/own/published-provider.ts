@@ -16,7 +16,7 @@ import { MirroredProvider } from '../mirrored-provider.ts';
 import type { ProviderOrigin } from '../origin.ts';
 import { verifyRelease } from '../registry.ts';
 import { type Release, releaseSchema } from '../release.ts';
-import { listStoredPlatforms, ownRecordSchema } from './stored-platforms.ts';
+import { noteStoredPlatforms } from './stored-platforms.ts';
 
 export const RESTORE_HINT = 'publish or import the same files again, or restore own-providers/ from a backup';
 /** How long a publication waits for another one of the same version, which may be copying its archives into a bucket. */
@@ -92,7 +92,7 @@ export class PublishedProvider extends MirroredProvider {
       const storedPlatforms = archives.map(({ build }) => build);
       if (this.isPrivate) await this.parts.ownNamespaces.providers.notePrivate(`${this.address}`);
       if (isNew) await this.removeLeftovers(version, release.packages, confirmLock);
-      else await this.noteStored(version, storedPlatforms, confirmLock);
+      else await noteStoredPlatforms(this.parts, this.address, version, storedPlatforms, confirmLock);
       try {
         for (const { build, file, size, h1 } of archives) {
           const { path, hashPath } = this.records.placeOfArchive(version, build);
@@ -123,7 +123,8 @@ export class PublishedProvider extends MirroredProvider {
     if (!upload) return download;
     const store: Download['store'] = async (onBytes) => {
       await download.store(onBytes);
-      const note = (confirmLock: () => void): Promise<void> => this.noteStored(version, [build], confirmLock);
+      const note = (confirmLock: () => void): Promise<void> =>
+        noteStoredPlatforms(this.parts, this.address, version, [build], confirmLock);
       await withLock(this.parts.files, this.recordOf(version), note, OTHER_PUBLICATION_MS);
     };
     return { ...download, store };
@@ -163,19 +164,6 @@ export class PublishedProvider extends MirroredProvider {
     if (release || text === undefined) return release;
     const hint = `restore it from a backup, or run larder purge '${this.address} ${version}' and publish the same files again`;
     throw new LarderError('INTEGRITY', `${this.recordOf(version)} is damaged`, { hint });
-  }
-
-  /** Adds platforms to those that the record of a version lists as stored. The caller holds the record's lock. */
-  private async noteStored(version: Version, builds: readonly Build[], confirmLock: () => void): Promise<void> {
-    const { files, catalog } = this.parts;
-    const path = this.recordOf(version);
-    const record = parseDisposable(ownRecordSchema, await files.readText(path));
-    if (!record) return; // it has just been purged
-    const known = listStoredPlatforms(this.address, version, record, await catalog.list(this.directory));
-    const storedPlatforms = [...new Set([...known, ...builds])];
-    if (storedPlatforms.length === record.storedPlatforms?.length) return;
-    confirmLock();
-    await catalog.writeText(path, JSON.stringify({ ...record, storedPlatforms }));
   }
 
   /**

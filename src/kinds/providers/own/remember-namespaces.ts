@@ -5,12 +5,12 @@ import type { ProviderNamespaces } from '../../../policy/rules/provider-namespac
 import type { Files } from '../../../storage/files.ts';
 import { isPublicRegistry } from '../../../terraform/sources.ts';
 import { ownProviderLayout } from '../layout.ts';
-import { ownRecordSchema } from './stored-platforms.ts';
+import { isFromRegistry, ownRecordSchema } from './stored-platforms.ts';
 
 const AGAIN_MS = 60_000;
 
 /**
- * Brings the history in line with the store, now and then periodically. Forgetting a namespace exposes no file, because
+ * Brings the history in line with the store, at the start and once a minute. Forgetting a namespace exposes no file, because
  * `own-providers/` is then no longer read for it.
  */
 export async function rememberNamespaces(
@@ -41,9 +41,8 @@ async function hasOwnProviders(files: Files, name: string): Promise<boolean> {
   for await (const { path } of files.walk(ownProviderLayout.directoryOf(name))) {
     if (ownProviderLayout.parse(path)?.role !== 'record') continue;
     if (!isAtPublicRegistry(name)) return true;
-    // While the namespace was remembered, downloads from the registry were stored here too. Only they name protocols.
     const record = parseDisposable(ownRecordSchema, await files.readText(path));
-    if (!record || record.storedPlatforms || record.protocols.length === 0) return true;
+    if (!record || !isFromRegistry(record)) return true;
   }
   return false;
 }

@@ -70,7 +70,7 @@ async function describeHidden(namespaces: ProviderNamespaces, listArchives: List
   for (const { name, hostname, namespace } of namespaces.all) {
     const hidden = await nameHidden(namespace, [hostname, ...Object.values(DEFAULT_HOSTS)]);
     if (!hidden) continue;
-    const orPurge = namespace === 'hashicorp' ? '' : `, or run larder purge '*/${namespace}/*' if nobody needs those`;
+    const orPurge = namespace === 'hashicorp' ? '' : ', or purge those providers if nobody needs them';
     warnings.push(`${name} in providers.namespaces hides ${hidden}; give your namespace another name${orPurge}`);
   }
   for (const name of namespaces.listRemembered()) {
