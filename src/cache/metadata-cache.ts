@@ -1,14 +1,13 @@
 import { LRUCache } from 'lru-cache';
 import { joinWork, unlessLate, within } from '../common/async.ts';
-import { hasCode, LarderError } from '../common/errors.ts';
+import { hasCode, type LarderError } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { upTo } from '../common/remember.ts';
 import { lostMs, withinResponsive } from '../common/responsive-time.ts';
 import type { Documents } from '../storage/documents.ts';
+import { CHECK_EVERY_MS, DeadlineError, type HostState, isOutage, type Trouble } from './host-state.ts';
 import type { Validity } from './validity.ts';
 
-/** How often a client that waits for a fetch checks whether the host has turned out to be in trouble. */
-export const CHECK_EVERY_MS = 50;
 /** How long a client waits to learn whether another replica has cached a newer value. The disk or Redis may stall. */
 const REREAD_MS = 100;
 /** How many other cached values a fetch may need: a release needs the discovery document and the list of versions. */
@@ -27,29 +26,6 @@ export interface Fetched<T> {
    * Set if a background `refresh` has found new versions. The value is not fresh until a client's fetch confirms it.
    */
   readonly isUnconfirmed?: true;
-}
-
-export interface Trouble {
-  /**
-   * - `slow`: the host responds, but late.
-   * - `quiet`: a response is late, and it is too early to tell whether the host is slow or down.
-   * - `silent`: the host has sent nothing at all for `silentMs`.
-   * - `failing`: requests have failed.
-   */
-  readonly kind: 'slow' | 'quiet' | 'silent' | 'failing';
-  readonly error: LarderError;
-}
-
-/** Whether the trouble may change what clients get. Any other trouble only makes them get cached values sooner. */
-export function isOutage(trouble: Trouble | undefined): boolean {
-  return trouble?.kind === 'silent' || trouble?.kind === 'failing';
-}
-
-/** The health of the hosts that a value is fetched from. */
-export interface HostState {
-  findTrouble(): Trouble | undefined;
-  /** Whether a background request may be sent now. For a host in trouble, that is true only now and then. */
-  mayRefresh(): boolean;
 }
 
 /**
@@ -104,23 +80,6 @@ interface Patience {
   readonly hosts: HostState | undefined;
   /** Whether this trouble of the hosts ends the wait early. */
   readonly endsWait: (trouble: Trouble) => boolean;
-}
-
-/** A response is late, but no request has failed. */
-export class LateError extends LarderError {
-  constructor(message: string) {
-    super('UPSTREAM_UNREACHABLE', message);
-  }
-}
-
-/** The caller's deadline has passed. The fetch goes on. */
-export class DeadlineError extends LateError {
-  constructor(
-    message: string,
-    readonly fetching: Promise<unknown>,
-  ) {
-    super(message);
-  }
 }
 
 function describeLateness(key: string, trouble: Trouble | undefined, isOverloaded: boolean): string {

@@ -1,4 +1,5 @@
-import type { HostState, MetadataCache } from '../cache/metadata-cache.ts';
+import type { HostState } from '../cache/host-state.ts';
+import type { MetadataCache } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { hasCode, ignoreNotFound, LarderError } from '../common/errors.ts';
 import type { Client } from '../policy/identity/client.ts';

@@ -4,12 +4,12 @@ import type { Version } from '../address/version.ts';
 import {
   CHECK_EVERY_MS,
   DeadlineError,
-  type Fetched,
   type HostState,
   isOutage,
   LateError,
   type Trouble,
-} from '../cache/metadata-cache.ts';
+} from '../cache/host-state.ts';
+import type { Fetched } from '../cache/metadata-cache.ts';
 import type { Validity } from '../cache/validity.ts';
 import { unlessLate } from '../common/async.ts';
 import type { LarderError } from '../common/errors.ts';
@@ -75,6 +75,7 @@ export class Outages {
 
   /** Returns the reason of an outage. If a host is quiet, waits until it responds, fails or counts as silent. */
   private async findOutage({ stale, value }: Fetched<Offer>, request: ListRequest): Promise<LarderError | undefined> {
+    // The fetch of this list may fail while its host is healthy. At a slow host, that failure is likely a timeout.
     const hasFailed = stale && !(stale instanceof LateError) && stale !== value.missingDates;
     if (hasFailed && request.listHost.findTrouble()?.kind !== 'slow') return stale;
     const deadline = request.startedAt + request.deadlineMs * DEADLINE_FACTOR;

@@ -1,5 +1,5 @@
 import { LRUCache } from 'lru-cache';
-import type { HostState } from '../../cache/metadata-cache.ts';
+import type { HostState } from '../../cache/host-state.ts';
 import type { Background } from '../../common/background.ts';
 import { explain, hasCode, type LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';

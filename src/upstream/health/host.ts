@@ -1,4 +1,4 @@
-import { LateError, type Trouble } from '../../cache/metadata-cache.ts';
+import { LateError, type Trouble } from '../../cache/host-state.ts';
 import { hasCode, LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
 import { responsiveNow } from '../../common/responsive-time.ts';
@@ -185,29 +185,13 @@ export class Host {
   async observe<T>(request: HostRequest, send: () => Promise<T>, isPatient = request.isOverdue === true): Promise<T> {
     const entry = { request, isPatient, startedAt: responsiveNow(), sentAt: responsiveNow() };
     this.waiting.add(entry);
-    const end = (error?: unknown): void => {
-      const isOutdated = !this.waiting.delete(entry); // the host has responded to another request in time since
-      const tookMs = responsiveNow() - entry.startedAt;
-      const isLate = !request.isDownload && (request.isOverdue || tookMs >= this.timing.slowMs);
-      if (hasCode(error, 'SEALED')) this.forget(); // a sealed mirror sends no probes, so it would see no recovery
-      if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
-      if (hasCode(error, 'UPSTREAM_UNREACHABLE')) {
-        if (isOutdated || error.limited) return; // a rate limit is about one identity, not about the host
-        if (isLate && this.isOnlySlow(entry, error)) this.becomeSlow(request);
-        else {
-          this.noteFailure(request, error);
-          if (isLate && error.isHostDown) this.noteTimeout();
-        }
-      } else if (!isLate) this.noteTimelyResponse(request);
-      else if (!isOutdated) this.noteLateResponse(request, tookMs);
-    };
     try {
       const result = await send();
       if (request.isOverdue) this.mayBeSlowUntil = responsiveNow() + this.timing.documentMs;
-      end();
+      this.noteOutcome(entry);
       return result;
     } catch (error) {
-      end(error);
+      this.noteOutcome(entry, error);
       throw error;
     }
   }
@@ -283,6 +267,30 @@ export class Host {
   private findPause(protocol: Protocol): LarderError | undefined {
     const identity = this.credentials[protocol] ?? this.credentials.http ?? ANONYMOUS;
     return isClient(identity) ? undefined : this.findPauseOf(identity);
+  }
+
+  /** Only UPSTREAM_UNREACHABLE is a failure of the host. An error such as NOT_FOUND is a response. */
+  private noteOutcome(entry: Waiting, error?: unknown): void {
+    const { request, startedAt } = entry;
+    const isOutdated = !this.waiting.delete(entry); // the host has responded to another request in time since
+    if (hasCode(error, 'SEALED')) this.forget(); // a sealed mirror sends no probes, so it would see no recovery
+    if (request.cancelled?.aborted || hasCode(error, 'SEALED', 'STORAGE')) return;
+
+    const tookMs = responsiveNow() - startedAt;
+    const isLate = !request.isDownload && (request.isOverdue || tookMs >= this.timing.slowMs);
+    if (!hasCode(error, 'UPSTREAM_UNREACHABLE')) {
+      if (!isLate) this.noteTimelyResponse(request);
+      else if (!isOutdated) this.noteLateResponse(request, tookMs);
+      return;
+    }
+
+    if (isOutdated || error.limited) return; // a rate limit is about one identity, not about the host
+    if (isLate && this.isOnlySlow(entry, error)) {
+      this.becomeSlow(request);
+      return;
+    }
+    this.noteFailure(request, error);
+    if (isLate && error.isHostDown) this.noteTimeout();
   }
 
   private noteTimelyResponse(request: HostRequest): void {
