@@ -68,7 +68,7 @@ test.for<Behaviour>(['slow', 'silent', 'refusing', 'failing', 'busy'])(
       expect(await timed(init())).toEqual({ value: undefined, ms: 0 });
       await pass(1_000);
     }
-    expect(logger.warn).toHaveBeenCalledTimes(1);
+    expect(logger.warn).toHaveBeenCalledTimes(behaviour === 'slow' ? 0 : 1);
   },
 );
 
@@ -108,6 +108,21 @@ test('an idle mirror probes a slow host ever more rarely, and one request shows 
   host.behaviour = 'good';
   await timed(send('/p0'));
   expect(hosts.findTrouble()).toBeUndefined();
+});
+
+test('a slow host raises no alarm, but each of its outages does', async () => {
+  const { health, host, logger, send } = await createMirror();
+  for (const outages of [1, 2]) {
+    host.behaviour = 'slow';
+    await timed(send('/p0'));
+    await pass(10_000);
+    expect([...health.describe(), ...health.listLastTroubles()]).toEqual([]);
+    expect(logger.info).toHaveBeenLastCalledWith(expect.stringContaining('a host is slow'), { host: REGISTRY.host });
+    host.behaviour = 'refusing';
+    await pass(60_000);
+    expect(health.describe()).toHaveLength(1);
+    expect(logger.warn).toHaveBeenCalledTimes(outages);
+  }
 });
 
 test('a host that was down comes back, and stays, although it takes 9 s to respond', async () => {

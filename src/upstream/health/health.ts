@@ -143,18 +143,18 @@ export class HostHealth {
     };
   }
 
-  /** Returns a warning for each pause and each other host in trouble. For operators only: it may name a private path. */
+  /** Returns a warning for each pause and each silent or failing host. For operators only: it may name a private path. */
   describe(): string[] {
     const pauses = this.listPauses();
     const errors = [...this.hosts.values()].flatMap((host) => {
-      const error = host.findStateError();
+      const error = host.findOutage();
       const repeatsPause = error?.retryAfter && pauses.some((pause) => pause.host === host.name);
       return error && !repeatsPause ? explain(error) : [];
     });
     return [...pauses.map(({ message }) => message), ...errors];
   }
 
-  /** Returns the last failure of each upstream, or else why it is paused, slow or silent right now. */
+  /** Returns the last failure of each upstream, or else why it is paused or sends nothing right now. */
   listLastTroubles(): LastTrouble[] {
     const hosts = [...this.hosts.values()];
     const failures = hosts.flatMap((host) => [...host.lastTroubles.values()]).sort((a, b) => a.at - b.at);
@@ -164,7 +164,7 @@ export class HostHealth {
     for (const host of hosts) {
       const { upstream } = host;
       const trouble = upstream && host.findTrouble(protocolOf(upstream));
-      if (!trouble || trouble.kind === 'failing') continue;
+      if (!trouble || trouble.kind === 'failing' || trouble.kind === 'slow') continue;
       const hasJustFailed = Date.now() - (newest.get(nameOf(upstream))?.at ?? 0) < RECENT_FAILURE_MS;
       if (!hasJustFailed) noteCurrent(upstream, trouble.error.message);
     }

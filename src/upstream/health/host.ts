@@ -85,8 +85,8 @@ export class Host {
   /** By the name of the upstream. A file host may serve several. */
   readonly lastTroubles = new Map<string, LastTrouble>();
   neededAt = responsiveNow();
-  /** Whether its current trouble has been logged. */
-  private isReported = false;
+  /** What the log has last said about the host. */
+  private reported: 'healthy' | 'late' | 'outage' = 'healthy';
   /** The state according to the finished requests. The getter `state` also considers those that still wait. */
   private lastState: State = 'healthy';
   /** The last error while the host is failing or down. It may name a private path, so only operators see it whole. */
@@ -132,9 +132,9 @@ export class Host {
     return isLate ? { kind: state, error: this.tooSlow() } : undefined;
   }
 
-  /** Returns the error of the current state with all its details, for operators. Ignores pauses. */
-  findStateError(): LarderError | undefined {
-    return this.state === 'healthy' ? undefined : (this.failure ?? this.tooSlow());
+  /** Returns the error of a silent or failing host with all its details, for operators. Ignores pauses. */
+  findOutage(): LarderError | undefined {
+    return this.state === 'silent' ? this.tooSlow() : this.failure;
   }
 
   /** Remembers which credentials the mirror sends to the host, so that `findTrouble` knows which pause applies. */
@@ -149,7 +149,7 @@ export class Host {
   /** Resets the state without logging a recovery, which stops the probes. Keeps `lastTroubles`. */
   forget(): void {
     this.becomeHealthy();
-    this.isReported = false;
+    this.reported = 'healthy';
   }
 
   becomeHealthy(): void {
@@ -196,12 +196,16 @@ export class Host {
     }
   }
 
-  /** Logs once when the host gets into trouble, and once when it recovers. */
+  /** Logs each change once. Only an outage or a pause is a warning, because clients of a slow host lose nothing. */
   reportChange(logger: Pick<Logger, 'info' | 'warn'>): void {
-    const error = this.findPause('git') ?? this.findPause('http') ?? this.findStateError();
-    if (error && !this.isReported) logger.warn('a host is in trouble, so known answers are served at once', { error });
-    if (!error && this.isReported) logger.info('a host is back', { host: this.name });
-    this.isReported = error !== undefined;
+    const error = this.findPause('git') ?? this.findPause('http') ?? this.findOutage();
+    const speed = this.state === 'healthy' ? 'healthy' : 'late';
+    const current = error ? 'outage' : speed;
+    if (current === this.reported) return;
+    this.reported = current;
+    if (error) logger.warn('a host is in trouble, so known answers are served at once', { error });
+    else if (speed === 'late') logger.info('a host is slow, so known answers are served at once', { host: this.name });
+    else logger.info('a host is back', { host: this.name });
   }
 
   /**

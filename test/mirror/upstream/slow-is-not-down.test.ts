@@ -43,10 +43,10 @@ async function startWithNewVersion(timing: object) {
 }
 
 test('no version is hidden while the list of another provider, or the own one, is late', async () => {
-  const { registry, larder, publish, list, listWarnings } = await startWithNewVersion({});
+  const { registry, larder, publish, list } = await startWithNewVersion({});
   registry.on('/versions', (_req, _res, next) => delay(700).then(() => next()));
   const other = larder.get(`/providers/${publish(['1.0.0'], 'acme/other')}/index.json`);
-  await expect.poll(listWarnings).toContain('takes more than');
+  await expect.poll(() => larder.output()).toContain('a host is slow');
   expect(await list()).toEqual(['1.0.0', '1.1.0']);
   await other;
   expect(larder.output()).not.toMatch(HIDING);
@@ -130,12 +130,12 @@ test('a stalled connection is kept if a second one fails', async () => {
 });
 
 test('the trouble of a host names the host behind its redirect', async () => {
-  const { registry, list, listWarnings } = await start({ timing: { slowMs: 100 } });
+  const { registry, list, listWarnings } = await start({ timing: { slowMs: 100, silentMs: 200 } });
   await list();
   registry.on('/versions', status(302, { location: 'https://cdn.example.test/list' }));
   registry.on('cdn.example.test', silent);
   await list();
-  await expect.poll(listWarnings).toContain('cdn.example.test takes more than');
+  await expect.poll(listWarnings).toMatch(/cdn\.example\.test (?:takes more than|cannot be reached)/);
 });
 
 test('a proxy that takes longer to connect than a client waits is usable at a later try', async () => {
