@@ -1,5 +1,4 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import type { IPolicy } from 'cockatiel';
 import { explain, hasCode } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
 import type { Timing } from '../common/timing.ts';
@@ -7,10 +6,10 @@ import type { ItemProgress, Progress, RunningDownload } from '../jobs/jobs.ts';
 import type { Needs } from '../terraform/needs.ts';
 import type { Item, StoreItem } from './findings.ts';
 import { type PlanOptions, plan } from './plan.ts';
+import type { WarmSlots } from './warm-slots.ts';
 
 interface WarmOptions extends PlanOptions {
-  /** Limits how many items are fetched at the same time. */
-  readonly limit: IPolicy;
+  readonly slots: WarmSlots;
   readonly metrics: Metrics;
   readonly timing: Timing;
 }
@@ -60,7 +59,7 @@ function storeWithProgress(progress: Progress): StoreItem {
 
 /** Returns whether something failed because an upstream was unreachable. */
 async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions): Promise<boolean> {
-  const { limit, signal } = options;
+  const { slots, signal } = options;
   let isUnreachable = false;
   const stored = new Set(progress.items.filter(({ state }) => state === 'stored').map(({ item }) => item));
   const items: ItemProgress[] = [];
@@ -88,7 +87,8 @@ async function fetchAll(needs: Needs, progress: Progress, options: WarmOptions):
   const coverage = await plan(needs, { ...options, store }, (item) => {
     const index = items.push({ ...item.fields, state: 'waiting' }) - 1;
     planned.push(item);
-    fetches.push(limit.execute(() => fetch(index, item)));
+    const countBytes = (): number => progress.downloads?.find((each) => each.item === item.fields.item)?.bytes ?? 0;
+    fetches.push(slots.run(() => fetch(index, item), countBytes));
   });
   Object.assign(progress, coverage);
   await Promise.all(fetches);

@@ -1,4 +1,3 @@
-import { bulkhead } from 'cockatiel';
 import { unlessLate } from '../common/async.ts';
 import { verify } from '../inventory/verify.ts';
 import { logJobEnd } from '../jobs/job-log.ts';
@@ -9,6 +8,7 @@ import { Refresher } from '../mirror/refresher.ts';
 import { Follower } from '../needs/follow.ts';
 import { recordNeeds } from '../needs/record-needs.ts';
 import { warm } from '../needs/warm.ts';
+import { WarmSlots } from '../needs/warm-slots.ts';
 import { type Client, createClient, OPERATOR } from '../policy/identity/client.ts';
 import type { IdentityParts } from './identity.ts';
 
@@ -28,9 +28,7 @@ export interface JobParts extends IdentityParts {
 export function createJobs(parts: IdentityParts): JobParts {
   const { config, files, catalog, documents, kinds, mirrors, workers, isSealed, background, metrics, logger } = parts;
   const { usedLists, timing } = parts.shared;
-  const { downloads } = config.limits;
-  const forJobs = Math.min(config.warm.concurrency ?? Math.ceil(downloads / 2), Math.max(1, downloads - 1));
-  const limit = bulkhead(forJobs, Number.POSITIVE_INFINITY);
+  const slots = new WarmSlots(config, timing.idleDownloadMs);
   const jobs = new Jobs(
     files,
     logger,
@@ -39,7 +37,7 @@ export function createJobs(parts: IdentityParts): JobParts {
         parts.shared.views.forMaintenance().metadata.forgetAbsent(); // an address may have been published a moment ago
         const client = clientOf(job.startedBy?.addresses, job.startedBy?.name);
         const planning = { workers, config, client, mirror: mirrors.forJob(client), signal };
-        return warm(needs, job, { ...planning, limit, metrics, timing });
+        return warm(needs, job, { ...planning, slots, metrics, timing });
       },
       verify: (_needs, progress, signal) => verify(progress, { files, catalog, kinds, signal }),
     },

@@ -19,9 +19,9 @@ const holdRest =
     });
 
 /** Each test has hosts of its own, because Larder remembers how a host has responded. */
-async function start({ timing = {}, limits = {} } = {}) {
+async function start({ timing = {}, limits = {}, warm = {} } = {}) {
   const registry = await startRegistry();
-  const config = { freshness: { versions: '0s' }, limits: { refreshesPerSecond: 0, ...limits } };
+  const config = { freshness: { versions: '0s' }, limits: { refreshesPerSecond: 0, ...limits }, warm };
   const larder = await startInProcess({ registry, config, timing });
   const publish = (versions: string[], name = 'acme/demo') =>
     registry.provider(name, { versions, platforms: ['linux_amd64'], size: 60_000 });
@@ -85,6 +85,24 @@ test.for(['headers', 'body'])(
     expect(registry.count(name)).toBe(1);
   },
 );
+
+test('a stalled download of a job lets the next one start, up to twice warm.concurrency', async () => {
+  const { registry, larder, publish } = await start({ timing: { idleDownloadMs: 50 }, warm: { concurrency: 1 } });
+  const providers = ['one', 'two', 'three'].map((name) => `${publish(['1.0.0'], `acme/${name}`)}`);
+  const held: (() => void)[] = [];
+  const endScans = registry.on(
+    '.zip',
+    holdRest(() => new Promise<void>((release) => held.push(release))),
+  );
+  const { job } = await larder.admin('POST', '/warm', { providers, platforms: ['linux_amd64'] });
+  await expect.poll(() => held.length).toBe(2);
+  await delay(300);
+  expect(held).toHaveLength(2);
+  endScans();
+  for (const release of held) release();
+  const listStates = async () => (await larder.admin('GET', `/jobs/${job}`)).items.map(({ state }) => state);
+  await expect.poll(listStates).toEqual(['stored', 'stored', 'stored']);
+});
 
 test.for<[string, Handler, RegExp]>([
   ['never begins', silent, /cdn\.example\.test cannot be reached: timeout.*limits\.downloadStall/],
