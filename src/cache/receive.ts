@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { unlessLate } from '../common/async.ts';
+import type { BulkTransfers } from '../common/bulk-transfers.ts';
 import { hasCode, LarderError } from '../common/errors.ts';
 import type { Artifact, Incoming } from './artifact.ts';
 import type { GrowingFile } from './growing-file.ts';
@@ -28,6 +29,7 @@ interface ReceiveOptions {
   readonly retryMs: number;
   /** After this long without a byte, a second connection tests whether the first one is lost. */
   readonly idleMs: number;
+  readonly transfers: BulkTransfers;
   readonly onBytes: (count: number) => void;
 }
 
@@ -39,7 +41,7 @@ export async function receive(
   file: GrowingFile,
   artifact: Artifact,
   first: Incoming,
-  { mayDivide, signal, retryMs, idleMs, onBytes }: ReceiveOptions,
+  { mayDivide, signal, retryMs, idleMs, transfers, onBytes }: ReceiveOptions,
 ): Promise<void> {
   const { size, canResume } = first;
   const isSplit = mayDivide && canResume && size !== undefined && size >= MIN_SPLIT_BYTES;
@@ -64,6 +66,7 @@ export async function receive(
       if (isTaken) chunk = chunk.subarray(0, next - position);
       checkLimits(Math.max(size ?? 0, position + chunk.length));
       onBytes(chunk.length);
+      await transfers.yieldToConnections();
       await file.append(chunk, start);
       position += chunk.length;
       if (isTaken) return;

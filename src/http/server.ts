@@ -8,7 +8,6 @@ import type { Metrics } from '../common/metrics.ts';
 import type { Config } from '../settings/schema.ts';
 import type { Files } from '../storage/files.ts';
 import type { StateStore } from '../storage/state-store.ts';
-import { BulkTransfers } from './bulk-transfers.ts';
 import { certificateFor, followCertificate, serverTls } from './certificates.ts';
 import { findDoor } from './door.ts';
 
@@ -63,7 +62,6 @@ export async function createServer(
       ? createHttpServer(classes, listener)
       : createHttpsServer({ ...classes, ...serverTls(await certificateFor(config, store, local)) }, listener);
   if (tls.mode === 'files' && server instanceof HttpsServer) followCertificate(server, tls, background);
-  app.locals.transfers = new BulkTransfers();
   server.on('connection', () => app.locals.transfers.noteConnection());
   server.keepAliveTimeout = config.listen.keepAlive;
   server.requestTimeout = UPLOAD_MS;

@@ -42,6 +42,7 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
 
   const app = answerConditionally(express().disable('x-powered-by'));
   app.locals.doors = allKinds.flatMap(({ doors }) => doors);
+  app.locals.transfers = parts.transfers;
   app.locals.audit = audit;
   app.locals.answers = responses;
   app.use(upgradePaths, healthRoutes, doctorProbe(parts.files, access, parts.addresses));

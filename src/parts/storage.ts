@@ -3,6 +3,7 @@ import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ArtifactCache } from '../cache/artifact-cache.ts';
 import { MetadataCache } from '../cache/metadata-cache.ts';
+import { BulkTransfers } from '../common/bulk-transfers.ts';
 import { createLogger } from '../common/logger.ts';
 import { PINS_FILE, Retention, removeOld } from '../inventory/retention.ts';
 import { KIND_CLASSES } from '../kinds/index.ts';
@@ -32,6 +33,7 @@ export interface StorageParts extends Base {
   readonly pins: State<readonly string[]>;
   readonly retention: Retention;
   readonly spareScratch: SpareScratch;
+  readonly transfers: BulkTransfers;
   readonly artifacts: ArtifactCache;
 }
 
@@ -66,8 +68,9 @@ export async function createStorage(base: Base): Promise<StorageParts> {
 
   const spareScratch = new SpareScratch(base.requireData);
   const maxDownloads = config.limits.downloads;
-  const artifacts = new ArtifactCache({ ...base, catalog, spareScratch, add: retention.add, maxDownloads });
-  return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, artifacts };
+  const transfers = new BulkTransfers();
+  const artifacts = new ArtifactCache({ ...base, catalog, spareScratch, add: retention.add, maxDownloads, transfers });
+  return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, transfers, artifacts };
 }
 
 /** A mirror whose data directory has `state/` also starts on a full disk, and serves what it has. */

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ArtifactCache } from '../../src/cache/artifact-cache.ts';
 import { HeadStarts } from '../../src/cache/head-starts.ts';
+import { BulkTransfers } from '../../src/common/bulk-transfers.ts';
 import { LarderError } from '../../src/common/errors.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';
@@ -34,7 +35,8 @@ function createCache(bytes = BYTES) {
   const [moving, hashing] = [createGate(), createGate<string>()];
   const add = (file: string, path: string, size: number) => moving.promise.then(() => catalog.add(file, path, size));
   const common = { logger: { warn: vi.fn() }, metrics: new Metrics(), timing: TIMING };
-  const cache = new ArtifactCache({ files, catalog, scratch, add, maxDownloads: 16, ...common });
+  const transfers = new BulkTransfers();
+  const cache = new ArtifactCache({ files, catalog, scratch, add, maxDownloads: 16, transfers, ...common });
   const artifact = {
     path: `${DIRECTORY}/a.zip`,
     hashPath: `${DIRECTORY}/a.zip.h1`,

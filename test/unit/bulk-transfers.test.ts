@@ -1,7 +1,7 @@
 import { Writable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { BulkTransfers } from '../../src/http/bulk-transfers.ts';
+import { BulkTransfers } from '../../src/common/bulk-transfers.ts';
 
 const range = (length: number, first = 0) => Array.from({ length }, (_, index) => first + index);
 
@@ -49,6 +49,17 @@ test('a stream of connections does not stop the downloads', async () => {
     written.push(...(await turn()));
   }
   expect(written).toEqual(range(16, 4));
+});
+
+test('a download from an upstream waits for new connections, but not for the queue', async () => {
+  const { transfers, download, turn } = await startRush();
+  const arrive = () => void transfers.yieldToConnections().then(() => download('arrived', 1));
+  transfers.noteConnection();
+  await turn();
+  transfers.noteConnection();
+  arrive();
+  expect(await turn()).toEqual([]);
+  expect(await turn()).toContain('arrived');
 });
 
 test('clients that read nothing hold up nobody, and chunks are smaller until they have left', async () => {

@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { expect, inject, test } from 'vitest';
 import { GrowingFile } from '../../../src/cache/growing-file.ts';
 import { receive } from '../../../src/cache/receive.ts';
+import { BulkTransfers } from '../../../src/common/bulk-transfers.ts';
 import { createUpstreamClient } from '../../support/parts.ts';
 import { type Handler, startRegistry } from '../../support/registry.ts';
 import { atEnd, temporaryDirectory } from '../../support/resources.ts';
@@ -31,7 +32,14 @@ const dripAfter =
 async function download(url: URL, maxBytes?: number): Promise<number> {
   const fetch = (offset: number) => client.open(upstream, url, offset, signal);
   const file = await GrowingFile.create(temporaryDirectory());
-  const options = { mayDivide: false, signal, retryMs: 1, idleMs: 60_000, onBytes: () => {} };
+  const options = {
+    mayDivide: false,
+    signal,
+    retryMs: 1,
+    idleMs: 60_000,
+    transfers: new BulkTransfers(),
+    onBytes: () => {},
+  };
   await receive(file, { path: 'a.zip', fetch, maxBytes }, await fetch(0), options).finally(() => file.close());
   return file.length;
 }

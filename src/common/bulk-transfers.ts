@@ -18,6 +18,8 @@ const SMALL_CHUNK_BYTES = 96 * 1024;
  */
 export class BulkTransfers {
   private readonly queue: (() => void)[] = [];
+  /** The downloads from upstreams that wait for a turn which is not skipped. */
+  private readonly arriving: (() => void)[] = [];
   private running = 0;
   private writesInTurn = 0;
   private skippedTurns = 0;
@@ -54,6 +56,14 @@ export class BulkTransfers {
     }
   }
 
+  /**
+   * Pauses a download from an upstream while new connections are accepted. It does not queue up with the clients, because
+   * they may all be waiting for its bytes.
+   */
+  async yieldToConnections(): Promise<void> {
+    if (this.skippedTurns > 0) await new Promise<void>((resolve) => this.arriving.push(resolve));
+  }
+
   private waitForTurn(): Promise<void> {
     return new Promise((resolve) => {
       this.queue.push(resolve);
@@ -82,6 +92,8 @@ export class BulkTransfers {
     this.writesInTurn = isSkipped ? CHUNKS_PER_TURN : 0;
     this.hasAccepted = false;
     this.isTurnScheduled = false;
+    if (isSkipped) return this.scheduleTurn();
+    for (const resolve of this.arriving.splice(0)) resolve();
     this.release();
   }
 }
