@@ -148,7 +148,8 @@ test('a stalled connection is kept if a second one fails', async () => {
 });
 
 test('the trouble of a host names the host behind its redirect', async () => {
-  const { registry, list, listWarnings } = await start({ timing: { slowMs: 600, silentMs: 600 } });
+  const { registry, download, list, listWarnings } = await start({ timing: { slowMs: 600, silentMs: 600 } });
+  await download(); // otherwise the list prefetches the release, whose response shows that the host is healthy
   await list();
   registry.on('/versions', status(302, { location: 'https://cdn.example.test/list' }));
   registry.on('cdn.example.test', silent);
