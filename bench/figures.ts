@@ -6,7 +6,7 @@ const QUICK_ROUNDS = Number(process.env['BENCH_ROUNDS']);
 /** Whether to use small files and stores, which only shows that the benchmark runs. */
 export const IS_SMALL = Boolean(process.env['BENCH_SMALL']);
 const README = join(import.meta.dirname, 'README.md');
-const HEADER = ['| Measurement | Ratio | Result | Compared with | Rounds |', '|---|---|---|---|---|'];
+const COLUMNS = ['Measurement', 'Ratio', 'Result', 'Compared with', 'Rounds'];
 const rows: string[] = [];
 
 /**
@@ -61,18 +61,22 @@ function readTicks(pid: string, field: number): number {
  */
 export function report(work: string, values: number[], others: number[] = []): void {
   const ratios = others.map((other, round) => (values[round] ?? 0) / other);
-  const cells = [work, ...[ratios, values, others].map(show), values.length];
+  addRow([work, ...[ratios, values, others].map(show), `${values.length}`]);
+}
+
+/** Adds a row of any cells, for a table with columns of its own. */
+export function addRow(cells: string[]): void {
   rows.push(`| ${cells.join(' | ')} |`);
   console.log(rows.at(-1));
 }
 
-function median(values: number[]): number {
+export function median(values: number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2;
 }
 
 /** Returns the median, with the smallest and the largest value where they differ. */
-function show(values: number[]): string {
+export function show(values: number[]): string {
   if (values.length === 0) return '';
   const text = (value: number) => value.toLocaleString('en', { maximumSignificantDigits: 3 });
   const [least, most] = [text(Math.min(...values)), text(Math.max(...values))];
@@ -80,14 +84,15 @@ function show(values: number[]): string {
 }
 
 /** Replaces the table under a heading of the README when all tests of this file have passed, except in a quick run. */
-export function recordUnder(heading: string): void {
+export function recordUnder(heading: string, columns: string[] = COLUMNS): void {
+  const header = [`| ${columns.join(' | ')} |`, `|${'---|'.repeat(columns.length)}`];
   let isComplete = false;
   afterEach(({ task }) => {
     isComplete = task.file.tasks.every(({ result }) => result?.state === 'pass');
   });
   afterAll(() => {
     if (!isComplete || QUICK_ROUNDS || IS_SMALL) return;
-    writeFileSync(README, withTable(readFileSync(README, 'utf8'), inject('run'), heading, [...HEADER, ...rows]));
+    writeFileSync(README, withTable(readFileSync(README, 'utf8'), inject('run'), heading, [...header, ...rows]));
   });
 }
 

@@ -12,8 +12,8 @@ export interface Request {
 }
 
 /** Each server has the first core, and the client the second. */
-export function pin(pid: number | undefined): void {
-  execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', `${pid}`], { stdio: 'ignore' });
+export function pin(pid: number | undefined, cores = '0'): void {
+  execFileSync('taskset', ['--all-tasks', '--cpu-list', '--pid', cores, `${pid}`], { stdio: 'ignore' });
 }
 
 /** Sends the requests in turn, again and again. Returns the responses or mebibytes per second. */

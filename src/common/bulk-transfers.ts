@@ -92,8 +92,8 @@ export class BulkTransfers {
     this.writesInTurn = isSkipped ? CHUNKS_PER_TURN : 0;
     this.hasAccepted = false;
     this.isTurnScheduled = false;
-    if (isSkipped) return this.scheduleTurn();
-    for (const resolve of this.arriving.splice(0)) resolve();
+    if (isSkipped) this.scheduleTurn();
+    else for (const resolve of this.arriving.splice(0)) resolve();
     this.release();
   }
 }
