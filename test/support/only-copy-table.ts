@@ -128,6 +128,8 @@ export function testOnlyCopy(
         expect([exitCode, PLATFORMS.filter((each) => output.includes(pathOf(each)))], output).toEqual([1, lost]);
       }
     }
+    const { output } = await larder.command(['export', temporaryDirectory()]);
+    expect(output.match(/from a backup/g)).toHaveLength(1);
     await expectRepair();
 
     // The size is right and the hash file is newer, so only reading the archive reveals the damage.

@@ -106,8 +106,15 @@ async function exportVersion(
   }
   const errors = outcomes.filter((outcome) => outcome instanceof Error);
   if (!writer.isDryRun && errors.length < platforms.length) await writeMirrorFiles(program, version, release, writer);
-  if (errors.length > 0) throw new LarderError('STORAGE', errors.map(explain).join('; '));
+  if (errors.length > 0) throw joinErrors(errors);
   return outcomes.includes('stored') ? 'stored' : 'present';
+}
+
+/** Combines the errors of a version's platforms, and gives each message and each hint once. */
+function joinErrors(errors: readonly Error[]): LarderError {
+  const messages = errors.map((error) => (error instanceof LarderError ? error.message : explain(error)));
+  const hints = errors.flatMap((error) => (error instanceof LarderError && error.hint ? [error.hint] : []));
+  return new LarderError('STORAGE', [...new Set([...messages, ...hints])].join('; '));
 }
 
 /** Writes the documents of the network mirror protocol, which a web server can serve to clients. */
