@@ -3,8 +3,9 @@ import type { Background } from '../../../common/background.ts';
 import { parseDisposable } from '../../../common/json.ts';
 import type { ProviderNamespaces } from '../../../policy/rules/provider-namespaces.ts';
 import type { Files } from '../../../storage/files.ts';
+import type { Layout } from '../../../storage/layout.ts';
 import { isPublicRegistry } from '../../../terraform/sources.ts';
-import { ownProviderLayout } from '../layout.ts';
+import { ownProviderLayout, providerLayout } from '../layout.ts';
 import { isFromRegistry, ownRecordSchema } from './stored-platforms.ts';
 
 const AGAIN_MS = 60_000;
@@ -38,11 +39,16 @@ function isAtPublicRegistry(name: string): boolean {
 
 /** @param name `HOSTNAME/NAMESPACE` @throws STORAGE */
 async function hasOwnProviders(files: Files, name: string): Promise<boolean> {
-  for await (const { path } of files.walk(ownProviderLayout.directoryOf(name))) {
-    if (ownProviderLayout.parse(path)?.role !== 'record') continue;
-    if (!isAtPublicRegistry(name)) return true;
+  const isPublished = async (path: string): Promise<boolean> => {
     const record = parseDisposable(ownRecordSchema, await files.readText(path));
-    if (!record || !isFromRegistry(record)) return true;
-  }
-  return false;
+    return !record || !isFromRegistry(record);
+  };
+  const hasRecord = async (layout: Layout, matches: (path: string) => Promise<boolean>): Promise<boolean> => {
+    for await (const { path } of files.walk(layout.directoryOf(name)))
+      if (layout.parse(path)?.role === 'record' && (await matches(path))) return true;
+    return false;
+  };
+  if (isAtPublicRegistry(name)) return hasRecord(ownProviderLayout, isPublished);
+  // An inner mirror may have cached a provider before its outer mirror made the namespace private.
+  return (await hasRecord(ownProviderLayout, async () => true)) || hasRecord(providerLayout, isPublished);
 }
