@@ -4,7 +4,7 @@ import { createGunzip, gunzip } from 'node:zlib';
 import type { Dispatcher } from 'undici';
 import { atStep } from '../common/connection-errors.ts';
 import { LarderError } from '../common/errors.ts';
-import { responsiveNow } from '../common/responsive-time.ts';
+import { responsiveNow, setResponsiveTimeout } from '../common/responsive-time.ts';
 import { type ResponseDetails, unreachable } from './failures.ts';
 
 /** The size limit for an API response. The list of a module's versions may describe every submodule of each version. */
@@ -116,7 +116,7 @@ export async function readAll(response: Response, maxBytes: number = MAX_DOCUMEN
 
 /** Reads as much of an error's body as comes quickly. */
 export async function readExcerpt(response: Response): Promise<string> {
-  const timer = setTimeout(() => response.body.destroy(), EXCERPT_MS);
+  const timer = setResponsiveTimeout(() => response.body.destroy(), EXCERPT_MS);
   let text = '';
   try {
     for await (const chunk of chunksOf(response)) {
@@ -126,6 +126,6 @@ export async function readExcerpt(response: Response): Promise<string> {
   } catch {
     // The status still says what happened.
   }
-  clearTimeout(timer);
+  timer.clear();
   return text;
 }
