@@ -8,6 +8,7 @@ const MAX_SKIPPED_TURNS = 16;
 const MAX_WITH_LARGE_CHUNKS = 32;
 /** 1,000 transfers then fit into 512 MiB. Still smaller chunks would cost throughput. */
 const SMALL_CHUNK_BYTES = 96 * 1024;
+const DISCONNECTED = 'the client has disconnected';
 
 /**
  * Sends large response bodies so that small requests go first.
@@ -43,6 +44,7 @@ export class BulkTransfers {
    * @throws what `chunks` throws, and an error if the client disconnects
    */
   async send(chunks: AsyncIterable<Uint8Array>, response: Writable): Promise<void> {
+    if (response.destroyed) throw new Error(DISCONNECTED); // reading `chunks` may start a git process
     let isFirst = true;
     this.running += 1;
     try {
@@ -102,7 +104,7 @@ export class BulkTransfers {
 function write(response: Writable, chunk: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     // Node.js never calls back if the socket is already destroyed and the response does not know that yet.
-    const onClose = (): void => reject(new Error('the client has disconnected'));
+    const onClose = (): void => reject(new Error(DISCONNECTED));
     response.once('close', onClose).write(chunk, (error) => {
       response.off('close', onClose);
       if (error) reject(error);

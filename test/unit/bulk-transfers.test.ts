@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { BulkTransfers } from '../../src/common/bulk-transfers.ts';
 
 const range = (length: number, first = 0) => Array.from({ length }, (_, index) => first + index);
@@ -72,4 +72,22 @@ test('clients that read nothing hold up nobody, and chunks are smaller until the
   for (const client of stalled) client.destroy();
   expect((await outcomes).map(({ status }) => status)).not.toContain('fulfilled');
   expect(transfers.chunkBytes).toBeUndefined();
+});
+
+test('a transfer ends when its client disconnects while it is in the queue', async () => {
+  const { transfers, turn } = await startRush();
+  const write = vi.fn((_chunk, _encoding, done) => done());
+  const client = new Writable({ write });
+  const sending = transfers.send(chunks(10), client);
+  await turn();
+  client.destroy();
+  await expect(sending).rejects.toThrow();
+  expect(write).toHaveBeenCalledOnce();
+});
+
+test('nothing is read for a client that has already left', async () => {
+  const read = vi.fn(() => chunks(1));
+  const sending = new BulkTransfers().send({ [Symbol.asyncIterator]: read }, new Writable().destroy());
+  await expect(sending).rejects.toThrow('the client has disconnected');
+  expect(read).not.toHaveBeenCalled();
 });
