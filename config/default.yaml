@@ -315,7 +315,7 @@ warm:
   # If your `source` addresses reach this mirror under other hostnames than the one in `publicUrl`, list those hostnames.
   mirrorNames: []
   # The maximum number of simultaneous downloads for all warm jobs together. The default is half of `limits.downloads`.
-  # Larder keeps it below that limit, so that clients can still download.
+  # While downloads stall, up to twice as many run. Larder stays below that limit, so that clients can still download.
   concurrency: null
   # Warm jobs that run on a schedule. Each entry has a `file` (a warm list, lock file or configuration file), a `cron`
   # expression such as `"30 2 * * 1-5"`, and optional `platforms`.

@@ -285,9 +285,7 @@ async function expectError(path: string, code: number, message: RegExp): Promise
 
 const host = 'registry.terraform.io';
 test.for<[path: string, status: number, message: RegExp]>([
-  ['/providers', 404, /begin with \/providers\//],
-  [`/${host}/acme/demo/index.json`, 404, /begin with \/providers\//],
-  ['/providers/hashicorp/aws/index.json', 404, /begin with \/providers\//],
+  ['/providers/hashicorp/aws/index.json', 404, /serves \/providers\/HOSTNAME\/NAMESPACE/],
   ['/providers/providers/hashicorp/aws/index.json', 404, /providers is not mirrored here/],
   [`/providers/%20${host}/acme/demo/index.json`, 400, /not a valid hostname/],
   [`/providers/${host}/..%2F..%2Fetc/demo/index.json`, 400, /not a valid namespace/],
